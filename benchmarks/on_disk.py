@@ -4,7 +4,7 @@
 
 `strings` and `collections` have ten times as much data as RocksDB's cache, and need `kvrocks` on the PATH.
 The operating system may cache the files. `quorum` has three racks at DC_QUORUM, beside a redis-server with an
-append-only file. `slow` and `ranges` delay each read of a table by 1 ms, and need a C compiler.
+append-only file. `slow`, `ranges` and `found` delay each read of a table by 1 ms, and need a C compiler.
 """
 
 import argparse
@@ -265,8 +265,46 @@ def ranges(options: argparse.Namespace) -> None:
         ),
         "EVAL": (lambda rng: ("EVAL", script, "1", of("h", rng), str(rng.randrange(_RANGED))), 20, 50),
     }
-    data = chain(_ranged(count), _strings(int(_STRINGS * options.scale)))
-    with _slow_node(options.scale, data) as (node, switch):
+    _time_each(draws, options.scale, chain(_ranged(count), _strings(int(_STRINGS * options.scale))))
+
+
+def _unnamed(count: int, strings: int) -> Iterator[Words]:
+    rng = Random(2)
+    for number, first in product(range(count), range(0, _RANGED, 20)):
+        places = [str(at) for at in range(first, first + 20)]
+        yield ("SADD", f"s{number}", *[_value(rng) for _ in places])
+        yield ("HSET", f"h{number}", *[word for at in places for word in (at, _value(rng))])
+        yield ("RPUSH", f"l{number}", *[word for at in places[::2] for word in (at, _value(rng) * 2)])
+        yield ("RPUSH", f"ids{number}:{first // 100}", *[str(rng.randrange(strings)) for _ in places])
+
+
+def found(options: argparse.Namespace) -> None:
+    """Clients use keys and elements that their requests do not name."""
+    strings = int(_STRINGS * options.scale)
+    count = strings // (4 * _RANGED)
+    keys = "for at = 1, 10 do redis.call('GET', 'app:' .. (ARGV[1] * at % ARGV[2])) end"
+    fields = "for at = 1, 10 do redis.call('HGET', KEYS[1], ARGV[1] * at % ARGV[2]) end"
+
+    def of(letter: str, rng: Random) -> str:
+        return f"{letter}{rng.randrange(count)}"
+
+    def place(rng: Random) -> str:
+        return str(rng.randrange(0, _RANGED, 2))
+
+    draws: dict[str, Draw] = {
+        "keys": lambda rng: ("EVAL", keys, "0", str(rng.randrange(strings)), str(strings)),
+        "fields": lambda rng: ("EVAL", fields, "1", of("h", rng), place(rng), str(_RANGED)),
+        "SORT": lambda rng: ("SORT", f"{of('ids', rng)}:{rng.randrange(10)}", "BY", "app:*", "ALPHA"),
+        "SPOP": lambda rng: ("SPOP", of("s", rng), "10"),
+        "LPOS": lambda rng: ("LPOS", of("l", rng), place(rng)),
+        "LREM": lambda rng: ("LREM", of("l", rng), "1", place(rng)),
+    }
+    data = chain(_unnamed(count, strings), _strings(strings))
+    _time_each({name: (draw, 4, 30) for name, draw in draws.items()}, options.scale, data)
+
+
+def _time_each(draws: dict[str, tuple[Draw, int, int]], scale: float, data: Iterable[Words]) -> None:
+    with _slow_node(scale, data) as (node, switch):
 
         def send(draw: Draw, requests: int, seed: int) -> None:
             with Client(node.port, timeout_s=600) as client:
@@ -324,7 +362,7 @@ def _pinging(port: int) -> Iterator[list[float]]:
         thread.join()
 
 
-LOADS = {load.__name__: load for load in (strings, collections, quorum, slow, ranges)}
+LOADS = {load.__name__: load for load in (strings, collections, quorum, slow, ranges, found)}
 
 
 def main() -> None:

@@ -18,7 +18,7 @@ from trio_dynomite.protocol.messages import Gap
 from trio_dynomite.storage.rocksdb import sequence
 from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
 from trio_dynomite.storage.rocksdb.fetching import Batch, Fetcher
-from trio_dynomite.storage.rocksdb.records import RECORDS
+from trio_dynomite.storage.rocksdb.records import RECORDS, Book
 from trio_dynomite.storage.rocksdb.shelf import BODIES
 from trio_dynomite.storage.rocksdb.store import RocksStore
 from trio_dynomite.storage.verify import Verifier
@@ -547,10 +547,9 @@ def unread(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
     read_ahead, pairs = Disk.read_ahead, Disk.pairs
 
     def note_ahead(disk: Disk, ranges: Iterable[Range], room: int) -> Iterator[None]:
-        ranges = list(ranges)
-        yield from read_ahead(disk, ranges, room)
-        for lower, upper, limit, reverse in ranges:
-            cached.update([(disk, key) for key, _ in pairs(disk, lower, upper, limit, reverse=reverse)])
+        for one in ranges:
+            yield from read_ahead(disk, [one], room)
+            cached.update([(disk, key) for key, _ in pairs(disk, *one[:3], reverse=one.reverse)])
 
     def note_walk(disk: Disk, *range_: Any, **options: Any) -> Any:
         walked = pairs(disk, *range_, **options)
@@ -717,17 +716,98 @@ def test_a_script_gets_the_elements_that_its_arguments_name(
     assert (replies[1:], waited_for) == ([b"7"], [])
 
 
+def test_draws_and_searches_are_read_ahead(
+    has_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("trio_dynomite.storage.patches.weight", lambda key, record: 1 << 20)  # reads a sample
+    simulation, numbers = a_cluster([1, 1], has_core), " ".join(map(str, range(2000)))
+    lists = [f"RPUSH {{t}}l{at} {numbers}" for at in range(4)]
+    fill_large(simulation, f"SADD {{t}}many {numbers}", *lists)
+    unread.clear()
+    draws = ["SPOP {t}many 3", "SRANDMEMBER {t}s2 -3", "HRANDFIELD {t}h 150", "ZRANDMEMBER {t}z -2"]
+    searches = ["LPOS {t}l0 100", "LPOS {t}l1 1700 RANK -1", "LREM {t}l2 1 1300", "LINSERT {t}l3 AFTER 70 x"]
+
+    replies = sent(simulation, *draws, *searches)
+    simulation.run_for(10)
+
+    assert ([*map(len, replies[:4])], replies[4:], unread) == ([3, 3, 150, 2], [100, 1700, 1, 2001], [])
+    before = counted(store_of(simulation))
+    sent(simulation, "LREM {t}l0 1 5")
+    simulation.run_for(1)
+    assert counted(store_of(simulation)) - before < 400, "a match near the end spares the rest"
+
+
+FINDING = {
+    "EVAL return{redis.call('INCR',KEYS[1]),redis.call('GET','{t}w1'),redis.call('HGET','{t}h',7)} 1 {t}n": [
+        *(1, b"8", b"7")
+    ],
+    "EVAL return{redis.call('INCR',KEYS[1]),redis.call('HGET',KEYS[2],redis.call('LPOP',KEYS[3]))}"
+    " 3 {t}n {t}h {t}l": [1, b"0"],
+    "EVAL return(redis.call('SORT',KEYS[1],'BY','{t}w*')) 1 {t}ids": [b"2", b"1"],
+    "SORT {t}ids BY {t}w* LIMIT 0 1 GET {t}v*": [b"b"],
+}
+
+
+@pytest.mark.parametrize("words", FINDING, ids=["keys", "elements", "inner", "sort"])
+@pytest.mark.parametrize("is_primary", [True, False], ids=["here", "forwarded"])
+def test_a_request_waits_in_order_for_what_it_finds(
+    has_core: bool, waited_for: list[bytes], monkeypatch: pytest.MonkeyPatch, words: str, is_primary: bool
+) -> None:
+    simulation = a_cluster([1] if is_primary else [1, 1], has_core)
+    fill_large(simulation, "MSET {t}w1 8 {t}w2 3 {t}v2 b", "RPUSH {t}ids 1 2")
+    (primary,) = [
+        name for name, node in simulation.nodes.items() if node.engine.table.of_key(b"t").is_primary
+    ]
+    store, home = store_of(simulation, primary), min(simulation.nodes, key=lambda name: name == primary)
+    stored = Book.stored
+
+    def note_record(book: Book, name: bytes) -> bytes | None:
+        waited_for.extend([name] if book is store._book and store.fetcher.is_finding() else [])
+        return stored(book, name)
+
+    def ask() -> list[Any]:
+        replies: list[Any] = []
+        requests = [words.encode().split(), b"MSET {t}w1 0 {t}v2 c".split(), b"INCR {t}n".split()]
+        Connection.open(simulation.nodes[home], Level.DC_ONE).send(requests, [replies.append] * 3)
+        simulation.run_for(1)
+        return replies
+
+    monkeypatch.setattr(Book, "stored", note_record)
+    waited_for.clear()
+    store.fetcher.careful = 2
+    assert (ask(), waited_for) == ([FINDING[words], b"OK", 1 + ("INCR" in words)], [])
+
+    store._book.forget()
+    store.fetcher.careful = 0
+    monkeypatch.setattr(slow_disk, "_WAITS", 1)
+    ask()
+    is_gathered = words.startswith("SORT") and not is_primary
+    assert bool(store.fetcher.careful) is not is_gathered, "one that waits in its turn warns the next ones"
+
+
+def test_a_script_reads_in_its_turn_before_it_would_time_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = a_cluster([1], has_core=True)
+    fill_large(simulation)
+    monkeypatch.setattr(slow_disk, "_READS_S", [5])
+    store_of(simulation).fetcher.careful = 1
+
+    replies = sent(simulation, "EVAL return(redis.call('LPOP','{t}l')) 0")
+    simulation.run_for(10)
+
+    assert (replies, simulation.ask(HOME, Level.DC_ONE, b"LLEN", b"{t}l")) == ([b"0"], b":199\r\n")
+
+
 def test_requests_without_a_forecast_take_a_turn_each(
     has_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     simulation = a_cluster([1], has_core)
     fill_large(simulation)
-    sent(simulation, "SCARD {t}s")
+    sent(simulation, "ZCARD {t}z")
     simulation.run_for(1)
     monkeypatch.setattr(slow_disk, "_WAITS", 1)
     monkeypatch.setattr(slow_disk, "_TURN_S", 0.01)
 
-    drawn = [sent(simulation, "SRANDMEMBER {t}s") for _ in range(10)]
+    drawn = [sent(simulation, "ZLEXCOUNT {t}z - +") for _ in range(10)]
     simulation.run_for(0.055)
     assert sum(map(len, drawn)) == 5
 

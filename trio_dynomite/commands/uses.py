@@ -7,6 +7,7 @@ requests that are refused anyway.
 from collections.abc import Callable, Mapping
 
 from trio_dynomite.commands.lists.moves import mpop_arguments
+from trio_dynomite.commands.lists.search import lpos_options
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.scan_options import cursor_argument, scan_options
 from trio_dynomite.commands.sorted_sets.pops import zmpop_arguments
@@ -14,7 +15,20 @@ from trio_dynomite.commands.sorted_sets.ranges import score_range, use_of
 from trio_dynomite.commands.streams import read_options
 from trio_dynomite.commands.streams.ids import end_argument, parse_id, start_argument
 from trio_dynomite.data.entry_id import ID_MAX
-from trio_dynomite.data.uses import ALL, Every, Guess, Ids, Places, Pop, Span, Undelivered, Use, Uses
+from trio_dynomite.data.uses import (
+    ALL,
+    Draws,
+    Every,
+    Guess,
+    Ids,
+    Places,
+    Pop,
+    Search,
+    Span,
+    Undelivered,
+    Use,
+    Uses,
+)
 
 UsesOf = Callable[[list[bytes]], Uses]
 _WHOLE, _UNKNOWN = Places(0, ALL), Guess([])
@@ -112,6 +126,22 @@ def _entries(*, reverse: bool) -> UsesOf:
     return uses
 
 
+def _draws(args: list[bytes]) -> Uses:
+    return [(args[1], Draws(abs(integer_argument(args[2])) if len(args) > 2 else 1))]
+
+
+def _lpos(args: list[bytes]) -> Uses:
+    wanted = lpos_options(args)
+    return [
+        (args[1], Search(args[2], wanted.most or ALL, wanted.rank < 0, wanted.within or ALL, shifts=False))
+    ]
+
+
+def _lrem(args: list[bytes]) -> Uses:
+    count = integer_argument(args[2])
+    return [(args[1], Search(args[3], abs(count) or ALL, count < 0, ALL, shifts=True))]
+
+
 def _script(args: list[bytes]) -> Uses:
     end = 3 + integer_argument(args[2])
     return _each(Guess(args[end : end + _GUESSES_MAX]), 3, end)(args)
@@ -173,7 +203,11 @@ _WALKS_BY_NAMES: dict[str, UsesOf] = {
     "xrange": _entries(reverse=False),
     "xrevrange": _entries(reverse=True),
     "eval evalsha eval_ro evalsha_ro fcall fcall_ro": _script,
-    "hrandfield spop srandmember zrandmember lpos lrem linsert xautoclaim xtrim": _each(_UNKNOWN, 1, 2),
+    "hrandfield spop srandmember zrandmember": _draws,
+    "lpos": _lpos,
+    "lrem": _lrem,
+    "linsert": lambda args: [(args[1], Search(args[3], 1, is_backwards=False, within=ALL, shifts=True))],
+    "xautoclaim xtrim": _each(_UNKNOWN, 1, 2),
     "zrangebylex zrevrangebylex zremrangebylex zlexcount geosearch": _each(_UNKNOWN, 1, 2),
 }
 USES: Mapping[str, UsesOf] = {

@@ -341,6 +341,10 @@ class Engine:
         """As in `Router`."""
         return self.spanning.is_possible
 
+    def may_wait_for_disk(self, row: Row, args: list[bytes]) -> bool:
+        """As in `Router`."""
+        return False
+
     def are_free(self, keys: list[bytes]) -> bool:
         """As in `Router`."""
         return self.recalls.are_free(keys)

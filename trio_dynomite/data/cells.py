@@ -208,7 +208,7 @@ class Cells:
             return []
         if distinct and count >= self.live:
             return self.listed()
-        if self.live <= _SMALL or (distinct and count * 2 > self.live):
+        if self.lists_to_draw(count if distinct else 1):
             return drawn_from(self.listed(), count, draw, distinct=distinct)
         if not distinct:
             return [self._any(draw) for _ in range(count)]
@@ -217,6 +217,10 @@ class Cells:
             element, cell = self._any(draw)
             chosen[element] = cell
         return list(chosen.items())
+
+    def lists_to_draw(self, count: int) -> bool:
+        """Whether all elements are listed to draw so many different ones."""
+        return self.live <= _SMALL or count * 2 > self.live
 
     def _any(self, draw: Draw) -> Element:
         for _ in range(_TRIES):

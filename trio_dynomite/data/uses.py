@@ -60,6 +60,29 @@ class Undelivered(NamedTuple):
     number: int
 
 
+class Draws(NamedTuple):
+    """So many fields or members by chance."""
+
+    number: int
+
+
+class Search(NamedTuple):
+    """The elements of a list from one end, up to so many that equal `element`, and at most `within`."""
+
+    element: bytes
+    number: int
+    is_backwards: bool
+    within: int
+    shifts: bool
+    """Whether elements are then inserted or removed there."""
+
+
+class Shift(NamedTuple):
+    """The elements of a list that move if some are inserted or removed at these indexes."""
+
+    indexes: list[int]
+
+
 class Every:
     """All elements, of any type. Collections that share one of these are intersected: the smallest is walked,
     and its members are looked up in the others."""
@@ -73,7 +96,9 @@ class Guess(NamedTuple):
 
 ALL = 1 << 60
 """The number for a use without a limit."""
-Use: TypeAlias = list[bytes] | Span | Pop | Places | Scores | Ids | Undelivered | Every | Guess
+Use: TypeAlias = (
+    list[bytes] | Span | Pop | Places | Scores | Ids | Undelivered | Draws | Search | Shift | Every | Guess
+)
 """A list has fields or members."""
 Uses: TypeAlias = Iterable[tuple[bytes, Use]]
 """Each with its key."""
@@ -86,3 +111,5 @@ def uses_of_effects(effects: Flat) -> Iterator[tuple[bytes, Use]]:
             yield key, elements_of(kind, payload)
         elif kind == PATCH and payload[1] == b"pop":
             yield key, Pop(payload[3], bool(payload[2]))
+        elif kind == PATCH and payload[1] in (b"insert", b"remove"):
+            yield key, Shift([payload[2]] if payload[1] == b"insert" else payload[2])

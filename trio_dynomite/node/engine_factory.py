@@ -121,10 +121,13 @@ def build_engine(
 
 
 def _kind(store: Store, settings: Settings) -> Callable[..., Engine]:
-    """Return the class for the engine over `store`. Classes for storage servers are imported only if
-    needed."""
+    """Return the class for the engine over `store`. Other classes than `Engine` are imported if needed."""
     if not store.capabilities.is_remote:
-        return Engine
+        if store.capabilities.is_in_memory:
+            return Engine
+        from trio_dynomite.coordinator.disk_engine import DiskEngine
+
+        return DiskEngine
     if store.capabilities.has_stamps:
         from trio_dynomite.coordinator.remote.fetching import FetchingEngine
 

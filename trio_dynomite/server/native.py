@@ -309,6 +309,8 @@ def _prepare(
             return None
         if row.more_keys is not None:
             return None  # the core fetches, recalls and compares only the keys that a request names
+        if server.engine.may_wait_for_disk(row, args):
+            return None
         may_compare = not row.write and (session is None or session.read_level)
         if may_compare and (row is TRY_READING or script_of(server.engine.keyspace, row, args)):
             return None  # likewise

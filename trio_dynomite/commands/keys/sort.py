@@ -12,6 +12,7 @@ from trio_dynomite.commands.keys.sort_options import SortOptions, patterns, sort
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.sorted_sets.scores import score_argument
 from trio_dynomite.data.databases import key_of, name_of, split
+from trio_dynomite.data.uses import Uses
 from trio_dynomite.protocol.replies import NULL, array, bulk, integer
 
 _NO_NUMBER = "ERR One or more scores can't be converted into double"
@@ -125,6 +126,20 @@ def weight_keys(ks: Keyspace, args: list[bytes]) -> list[bytes]:
         return []
     elements, parts = _elements(ks, args[1], kind), [_parts(args[1], pattern) for _, pattern in found]
     return [name_for(element) for name_for, _ in parts for element in elements]
+
+
+def lookups(ks: Keyspace, args: list[bytes], word: bytes) -> tuple[list[bytes], Uses]:
+    """Return the keys and fields that the patterns of BY or GET read. Those of GET need the weights, since
+    only the elements that LIMIT selects count. Raises CommandError."""
+    key = args[1]
+    parts = [_parts(key, pattern) for option, pattern in patterns(args) if option == word]
+    if not parts:
+        return [], ()
+    options = sort_options(args, may_store=True)
+    is_all = word == b"BY" or (options.offset <= 0 and options.count < 0)
+    elements = _elements(ks, key, ks.kind(key)) if is_all else _chosen(ks, key, options)
+    found = [(name_for(element), field) for name_for, field in parts for element in elements]
+    return [name for name, _ in found], ((name, [field]) for name, field in found if field)
 
 
 def _parts(key: bytes, pattern: bytes) -> tuple[Callable[[bytes], bytes], bytes]:

@@ -49,11 +49,10 @@ def lrem(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def lpos(ks: Keyspace, args: list[bytes]) -> bytes:
     """LPOS key element [RANK rank] [COUNT matches] [MAXLEN len]."""
-    wanted = _wanted(args)
+    wanted = lpos_options(args)
     elements = ks.list_at(args[1])
     skipped = abs(wanted.rank) - 1
-    most = 0 if wanted.count == 0 else skipped + (wanted.count or 1)
-    places = elements.find(args[2], most, backwards=wanted.rank < 0, within=wanted.within)[skipped:]
+    places = elements.find(args[2], wanted.most, backwards=wanted.rank < 0, within=wanted.within)[skipped:]
     if wanted.count is None:
         return integer(places[0]) if places else NULL[ks.resp]
     return array([integer(place) for place in places])
@@ -70,8 +69,14 @@ class _Wanted:
     within: int = 0
     """The number of elements to examine; 0: all."""
 
+    @property
+    def most(self) -> int:
+        """The matches after which the search ends; 0: none."""
+        return 0 if self.count == 0 else abs(self.rank) - 1 + (self.count or 1)
 
-def _wanted(args: list[bytes]) -> _Wanted:
+
+def lpos_options(args: list[bytes]) -> _Wanted:
+    """Parse the options of LPOS. Raises CommandError."""
     wanted = _Wanted()
     rest = iter(args[3:])
     for word in rest:

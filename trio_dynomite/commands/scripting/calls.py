@@ -22,11 +22,15 @@ Lookup = Callable[[list[bytes]], Row]
 WillWrite = Callable[[Iterable[bytes]], None]
 """Called with the keys of a command that writes, before it runs."""
 
+MustStop = Callable[[Row, list[bytes]], bool]
+"""Called before each command. Returns whether the script must be undone, to run again later."""
+
 NOT_ALLOWED = "ERR This Valkey command is not allowed from script"
 
 _UNKNOWN = "ERR Unknown command called from script"
 _ARITY = "ERR Wrong number of args calling command from script"
 _WRITES = "ERR Write commands are not allowed from read-only scripts."
+_WAITS = "ERR the script waits for the disk"
 _MAY_REPLICATE = frozenset(["publish", "spublish", "pfcount"])
 """Commands without the write flag that may still affect replicas."""
 
@@ -72,6 +76,10 @@ class Calls:
     """Keys of database 0 on which that script may then run any command. The host clears it."""
     out_of_reach: bytes = b""
     """The reply to its last command that raised OutOfReachError."""
+    must_stop: MustStop | None = None
+    """That of the running script."""
+    has_stopped: bool = False
+    """Whether it has stopped the script."""
     _simple: dict[bytes, Row] = field(factory=dict, init=False)
     """The commands with one key that scripts have run, by their names in upper case."""
 
@@ -101,6 +109,8 @@ class Calls:
                 and (key := args[row.first]) in self.reached
                 and not (self.database or (will_write is None and row.write))
             ):
+                if self.must_stop is not None:
+                    self._check(row, args)
                 self.runs(row, args)
                 if row.write and will_write is not None:
                     will_write((key,))
@@ -142,8 +152,14 @@ class Calls:
             self.reached.add(args[row.first])
             if row.handler is not None and "|" not in row.name:
                 self._simple[args[0].upper()] = row
+        self._check(*request)
         self.runs(row, args)
         return request
+
+    def _check(self, row: Row, args: list[bytes]) -> None:
+        if self.must_stop is not None and (self.has_stopped or self.must_stop(row, args)):
+            self.has_stopped = True
+            raise ElsewhereError(_WAITS)
 
     def _row(self, args: list[bytes]) -> Row:
         try:

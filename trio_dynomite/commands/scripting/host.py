@@ -12,7 +12,7 @@ from attrs import define, field
 
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.numeric import integer_argument, parse_int64
-from trio_dynomite.commands.scripting.calls import Calls
+from trio_dynomite.commands.scripting.calls import Calls, MustStop
 from trio_dynomite.commands.scripting.libraries import Libraries
 from trio_dynomite.commands.scripting.machine import Machine, MakeBridge
 from trio_dynomite.commands.scripting.scripts import NO_SCRIPT, Script, Scripts
@@ -120,6 +120,9 @@ class ScriptHost:
     """The libraries whose functions have run with `is_futile`."""
     fixed_us: int = field(init=False, default=0)
     """If set, the time that all scripts get."""
+    must_stop: MustStop | None = field(init=False, default=None)
+    """Set for the next script. If this stops it, its reply is empty."""
+    is_running: bool = field(init=False, default=False)
     _script_us: int = field(init=False, default=0)
     """The time of the running script, once it has asked."""
     _last_us: int = field(init=False, default=0)
@@ -304,11 +307,15 @@ class ScriptHost:
             return run(ks, command, resp, will_write)
 
         is_stopped, database = True, self.calls.database
+        self.calls.must_stop, self.calls.has_stopped, self.must_stop = self.must_stop, False, None
+        self.is_running = True
         try:
             reply = machine.run(name, count, args[3:], ks.resp, self.time_max_s, call)
             is_stopped = self.calls.has_ended_out_of_reach(reply) or machine.was_stopped
-            return reply
+            is_stopped |= self.calls.has_stopped
+            return b"" if self.calls.has_stopped else reply
         finally:
+            self.is_running, self.calls.must_stop = False, None
             del self.undo, self.keyspace
             self.calls.database = database  # SELECT in a script applies until it ends
             self.calls.reached.clear()

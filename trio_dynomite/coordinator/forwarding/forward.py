@@ -52,6 +52,8 @@ class Forward(Request):
     """Whether later requests must follow it or wait."""
     tried: list[Peer] = field(factory=list, init=False)
     """The peers that were asked since it last waited."""
+    steps: int = field(default=0, init=False)
+    """How far it came before it last waited for the disk (`disk_engine.py`)."""
     _group: Group | None = field(default=None, init=False)
     """Its attempt on another node, while there is one."""
     _stays: bool = field(default=False, init=False)

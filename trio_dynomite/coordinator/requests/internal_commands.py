@@ -140,6 +140,16 @@ def script_of(ks: Any, row: Row, args: list[bytes]) -> bytes:
     return b" " + args[1]
 
 
+def is_script(row: Row, args: list[bytes]) -> bool:
+    """Whether a request is one script, also in wrappers."""
+    while row is AS or row is IN or row is TRY or row is TRY_READING or row is NEAR:
+        inner = INTERNAL.get(args[2]) or find(args[2:])
+        if inner is None:
+            return False
+        row, args = inner, args[2:]
+    return row.name in RUNS_SCRIPTS
+
+
 def queued_script_of(ks: Any, row: Row, args: list[bytes]) -> bytes:
     """Like `script_of`, within a transaction. There, SORT finds further keys as a script does."""
     return b" sort" if row.more_keys is not None and patterns(args) else script_of(ks, row, args)
@@ -178,8 +188,9 @@ def _try(ks: Any, args: list[bytes]) -> bytes:
     if reach.failure:
         ks.clock.last = last  # else the client's node would wait for effects with these timestamps
         return reach.failure
-    reach.count_errors()
-    note_passed(ks, name)
+    if reply:  # else it waits for the disk, and runs again
+        reach.count_errors()
+        note_passed(ks, name)
     return reply
 
 

@@ -6,16 +6,32 @@ module's value is in the header itself. Changes to the groups of a stream are wr
 (`groups.py`). A header begins with a number if its elements are long (`DiskShelf.small_at`).
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
-from trio_dynomite.data.cells import ShelvedCells
+from trio_dynomite.data.cells import Draw, ShelvedCells
 from trio_dynomite.data.entry_id import ID_MAX
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stream import StreamBody
-from trio_dynomite.data.uses import ALL, Every, Guess, Ids, Places, Pop, Scores, Span, Undelivered, Use, Uses
+from trio_dynomite.data.uses import (
+    ALL,
+    Draws,
+    Every,
+    Guess,
+    Ids,
+    Places,
+    Pop,
+    Scores,
+    Search,
+    Shift,
+    Span,
+    Undelivered,
+    Use,
+    Uses,
+)
 from trio_dynomite.storage.codec import signed, signed_in
+from trio_dynomite.storage.rocksdb.cells import DiskCells
 from trio_dynomite.storage.rocksdb.disk import Disk, Range
 from trio_dynomite.storage.rocksdb.shelf import SMALL_AT, DiskShelf
 
@@ -120,8 +136,15 @@ def is_walk(body: Any, use: Use) -> bool:
     return not isinstance(use, list | Pop)
 
 
-def ranges_of(body: Any, use: Use) -> list[Range]:
-    """Return the ranges of keys that it reads, if they are known."""
+def ranges_of(body: Any, use: Use, draw: Draw | None) -> Iterable[Range]:
+    """Return the ranges of keys that it reads, if they are known. Later ones may depend on earlier ones."""
+    if isinstance(body, ShelvedCells) and isinstance(use, Draws) and draw is not None:
+        return _drawn(body, use.number, draw)
+    if body.kind == LIST and isinstance(use, Search | Shift):
+        found: Iterable[Range] = (
+            body.items.searched(use) if isinstance(use, Search) else body.items.shifted(use.indexes)
+        )
+        return found
     container: Any = None
     if isinstance(body, ShelvedCells) and isinstance(use, Places | Span | Scores):
         container = body.cells if isinstance(use, Places) else body._scores
@@ -131,6 +154,14 @@ def ranges_of(body: Any, use: Use) -> list[Range]:
         container = body.entries
     ranges: list[Range] = [] if container is None else container.ranges_of(use)
     return ranges
+
+
+def _drawn(body: ShelvedCells, number: int, draw: Draw) -> Iterable[Range]:
+    cells = body.cells
+    assert isinstance(cells, DiskCells)
+    if body.lists_to_draw(number):
+        return cells.ranges_of(Places(0, ALL))
+    return cells.draw_ahead(number + 2 * number * number // body.live, draw)  # some are drawn twice
 
 
 def drop(body: Any) -> None:

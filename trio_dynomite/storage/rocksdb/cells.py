@@ -7,13 +7,14 @@ cells stay decoded, since a command reads a cell, merges it, and reads it again 
 """
 
 from collections.abc import Callable, Iterable, Iterator
+from itertools import islice
 
 from trio_dynomite.data.buckets import PLACE_MASK, Page, place
 from trio_dynomite.data.compact_cells import CompactCell, compact
-from trio_dynomite.data.record import Record
+from trio_dynomite.data.record import VALUE, Record
 from trio_dynomite.data.uses import Places
 from trio_dynomite.storage.codec import decode_record, encode_record
-from trio_dynomite.storage.rocksdb.disk import Area, Range
+from trio_dynomite.storage.rocksdb.disk import Area, Pair, Range
 
 _PLACE_BYTES = 6
 _RECENT_MAX = 32
@@ -22,18 +23,22 @@ _STRETCH = 8
 _STRETCH_MAX = 40
 """The most elements in a stretch. With 8 on average, one stretch in 10**14 would have more."""
 _TRIES = 1000
+_DRAWN_MAX = 1024
+"""The most draws that are made ahead."""
 
 
 class DiskCells:
     """Implements `shelf.CellMap` on disk."""
 
-    __slots__ = ("_area", "_prefix", "_recent", "size")
+    __slots__ = ("_area", "_drawn", "_prefix", "_recent", "size")
 
     def __init__(self, area: Area, size: int) -> None:
         self._area, self._prefix = area, area.prefix
         self.size = size
         """The number of elements."""
         self._recent: dict[bytes, Record | None] = {}
+        self._drawn: list[Range] = []
+        """Draws that were made ahead, and have found a live element. Each is used once."""
 
     def __len__(self) -> int:
         return self.size
@@ -110,18 +115,36 @@ class DiskCells:
 
         The places are cut into equal stretches. A stretch is chosen, and a number below the most elements
         that one may have. If the stretch has no such element, both are chosen again."""
-        stretches = max(1, self.size // _STRETCH)
-        at = len(self._prefix) + _PLACE_BYTES
-        most = _STRETCH_MAX if stretches > 1 else self.size
         for _ in range(_TRIES):
-            stretch, wanted = draw(stretches), draw(most)
-            lower = self._edge(stretch * (PLACE_MASK + 1) // stretches)
-            upper = self._edge((stretch + 1) * (PLACE_MASK + 1) // stretches)
-            for number, (key, data) in enumerate(self._area.walk(lower, upper, first=wanted + 1)):
-                if number == wanted:
-                    return key[at:], decode_record(data)
+            if (pair := self._last_in(self._drawn.pop() if self._drawn else self._draw(draw))) is not None:
+                return pair[0][len(self._prefix) + _PLACE_BYTES :], decode_record(pair[1])
         everything = list(self.items())
         return everything[draw(len(everything))]
+
+    def draw_ahead(self, number: int, draw: Callable[[int], int]) -> Iterator[Range]:
+        """Draw for the next samples, and iterate over what they read. Each depends on the one before.
+
+        If the draws are many or find too few live elements, the last range has all cells."""
+        for _ in range(_TRIES + 2 * _STRETCH * number if number <= _DRAWN_MAX else 0):
+            if not number:
+                return
+            yield (drawn := self._draw(draw))
+            if (pair := self._last_in(drawn)) is not None and decode_record(pair[1])[VALUE] is not None:
+                self._drawn.append(drawn)
+                del self._drawn[:-_DRAWN_MAX]
+                number -= 1
+        yield Range(self._prefix, self._area.upper, self.size)
+
+    def _draw(self, draw: Callable[[int], int]) -> Range:
+        """Return a stretch, up to the element that is wanted."""
+        stretches = max(1, self.size // _STRETCH)
+        stretch, wanted = draw(stretches), draw(_STRETCH_MAX if stretches > 1 else self.size)
+        lower, upper = (self._edge(one * (PLACE_MASK + 1) // stretches) for one in (stretch, stretch + 1))
+        return Range(lower, upper, wanted + 1)
+
+    def _last_in(self, drawn: Range) -> Pair | None:
+        pairs = self._area.walk(drawn.lower, drawn.upper, first=drawn.limit)
+        return next(islice(pairs, drawn.limit - 1, None), None)
 
     def _edge(self, at_place: int) -> bytes:
         return self._area.upper if at_place > PLACE_MASK else self._prefix + at_place.to_bytes(_PLACE_BYTES)

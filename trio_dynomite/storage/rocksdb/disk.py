@@ -29,7 +29,7 @@ _UNKNOWN = b"?"
 """Marks a key without pending changes; compared by identity."""
 _FEW = 64
 """With at most this many pending keys, a walk checks all of them."""
-FIRST_CHUNK, GROWTH, _CHUNK_MAX, _CHUNK_BYTES = 64, 4, 2048, 4 << 20
+FIRST_CHUNK, GROWTH, CHUNK_MAX, _CHUNK_BYTES = 64, 4, 2048, 4 << 20
 _ENTRY_BYTES, _READ_MAX = 512, 256 << 10
 """If a walk misses RocksDB's cache, it reads so many bytes of the file for each key that it expects, up to a
 limit. A slow disk takes hardly longer for that than for one block."""
@@ -179,7 +179,7 @@ class Disk:
         self.gone.clear()
 
     def _committed(self, lower: bytes, upper: bytes) -> Iterator[Pair]:
-        pairs: Iterator[Pair] = self.database.items(from_key=lower, read_opt=_options(upper, _CHUNK_MAX))
+        pairs: Iterator[Pair] = self.database.items(from_key=lower, read_opt=_options(upper, CHUNK_MAX))
         return pairs
 
     def pairs(self, lower: bytes, upper: bytes, limit: int, *, reverse: bool = False) -> list[Pair]:
@@ -370,7 +370,7 @@ class Area:
 
         Changes made meanwhile may be included or not."""
         lower, upper = max(lower, self.prefix), self.upper if upper is None else min(upper, self.upper)
-        limit = min(first, _CHUNK_MAX)
+        limit = min(first, CHUNK_MAX)
         while pairs := self._chunk(lower, upper, limit, reverse):
             is_last = len(pairs) < limit and not self.pending
             yield from pairs
@@ -381,7 +381,7 @@ class Area:
             else:
                 lower = pairs[-1][0] + b"\0"
             size = sum([len(value) for _, value in pairs])
-            limit = min(limit * GROWTH, _CHUNK_MAX, 1 + len(pairs) * _CHUNK_BYTES // (size + 1))
+            limit = min(limit * GROWTH, CHUNK_MAX, 1 + len(pairs) * _CHUNK_BYTES // (size + 1))
 
     def _chunk(self, lower: bytes, upper: bytes, limit: int, reverse: bool) -> list[Pair]:
         """Return some pairs from one end of a range; an empty list if there are none."""

@@ -15,10 +15,12 @@ the files in memory, and shrink to single names on a slow disk.
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from functools import partial
+from itertools import chain
 from typing import Any, Protocol
 
 from attrs import define, field
 
+from trio_dynomite.data.cells import Draw
 from trio_dynomite.data.uses import Guess, Use
 from trio_dynomite.storage.rocksdb.bodies import entries_of, is_walk, ranges_of
 from trio_dynomite.storage.rocksdb.cache import Cache
@@ -32,6 +34,10 @@ _SLOW_S = 0.0001
 """A read that takes longer has waited for the disk."""
 _WARY_A_WAIT, _WARY_MAX = 20, 1000
 """For each wait for the disk, so many walks are read ahead. Without waits, that only doubles their cost."""
+_CAREFUL, _STOP_S = 1000, 0.00025
+"""So many scripts are stopped for their reads, if one takes longer than this. Else stopping costs more."""
+_AVERAGED, _DOUBTS = 8, 200
+"""The batches that tell how long a read takes, and the waits of scripts after which it is measured again."""
 
 Used = list[tuple[Any, Use]]
 """Uses, each with its large body."""
@@ -43,7 +49,7 @@ class _Waiter:
     then: Callable[[], None]
     used: Callable[[], Used] | None
     """None: the elements were asked for."""
-    ranges: list[Range] | None = None
+    ranges: Iterable[Range] | None = None
     """None: it walks through no body, or has had its turn."""
     batches: int = 0
 
@@ -83,7 +89,16 @@ class Fetcher:
     fetched: int = 0
     wary: int = _WARY_MAX
     """How many more walks through large bodies are read ahead."""
+    careful: int = 0
+    """How many more scripts and SORTs ask for what they find, since one has waited for the disk."""
+    is_finding: Callable[[], bool] = lambda: False
+    """Whether such a request runs."""
+    draw: Draw | None = None
+    """The chance of commands, for the elements that they will draw."""
     ranges: Ranges = field(init=False)
+    _has_found: bool = False
+    """Whether such a request has read in this turn."""
+    _read_s: float = 2 * _STOP_S
     _batch_size: int = 1
     _unsent: list[Batch] = field(factory=list)
     _served: Collection[bytes] = ()
@@ -97,6 +112,7 @@ class Fetcher:
     def _watch(self) -> None:
         if self.reader is not None:
             self.reader.has_waited()  # from now on, it counts this turn's waits
+            self._has_found = self._has_found or self.is_finding()
 
     def when_read(self, ranges: Iterable[Range], then: Callable[[], None]) -> bool:
         """As in `Ranges`."""
@@ -146,7 +162,7 @@ class Fetcher:
             used = [(body, use) for body, use in used if not isinstance(use, Guess)]
         elif walks := [one for one in used if is_walk(*one)]:
             self.wary = max(self.wary - len(walks), 0)
-            waiter.ranges = [one for walk in walks for one in ranges_of(*walk)]
+            waiter.ranges = chain(*[ranges_of(*walk, self.draw) for walk in walks])
         return [entry for one in used for entry in entries_of(*one)]
 
     def _has_ranges(self, waiter: _Waiter) -> bool:
@@ -186,6 +202,10 @@ class Fetcher:
         """Note how often the turn has waited for the disk. Call it before the commit, which may wait too."""
         if self.reader is not None and (waits := self.reader.end_turn()):
             self._note_waits(waits)
+            if self._has_found:
+                self._read_s += _STOP_S / _DOUBTS
+                self.careful = _CAREFUL if self._read_s >= _STOP_S else 0
+        self._has_found = False
 
     def _note_waits(self, waits: int) -> None:
         self.wary = min(self.wary + waits * _WARY_A_WAIT, _WARY_MAX)
@@ -235,6 +255,9 @@ class Fetcher:
             self._served = ()
 
     def _adapt(self, count: int, took_s: float) -> None:
+        self._read_s += (took_s / count - self._read_s) / _AVERAGED
+        if self._read_s < _STOP_S:
+            self.careful = 0
         if took_s > 2 * _BATCH_S and took_s > count * _SLOW_S:
             self._batch_size = max(1, int(count * _BATCH_S / took_s))
         elif took_s < max(_BATCH_S, count * _SLOW_S / 2):

@@ -9,8 +9,9 @@ adding at an end writes one key, an index is found directly, and an insertion mo
 from collections.abc import Iterable, Iterator
 from itertools import chain
 
-from trio_dynomite.data.uses import Pop, Span
-from trio_dynomite.storage.rocksdb.disk import Area, Range
+from trio_dynomite.data.sequence import are_removed_singly
+from trio_dynomite.data.uses import Pop, Search, Span
+from trio_dynomite.storage.rocksdb.disk import CHUNK_MAX, FIRST_CHUNK, GROWTH, Area, Range
 from trio_dynomite.storage.rocksdb.opening import BLOCK_BYTES
 
 _MIDDLE = 1 << 62
@@ -69,6 +70,33 @@ class DiskSequence:
         span = use.within(len(self))
         keys = self._key(self.head + span.start), self._key(self.head + span.start + len(span))
         return [Range(*keys, len(span))] if len(span) > _AHEAD_MAX else []
+
+    def searched(self, use: Search) -> Iterator[Range]:
+        """Iterate over what a search reads, in the same chunks. Each depends on the one before."""
+        found: list[int] = []
+        depth, step = 0, _CHUNK if use.is_backwards else FIRST_CHUNK
+        while depth < min(len(self), use.within) and len(found) < use.number:
+            step = min(step, len(self) - depth)
+            first = self.tail - depth - step if use.is_backwards else self.head + depth
+            yield Range(self._key(first), self._key(first + step), step)
+            elements = enumerate(self._between(first, first + step), first - self.head)
+            matches = [index for index, element in elements if element == use.element]
+            found += matches[::-1] if use.is_backwards else matches
+            depth, step = depth + step, _CHUNK if use.is_backwards else min(step * GROWTH, CHUNK_MAX)
+        if use.shifts and depth < len(self):
+            yield from self.shifted(found[: use.number])
+
+    def shifted(self, indexes: list[int]) -> list[Range]:
+        """Return what is read to insert or remove elements at these indexes: the shorter side of each."""
+        size = len(self)
+        left = max([at + 1 for at in indexes if 2 * at <= size], default=0)
+        right = max([size - at for at in indexes if 2 * at >= size], default=0)
+        if not are_removed_singly(indexes, size):
+            left, right = size, 0
+        sides = (self.head, left), (self.tail - right, right)
+        return [
+            Range(self._key(first), self._key(first + count), count) for first, count in sides if count > 0
+        ]
 
     def _depths(self, pop: Pop) -> list[int]:
         """Return how far from the end a pop finds its elements: if it runs first, or after those that wait.

@@ -1,0 +1,173 @@
+"""The engine of a node on RocksDB. It lets scripts and SORT wait for what they find only as they run.
+
+Whoever submits a request has asked `Store.when_here` for what its arguments name. Here, a script asks again
+before each of its commands. If something is missing, the script is stopped and undone, and waits in its
+client's order, as for a storage server. Then it runs again. SORT asks for its patterns' keys before it runs.
+
+That costs time, and the native core cannot do it. So it begins when such a request has waited for the disk
+(`Fetcher.careful`). It only saves waiting: a request that may not wait any more reads within its turn.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from math import inf
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.commands.keys.sort import lookups
+from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.forwarding.forward import Forward
+from trio_dynomite.coordinator.requests.internal_commands import is_script, uses_of
+from trio_dynomite.coordinator.requests.request import Request
+from trio_dynomite.data.uses import Guess, Uses
+from trio_dynomite.errors import CommandError, UnreadableError
+from trio_dynomite.storage.reads import NOT_READ
+from trio_dynomite.storage.rocksdb.store import RocksStore
+
+if TYPE_CHECKING:
+    from trio_dynomite.commands.row import Row
+    from trio_dynomite.coordinator.requests.request import Caller
+    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.storage.keyspace import StoreKeyspace
+    from trio_dynomite.storage.rocksdb.fetching import Fetcher
+
+_STEPS_MAX = 128
+"""Later commands of a script do not stop it, since each stop repeats all that came before."""
+_PATIENCE = 1 / 2
+"""A request waits until this part of its time is left."""
+
+
+@define(eq=False)
+class _Run:
+    """One attempt of a request. Each question for storage is a **step**."""
+
+    keyspace: StoreKeyspace
+    then: Callable[[_Run], None]
+    passed: int
+    """The steps up to the one at which the last attempt has stopped."""
+    stamp: int = 0
+    """The last timestamp before it."""
+    steps: int = 0
+    is_stopped: bool = False
+
+    def must_stop(self, row: Row, args: list[bytes]) -> bool:
+        """Whether a command lacks anything. If so, that is fetched, and the attempt is undone."""
+        if not self.steps:
+            self.stamp = self.keyspace.clock.last
+        uses = (one for one in uses_of([args]) if not isinstance(one[1], Guess))
+        self.is_stopped = not (self._has(lambda: (row.keys(args), uses)) and self.has_lookups(row, args))
+        if self.is_stopped:
+            self.keyspace.clock.last = self.stamp  # else the client's node would wait for its effects
+        return self.is_stopped
+
+    def has_lookups(self, row: Row, args: list[bytes]) -> bool:
+        """Whether the keys of a SORT's patterns are here: those of BY, and then those of GET."""
+        if row.more_keys is None:
+            return True
+        self.keyspace.looked = NOT_READ
+        try:
+            return all(self._has(partial(lookups, self.keyspace, args, word)) for word in (b"BY", b"GET"))
+        except (CommandError, UnreadableError):
+            return True  # which the command will say, too
+
+    def _has(self, needs: Callable[[], tuple[list[bytes], Uses]]) -> bool:
+        self.steps += 1
+        if not self.passed <= self.steps <= _STEPS_MAX:
+            return True
+        keys, uses = needs()
+        if self.steps == self.passed:  # storage lets its waiter ask once more, which is not for the next step
+            self.keyspace.store.when_here(keys, lambda: None)
+            return True
+        return self.keyspace.store.when_here(keys, partial(self.then, self), uses)
+
+
+@define(eq=False)
+class DiskEngine(Engine):
+    """An engine whose store reads records from a disk."""
+
+    _fetcher: Fetcher = field(init=False)
+    _held: dict[_Run, Forward] = field(factory=dict, init=False)
+    _is_sorting: bool = field(default=False, init=False)
+
+    def __attrs_post_init__(self) -> None:
+        Engine.__attrs_post_init__(self)
+        assert isinstance(self.store, RocksStore)
+        self._fetcher = fetcher = self.store.fetcher
+        fetcher.draw, fetcher.is_finding = self.keyspace.rng.randrange, self._is_finding
+
+    def _is_finding(self) -> bool:
+        scripts = self.keyspace.scripts
+        return self._is_sorting or (scripts is not None and scripts.is_running)
+
+    def may_wait_for_disk(self, row: Row, args: list[bytes]) -> bool:
+        """As in `Router`. With several routes, `multi_key/gather.py` fetches the keys of SORT."""
+        if row.has_one_key or not self._fetcher.careful:
+            return False
+        return is_script(row, args) if row.more_keys is None else len(self.table.routes) == 1
+
+    def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Route a command to `route`, and hold it if it lacks something there."""
+        if row.has_one_key:
+            return Engine.submit_to(self, route, row, args, caller)
+        if not (self.may_wait_for_disk(row, args) and self._may_hold(route, row, caller)):
+            return self._submit_now(route, row, args, caller)
+        passed = caller.steps if isinstance(caller, Forward) and caller.args is args else 0
+        self._fetcher.careful -= not passed
+        run = _Run(self.keyspace, self._go_on, passed)
+        if row.more_keys is None:
+            reply = self._try_script(run, route, row, args, caller)
+            if not run.is_stopped:
+                return reply
+        elif run.has_lookups(row, args):
+            return self._submit_now(route, row, args, caller)
+        self._held[run] = request = self.forwarder.hold(route, row, args, caller)
+        request.steps = run.steps
+        if request.lane is not None:
+            request.lane.waits_here += (request,)  # later ones may be in the lane already
+        return None
+
+    def _submit_now(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        before, self._is_sorting = self._is_sorting, row.more_keys is not None
+        try:
+            return Engine.submit_to(self, route, row, args, caller)
+        finally:
+            self._is_sorting = before
+
+    def _try_script(
+        self, run: _Run, route: Route, row: Row, args: list[bytes], caller: Caller
+    ) -> bytes | None:
+        self.keyspace.scripts.must_stop = run.must_stop
+        try:
+            return Engine.submit_to(self, route, row, args, caller)
+        finally:
+            self.keyspace.scripts.must_stop = None
+
+    def _may_hold(self, route: Route, row: Row, caller: Caller) -> bool:
+        """Whether a request would run here now, and could wait without losing its place or its time."""
+        lanes = caller.lanes
+        if row.write:
+            is_next = route.is_ready and lanes is not None and not (lanes and lanes.hold(route))
+        else:  # a quorum read cannot be stopped once it has begun
+            is_next = route.serves and not (lanes and lanes.hold_read(route))
+            is_next &= row.more_keys is not None or not caller.read_level
+        has_deadline = lanes is not None and row.write and lanes.until_ms != inf
+        is_late = isinstance(caller, Request) and self._is_late(caller)
+        return is_next and not (has_deadline or is_late or self.load.is_high)
+
+    def _is_late(self, request: Request) -> bool:
+        limit_s = self.turn.mono_s + _PATIENCE * self.deadlines.request_timeout_s
+        return 0 < request.deadline_s < limit_s
+
+    def _go_on(self, run: _Run) -> None:
+        request = self._held.pop(run, None)
+        if request is not None and request.is_waiting:
+            self.written_keys.run_late(request.waiter, request.resume)
+
+    def tick(self) -> None:
+        """Do the periodic work, and run the requests that would time out if they waited on."""
+        for run in [run for run, request in self._held.items() if self._is_late(request)]:
+            self._go_on(run)
+        Engine.tick(self)
