@@ -59,6 +59,11 @@ def pytest_exception_interact(node: pytest.Item | pytest.Collector) -> None:
         _limit(node)
 
 
+def pytest_sessionstart() -> None:
+    """Nearly all that pytest imports and collects will stay, so a search for garbage is wasted."""
+    gc.disable()
+
+
 def pytest_collection_finish() -> None:
     """The collector need not look at all modules and tests again and again.
 
@@ -66,6 +71,7 @@ def pytest_collection_finish() -> None:
     gc.collect()
     gc.freeze()
     gc.set_threshold(200_000, 4, 4)
+    gc.enable()
 
 
 @pytest.fixture
