@@ -14,6 +14,7 @@ import subprocess
 import sys
 import sysconfig
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from hashlib import sha1
 from importlib.util import find_spec
 from itertools import repeat
@@ -100,6 +101,19 @@ def build(folder: Path) -> None:
     """Compile the modules that are out of date into `folder`. Raises RuntimeError in the compiler's words."""
     if why := obstacle() or (None if compiler() else "there is no C compiler"):
         raise RuntimeError(why)
+    import fcntl  # not every system has it
+
+    lock = os.open(folder, os.O_RDONLY)
+    try:
+        # Of two installations at the same time, the second finds everything compiled.
+        with suppress(OSError):  # some network file systems lock no directories
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        _build_stale(folder)
+    finally:
+        os.close(lock)
+
+
+def _build_stale(folder: Path) -> None:
     stale = {}
     for source in sorted(SOURCES.glob("*.pyx"), key=lambda path: path.stat().st_size, reverse=True):
         mark = checksum(source)
