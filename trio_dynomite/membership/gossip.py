@@ -169,7 +169,8 @@ class Gossip:
         if has_news or self.names.claims or self.outbox.datagrams:
             return self.now_s
         dates = [self.prober.due_s, self._drop_at_s]
-        dates += [suspicion.due_s(self.settings.probe_timeout_s) for suspicion in table.suspicions.values()]
+        for suspicion in table.suspicions.values():
+            dates.append(suspicion.due_s(self.settings.probe_timeout_s))
         if table.has_others or self.seeds:
             dates.append(self._exchange_at_s)
         if table.dead or self.seeds:
@@ -194,14 +195,15 @@ class Gossip:
 
     def _detect_pause(self, now_s: float) -> None:
         """Detect that this node was paused: it was not called for long, though work was due."""
-        lapse_s, late_s = now_s - self.now_s, now_s - self.due_s
+        lapse_s, interval_s = now_s - self.now_s, self.settings.interval_s
+        was_paused = lapse_s > interval_s and now_s - self.due_s > interval_s / 2
         self.now_s = max(now_s, self.now_s)
-        if lapse_s <= self.settings.interval_s or late_s <= self.settings.interval_s / 2:
+        if not was_paused:
             return
         self.prober.skip()
-        self.table.health.missed(min(3, int(lapse_s / self.settings.interval_s)))
+        self.table.health.missed(min(3, int(lapse_s / interval_s)))
         for suspicion in self.table.suspicions.values():
-            suspicion.pause(lapse_s, now_s + 2 * self.settings.interval_s)
+            suspicion.pause(lapse_s, now_s + 2 * interval_s)
 
     def _suspect(self, name: str, now_s: float) -> None:
         """Suspect a member whose probe failed, or confirm the suspicion, and notify the member itself."""

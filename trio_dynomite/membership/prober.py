@@ -112,15 +112,16 @@ class Prober:
     @property
     def due_s(self) -> float:
         """The time at which a tick has work."""
-        dates = [relay.ends_at_s if relay.is_nacked else relay.nack_at_s for relay in self._relays.values()]
         probe = self.probe
         if probe is None:
-            dates.append(self.next_s if self.table.has_others else inf)
+            due_s = self.next_s if self.table.has_others else inf
         elif probe.is_answered:
-            dates.append(max(self.next_s, probe.ends_at_s))
+            due_s = max(self.next_s, probe.ends_at_s)
         else:
-            dates.append(probe.ask_at_s if probe.asked < 0 else probe.ends_at_s)
-        return min(dates)
+            due_s = probe.ask_at_s if probe.asked < 0 else probe.ends_at_s
+        for relay in self._relays.values():
+            due_s = min(due_s, relay.ends_at_s if relay.is_nacked else relay.nack_at_s)
+        return due_s
 
     def start_early(self, now_s: float) -> None:
         """Start the next probe now if at least half of the interval has passed, since this node is awake."""

@@ -227,8 +227,10 @@ class Server:
     @property
     def due_s(self) -> float:
         """When a tick has something to do, as far as is known now; what has passed: at the next chance."""
-        dates = [self.engine.due_s, *[alarm[0] for alarm in self._alarms[:1]]]
-        return min([*dates, self.pause.until_s] if self.pause.is_on else dates)
+        due_s = self.engine.due_s
+        if self._alarms:
+            due_s = min(due_s, self._alarms[0][0])
+        return min(due_s, self.pause.until_s) if self.pause.is_on else due_s
 
     def tick(self) -> None:
         """Called a few times a second, inside a turn."""

@@ -91,6 +91,10 @@ class HintQueue:
     def __len__(self) -> int:
         return len(self._keys) + len(self._flushes) + self._old + len(self._flushes_taken)
 
+    def __bool__(self) -> bool:
+        # Asked for each peer after every turn.
+        return bool(self._keys or self._flushes or self._first or self._taken or self._flushes_taken)
+
     @property
     def _old(self) -> int:
         return len(self._first) + len(self._taken)

@@ -74,15 +74,16 @@ class Rhythm:
     def due_s(self) -> float:
         """When the roster has work again; a past time means as soon as possible."""
         roster = self.roster
-        peers = roster.awake
         if roster.own.state is not NodeState.NORMAL or not roster.own.has_all_data:
             return 0.0
-        if roster.delivery.is_on and any([p.is_open and p.hints for p in peers]):
-            return 0.0
-        if any([p.needs_sync for p in peers]):
-            return 0.0
+        delivers, leased_s = roster.delivery.is_on, inf
+        for peer in roster.awake:
+            if (delivers and peer.is_open and peer.hints) or peer.needs_sync:
+                return 0.0
+            if peer.grants_lease and peer.leased_s < leased_s:
+                leased_s = peer.leased_s
         if not roster.peers and not roster.strangers:
             return inf
         # Frequent ticks show whether this node itself was paused, before it declares peers down.
-        dates = [self._ticked_s + roster.settings.down_after_s / 4, self._next_s(roster.turn.mono_s)]
-        return min(dates + [peer.leased_s + self.lease_s for peer in peers if peer.grants_lease])
+        tick_s = self._ticked_s + roster.settings.down_after_s / 4
+        return min(tick_s, self._next_s(roster.turn.mono_s), leased_s + self.lease_s)

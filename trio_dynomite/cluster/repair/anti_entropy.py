@@ -122,11 +122,12 @@ class AntiEntropy:
     @property
     def is_under_way(self) -> bool:
         """Whether a tick advances anything. Periodic comparisons can wait for the next tick."""
-        if 0 < min(self.interval_s or 1.0, self.tombstones.pause_s or 1.0) < 1.0:
+        if 0 < self.interval_s < 1.0 or 0 < self.tombstones.pause_s < 1.0:
             return True
-        is_wanted = any([wanted.peer.is_serving and wanted.peer.synced for wanted in self.urgent.values()])
+        if self.urgent and any([one.peer.is_serving and one.peer.synced for one in self.urgent.values()]):
+            return True
         is_busy = self.tombstones.is_busy or self.handoff.is_busy or self._may_complete_sums
-        return self.comparison is not None or is_wanted or is_busy
+        return self.comparison is not None or is_busy
 
     def tick(self) -> None:
         """Continue the comparison, or begin the next one when it is due."""

@@ -632,9 +632,11 @@ class Blocking:
     @property
     def due_s(self) -> float:
         """When the next timeout is due, or the next reservation of a key ends."""
-        entries = (*self._of_peers.values(), *self._reserved)
-        held = [entry.held_until_s for entry in entries if entry.held_until_s > 0]
-        return min([entry[0] for entry in self._deadlines[:1]] + held, default=inf)
+        due_s = self._deadlines[0][0] if self._deadlines else inf
+        for entry in (*self._of_peers.values(), *self._reserved):
+            if 0 < entry.held_until_s < due_s:
+                due_s = entry.held_until_s
+        return due_s
 
     def tick(self) -> None:
         """End timeouts, and reservations of nodes that did not answer."""

@@ -165,7 +165,7 @@ class Doubts:
     @property
     def is_busy(self) -> bool:
         """Whether there is a doubt, and a replica to ask."""
-        return any([peer.is_open for doubt in self.open for peer in self._judges(doubt)])
+        return bool(self.open) and any([peer.is_open for doubt in self.open for peer in self._judges(doubt)])
 
     def _hold_links(self) -> None:
         for doubt in self.open:
