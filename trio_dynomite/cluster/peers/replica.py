@@ -215,11 +215,11 @@ class Replica:
     def _slots(self, is_wanted: Callable[[Placement], bool]) -> list[int]:
         """Return the slots of the ranges whose replicas are wanted."""
         slot_of = self.own.view.partitioner.slot_of_position
-        found: set[int] = set()
-        for range_ in self.own.view.ranges:
-            if is_wanted(range_.placement):
-                found.update(range(slot_of(range_.first), slot_of(range_.last) + 1))
-        return sorted(found)
+        wanted = [one for one in self.own.view.ranges if is_wanted(one.placement)]
+        found: list[int] = []
+        for first, last in sorted([(slot_of(one.first), slot_of(one.last)) for one in wanted]):
+            found += range(max(first, found[-1] + 1) if found else first, last + 1)  # ranges can share a slot
+        return found
 
     def digest_of(self, keys: bytes | list[bytes], *, is_mixed: bool = True) -> int:
         """Return the digest of a key's record, or of several keys' records together; or UNREADABLE."""

@@ -11,7 +11,8 @@ than a page, is read part by part (`parts.py`).
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import islice, starmap
+from itertools import compress, count, islice, starmap
+from operator import ne
 from typing import TYPE_CHECKING
 
 from attrs import define
@@ -140,7 +141,7 @@ class SyncPage:
         """Iterate over the places of the slots that differ."""
         asked = self.asked
         both = zip(self.store.slot_digests(asked.slots, is_mixed=asked.is_mixed), asked.digests, strict=True)
-        return (at for at, (ours, theirs) in enumerate(both) if ours != theirs)
+        return compress(count(), starmap(ne, both))
 
     def _parts_for(self, at: int) -> int:
         """Like `parts_for`. A slot is also divided if its records would make a page too long."""

@@ -123,7 +123,7 @@ class Work:
         now.peers = [sync.peer.name for sync in syncs]
         # Each peer is asked for all slots, starting at a different one. When one has sent its part, the
         # others find it already there.
-        now.slots = len({slot for sync in syncs for slot in sync.slots})
+        now.slots = len(set[int]().union(*[sync.slots for sync in syncs]))
         left = sum([sync.slots_left for sync in syncs]) / max(1, sum([len(sync.slots) for sync in syncs]))
         now.left = round(now.slots * left)
         now.records = max(now.records, sum([sync.records for sync in syncs]))
