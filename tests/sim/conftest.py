@@ -12,3 +12,10 @@ def all_slots() -> None:
 def _slots(request: pytest.FixtureRequest) -> None:
     if "all_slots" not in request.fixturenames:
         request.getfixturevalue("few_slots")
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Storms take longest. They come first, so that all workers end together."""
+    items.sort(
+        key=lambda item: not item.nodeid.startswith(("tests/sim/test_storms", "tests/sim/test_planted"))
+    )
