@@ -92,6 +92,14 @@ def hold_ports() -> Iterator[HoldPorts]:
 
 
 @pytest.fixture
+def frozen_again() -> Iterator[None]:
+    """For tests that call `gc.unfreeze`, or each later collection would look at all modules and tests."""
+    yield
+    gc.collect()
+    gc.freeze()
+
+
+@pytest.fixture
 def few_slots() -> Iterator[None]:
     """Stores have 64 slots instead of 16384.
 
