@@ -26,6 +26,7 @@ NOT_PURE = {
     "storage.folder": "looks at the files in a node's directory",
     "storage.last_run": "the note on how a node's last run ended",
     "storage.rocksdb.backups": "the task that makes backups, and their directories",
+    "storage.rocksdb.copying": "the task that makes the backups of a Redis",
     "storage.rocksdb.tidying": "the task that compacts what was deleted, in a thread",
     "storage.rocksdb.reading": "the threads that read records",
     "storage.rocksdb.name_lists": "the temporary file for the names of a huge slot",

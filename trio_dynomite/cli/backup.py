@@ -124,7 +124,7 @@ def folders(path: str, saved: Sequence[Saved], base_port: int | None) -> dict[st
         return {}
     found, chosen = {}, settings(path, base_port=base_port)
     for each in saved:
-        if each.engine == "rocksdb":
+        if each.engine == "rocksdb" or (each.engine == "redis" and chosen.rocksdb.backup_every):
             folder = Path(chosen.rocksdb.backup_path, each.node)
             found[each.node] = str(max(backups_in(folder), default=folder))
         elif not each.failure:

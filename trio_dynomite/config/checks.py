@@ -67,14 +67,20 @@ def check_storage(storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:
         yield ("storage", "snapshot_every"), f"{_must_be_zero(engines)}: snapshots are of what is in memory"
 
 
-def check_backups(rocksdb: RocksDB, storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:
-    """Check that some node makes the backups that are scheduled."""
-    engines = _engines(storage, nodes)
-    if rocksdb.backup_every and kinds.ROCKSDB not in engines:
+def check_backups(
+    rocksdb: RocksDB, storage: Storage, redis: Redis, nodes: Numbered = ()
+) -> Iterator[Problem]:
+    """Check that some node makes the backups that are scheduled, and can."""
+    engines, where = _engines(storage, nodes), ("rocksdb", "backup_every")
+    copies = kinds.REDIS in engines and redis.stamps
+    if rocksdb.backup_every and copies and find_spec("rocksdict") is None:
+        yield where, f"backups of a Redis need the package rocksdict: {_installs('rocksdict')}"
+    elif rocksdb.backup_every and not copies and kinds.ROCKSDB not in engines:
         how = (
             "set storage.snapshot_every" if kinds.MEMORY in engines else "use the storage server's own tools"
         )
-        yield ("rocksdb", "backup_every"), f"{_must_be_zero(engines)}: only RocksDB has such backups; {how}"
+        why = "only RocksDB and Redis with timestamps have such backups"
+        yield where, f"{_must_be_zero(engines)}: {why}; {how}"
 
 
 def _must_be_zero(engines: set[str]) -> str:

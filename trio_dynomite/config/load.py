@@ -146,7 +146,7 @@ _CHECKS: tuple[tuple[Callable[..., Iterable[Problem]], tuple[str, ...]], ...] = 
     (checks.check_timeouts, ("timeouts",)),
     (checks.check_storage, ("storage", "nodes")),
     (checks.check_rocksdb, ("rocksdb",)),
-    (checks.check_backups, ("rocksdb", "storage", "nodes")),
+    (checks.check_backups, ("rocksdb", "storage", "redis", "nodes")),
     (checks.check_memory, ("storage", "limits", "nodes")),
     (checks.check_repair, ("repair", "storage", "nodes")),
     (checks.check_servers, ("storage", "redis", "memcached", "nodes")),

@@ -55,6 +55,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
     from trio_dynomite.node.storage_session import StorageSession
     from trio_dynomite.storage.rocksdb.backups import Backups
+    from trio_dynomite.storage.rocksdb.copying import Copies
     from trio_dynomite.storage.rocksdb.syncing import Syncing
     from trio_dynomite.storage.rocksdb.tidying import Tidying
     from trio_dynomite.storage.servers.managed import ManagedServer
@@ -88,6 +89,8 @@ class NodeProcess:
     """The server that keeps its records, if it does not keep them itself."""
     disk_tasks: tuple[Syncing, Tidying, Backups] | None = field(init=False)
     """Of a RocksDB."""
+    copies: Copies | None = field(init=False)
+    """The backups of a Redis."""
     services: Services = field(init=False)
     """All tasks of the running node."""
     supervisors: Supervisors = field(init=False)
@@ -128,7 +131,8 @@ class NodeProcess:
             engine.roster.unsaved.save = self.snapshots.want
         self.storage = self._make_storage()
         self.disk_tasks = store_factory.make_disk_tasks(settings, engine, self.hub.turn)
-        server.snapshots = self.disk_tasks[2] if self.disk_tasks else self.snapshots
+        self.copies = store_factory.make_copies(settings, engine, self.hub.turn)
+        server.snapshots = self.disk_tasks[2] if self.disk_tasks else self.snapshots or self.copies
         self._make_connections()
         raw.on_state, engine.roster.identity.on_taken = self._on_state, self._on_taken
         engine.moves.on_plan = self._on_plan
@@ -260,6 +264,8 @@ class NodeProcess:
             start_soon("disk syncing", syncing.run)
             start_soon("disk tidying", tidying.run)
             start_soon("backups", backups.run)
+        if self.copies is not None:
+            start_soon("backups", self.copies.run)
         if self.certificates is not None:
             start_soon("client handshakes", self.handshakes.run)
             start_soon("peer handshakes", self.peer_handshakes.run)

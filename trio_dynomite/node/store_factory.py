@@ -16,7 +16,7 @@ from contextlib import suppress
 from functools import partial
 from operator import attrgetter
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import attrs
 
@@ -38,6 +38,7 @@ from trio_dynomite.topology.partitioner import Partitioner
 
 if TYPE_CHECKING:
     from trio_dynomite.storage.rocksdb.backups import Backups
+    from trio_dynomite.storage.rocksdb.copying import Copies
     from trio_dynomite.storage.rocksdb.reading import Reading
     from trio_dynomite.storage.rocksdb.syncing import Syncing
     from trio_dynomite.storage.rocksdb.tidying import Tidying
@@ -242,15 +243,37 @@ def make_disk_tasks(
 
     store = engine.store
     assert isinstance(store, RocksStore)
-    backups = Backups(
-        store=store,
-        folder=backups_of(settings, engine.node.name),
-        kept=settings.rocksdb.backups,
-        every_s=settings.rocksdb.backup_every or math.inf,
-        max_age_s=settings.rocksdb.backup_max_age,
-        is_complete=lambda: engine.roster.has_served and engine.own.has_all_data,
-        ids=lambda: {engine.roster.identity.data, *engine.roster.identity.founders},
-        turn=turn,
-        log=log_event,
+    return Syncing(store, turn), Tidying(store.disk), Backups(store=store, **_series(settings, engine, turn))
+
+
+def make_copies(
+    settings: Settings, engine: Engine, turn: Callable[[Callable[[], None]], object]
+) -> Copies | None:
+    """Make the task for the backups of a Redis; None if none are scheduled, since they need rocksdict."""
+    if settings.storage.engine != kinds.REDIS or settings.is_passthrough or not settings.rocksdb.backup_every:
+        return None
+    from trio_dynomite.storage.rocksdb.copying import Copies
+
+    return Copies(
+        store=engine.store,
+        partitioner=engine.table.view.partitioner.fingerprint,
+        ring=lambda: engine.table.view.ring,
+        reserve=settings.storage.reserve,
+        **_series(settings, engine, turn),
     )
-    return Syncing(store, turn), Tidying(store.disk), backups
+
+
+def _series(
+    settings: Settings, engine: Engine, turn: Callable[[Callable[[], None]], object]
+) -> dict[str, Any]:
+    """Return the arguments that all backups have."""
+    return {
+        "folder": backups_of(settings, engine.node.name),
+        "kept": settings.rocksdb.backups,
+        "every_s": settings.rocksdb.backup_every or math.inf,
+        "max_age_s": settings.rocksdb.backup_max_age,
+        "is_complete": lambda: engine.roster.has_served and engine.own.has_all_data,
+        "ids": lambda: {engine.roster.identity.data, *engine.roster.identity.founders},
+        "turn": turn,
+        "log": log_event,
+    }

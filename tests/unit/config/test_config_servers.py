@@ -170,9 +170,13 @@ def test_plain_cache_needs_redis_and_weak_levels(file: File) -> None:
 
 
 @pytest.mark.parametrize(("engine", "advice"), [("redis", "own tools"), ("memory", "storage.snapshot_every")])
-def test_scheduled_backups_need_a_node_with_rocksdb(file: File, engine: str, advice: str) -> None:
+def test_scheduled_backups_need_a_node_that_makes_them(file: File, engine: str, advice: str) -> None:
     text = '[rocksdb]\nbackup_every = "1d"\n' + node("a", storage=engine)
+    if engine == "redis":
+        assert file.load(text).rocksdb.backup_every == 86400
+        text = '[storage]\nengine = "redis"\n[redis]\nstamps = false\n' + text
 
     with pytest.raises(ConfigError, match=f"rocksdb.backup_every.*must be 0 with .*'{engine}'.*{advice}"):
         file.load(text)
-    assert file.load(text + node("b", 2000, rack="r2", storage="rocksdb")).rocksdb.backup_every == 86400
+    if engine == "memory":
+        assert file.load(text + node("b", 2000, rack="r2", storage="rocksdb")).rocksdb.backup_every == 86400

@@ -25,6 +25,8 @@ def restore(settings: Settings, node: str, source: str | None) -> tuple[Path, Pa
     engine = settings.engine_of(settings.node(node))
     if engine != kinds.ROCKSDB:
         how = "only a RocksDB has backups. A snapshot is copied back as a file (docs/storage.md)"
+        if engine == kinds.REDIS:
+            how = "the backups of a Redis are restored with `trio-dynomite import` (docs/storage.md)"
         raise _refused("storage.engine", f"is {engine!r}: {how}")
     target = store_factory.folder_of(settings, node)
     backup = _newest(settings, node) if source is None else Path(source)

@@ -58,6 +58,8 @@ def _found(session: Session, name: str) -> Saver:
         if not able.is_in_memory:
             where = "on disk already" if able.outlives_node else "on a server"
             why = f"with storage.engine {storage.engine!r} everything is {where}"
+        if storage.engine == "redis" and not session.server.settings.is_passthrough:
+            why += ", and rocksdb.backup_every is 0"
         raise CommandError(f"ERR {name} is not supported: {why}")
     return snapshots
 

@@ -69,12 +69,11 @@ def open_backup(path: Path) -> Iterator[tuple[RocksStore, str]]:
 
 
 @define(eq=False, kw_only=True)
-class Backups(Saver):
-    """Makes the backups of one store."""
+class Series(Saver):
+    """The backups of one node: when they are due, and which are kept."""
 
     what: ClassVar[str] = "backup"
     failures: ClassVar[type[Exception]] = Exception  # RocksDB's errors have no type of their own
-    store: RocksStore
     folder: Path
     kept: int
     max_age_s: float = 0.0
@@ -111,6 +110,32 @@ class Backups(Saver):
         while not self.is_due(time.time_ns() // 1_000_000):
             await trio.sleep(_LOOK_S)
 
+    def next_path(self, time_ms: int) -> Path:
+        """Return the path of a new backup, and remove what is left of interrupted ones."""
+        self.folder.mkdir(parents=True, exist_ok=True)
+        for left in self.folder.glob(f"*Z{_UNFINISHED}"):
+            shutil.rmtree(left, ignore_errors=True)
+        return next_backup(self.folder, time_ms)
+
+    def unfinished(self, path: Path) -> Path:
+        """Return the name that a backup has until it is complete."""
+        return path.with_name(path.name + _UNFINISHED)
+
+    def finish(self, made: Path, path: Path, ids: Iterable[int]) -> None:
+        """Move a complete database to `path`, and remove the oldest backups."""
+        write_last_run(made, "rocksdb", BEHIND)
+        write_ids(made, ids)
+        _move(made, path)
+        for old in series_in(self.folder)[: -self.kept] if self.is_complete() else ():
+            shutil.rmtree(old)
+
+
+@define(eq=False, kw_only=True)
+class Backups(Series):
+    """Makes the backups of a RocksDB."""
+
+    store: RocksStore
+
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Make a checkpoint in a thread."""
         if self.store.damage:  # it would replace the good ones, and be restored as the newest
@@ -120,18 +145,13 @@ class Backups(Saver):
         return {"path": str(path)}
 
     def _make(self, database: Any, time_ms: int, ids: Iterable[int]) -> Path:
-        self.folder.mkdir(parents=True, exist_ok=True)
-        beside, path = Path(database.path() + _BESIDE), next_backup(self.folder, time_ms)
+        beside, path = Path(database.path() + _BESIDE), self.next_path(time_ms)
         self._remove_unfinished(beside)
         try:
             self._checkpoint(database, beside)
-            write_last_run(beside, "rocksdb", BEHIND)
-            write_ids(beside, ids)
-            _move(beside, path)
+            self.finish(beside, path, ids)
         finally:
             self._remove_unfinished(beside)
-        for old in series_in(self.folder)[: -self.kept] if self.is_complete() else ():
-            shutil.rmtree(old)
         return path
 
     def _remove_unfinished(self, beside: Path) -> None:

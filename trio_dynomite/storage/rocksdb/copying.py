@@ -1,0 +1,114 @@
+"""Back up the records of a Redis: the node copies them into a new RocksDB, a few slots at a time.
+
+The result has the format of every other backup, so `import` merges it into any cluster. The server's own
+files would not do: an external server keeps them elsewhere, and only a node can merge their timestamps.
+
+Each slot is of one moment, but the whole is not. Journals come first (`coordinator/loans/`): a transaction
+that has left its journal by then is in its keys.
+"""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from typing import Any
+
+import trio
+from attrs import define
+
+from trio_dynomite.data.effect import pack_record, unpack_record
+from trio_dynomite.errors import NoRoomError
+from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.rocksdb.backups import Series
+from trio_dynomite.storage.rocksdb.opening import Tuning
+from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
+from trio_dynomite.storage.store import Store
+
+_FOR_WRITING = Tuning(cache=32 << 20, write_buffer=8 << 20, open_files=64)
+_RECORDS_A_STEP, _SLOTS_A_STEP = 100, 256
+_STALL_S = 0.01
+
+Copy = tuple[int, int, int, list[tuple[bytes, Any]]]
+"""A slot, its floor and cutoff, and its packed records."""
+
+
+@define(eq=False, kw_only=True)
+class Copies(Series):
+    """Makes the backups of a store on a server."""
+
+    store: Store
+    partitioner: str
+    ring: Callable[[], object]
+    """Returns the present ring. After a change, the node may delete slots that a backup claims to have."""
+    reserve: int
+    """Bytes that must stay free on the disk."""
+
+    async def make(self, time_ms: int) -> dict[str, Any]:
+        """Copy all slots."""
+        ids, path = self.ids(), await trio.to_thread.run_sync(self.next_path, time_ms)
+        unfinished = self.unfinished(path)
+        try:
+            slot_of = self.store.slot_of
+            target = open_store(
+                str(unfinished), slot_of, self.partitioner, tuning=_FOR_WRITING, cache_bytes=0, has_core=False
+            )
+            with closing(target):
+                await self._fill(target)
+            if target.disk.error is not None:  # of the last commit
+                raise OSError(target.disk.error)
+            await trio.to_thread.run_sync(self.finish, unfinished, path, ids)
+        finally:
+            shutil.rmtree(unfinished, ignore_errors=True)
+        return {"path": str(path)}
+
+    async def _fill(self, target: RocksStore) -> None:
+        store, ring = self.store, self.ring()
+        target.keep_identity(store.identity)
+        target.keep_members(store.members)
+        target.keep_libraries(store.libraries)
+        for slots in self._steps():
+            copies = await self._read(slots)
+            if self.ring() != ring:
+                raise RuntimeError("the ring has changed meanwhile")
+            self._write(target, copies)
+            while target.disk.stall_s() > _STALL_S:
+                await trio.sleep(_STALL_S)
+
+    def _steps(self) -> Iterator[list[int]]:
+        first = sorted(self.store.hidden.slots)
+        slots, at = list(dict.fromkeys([*first, *range(SLOTS)])), 0
+        while some := self.store.leading(slots[at : at + _SLOTS_A_STEP], _RECORDS_A_STEP):
+            at += len(some)
+            yield some
+
+    async def _read(self, slots: list[int]) -> list[Copy]:
+        store, copies, is_read = self.store, list[Copy](), trio.Event()
+
+        def read() -> None:
+            for slot in slots:
+                records = [(key, pack_record(record)) for key, record in store.walk(slot)]
+                copies.append((slot, store.floors[slot], store.cutoffs[slot], records))
+            is_read.set()
+
+        def begin() -> None:
+            if store.when_open(slots, read):
+                read()
+
+        self.turn(begin)
+        await is_read.wait()
+        return copies
+
+    def _write(self, target: RocksStore, copies: list[Copy]) -> None:
+        if (free := shutil.disk_usage(self.folder).free) < self.reserve:
+            raise NoRoomError(f"{free} bytes are free, fewer than storage.reserve ({self.reserve})")
+        for slot, floor, cutoff, records in copies:
+            if floor:
+                target.flush(slot, slot, floor)
+            if cutoff:
+                target.set_cutoff(slot, cutoff)
+            for key, packed in records:
+                target.set(slot, key, unpack_record(packed))
+        target.commit()
+        if target.disk.error is not None:
+            raise OSError(target.disk.error)
