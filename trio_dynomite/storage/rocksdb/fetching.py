@@ -203,7 +203,7 @@ class Fetcher:
         if self.reader is not None and (waits := self.reader.end_turn()):
             self._note_waits(waits)
             if self._has_found:
-                self._read_s += _STOP_S / _DOUBTS
+                self._read_s += waits * _STOP_S / _DOUBTS
                 self.careful = _CAREFUL if self._read_s >= _STOP_S else 0
         self._has_found = False
 
