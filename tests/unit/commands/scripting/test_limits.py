@@ -166,8 +166,6 @@ CATCHERS = [
     "load(greedy)",
     "loadstring(('a = function() end '):rep(4e4))",
     "pcall(string.rep, 'x', 1e7)",
-    "pcall(error, 'not enough memory', 0) pcall(greedy)",
-    "xpcall(function() error('not enough memory', 0) end, greedy)",
 ]
 
 
@@ -182,31 +180,6 @@ def test_a_script_cannot_catch_its_lack_of_memory(
     assert b"not enough memory" in reply
     assert node.ks.get(b"k") is None
     assert node.eval("return select(2, pcall(error, 'own', 0))") == b"$3\r\nown\r\n"
-
-
-@pytest.mark.parametrize(
-    "catcher",
-    [
-        "pcall(error, text, 0)",
-        "pcall(assert, false, text)",
-        "pcall(string.gsub, 'a', 'a', fail)",
-        "pcall(coroutine.wrap(fail))",
-        "xpcall(fail, tostring)",
-        "xpcall(error, function() return text end)",
-        "coroutine.resume(coroutine.create(fail))",
-    ],
-)
-def test_a_script_can_catch_its_own_words_about_memory(node: Node, catcher: str) -> None:
-    fail = "local text = 'not enough memory' local function fail() error(text, 0) end"
-    assert node.eval(f"{fail} return select(2, {catcher})").endswith(b"\r\nnot enough memory\r\n")
-
-
-def test_a_script_that_ends_with_such_words_does_not_let_the_next_catch_them(
-    make_node: Callable[..., Node],
-) -> None:
-    node = make_node(memory_max=4 << 20)
-    assert node.eval("error('not enough memory', 0)").startswith(b"-ERR not enough memory")
-    assert b"not enough memory" in node.eval("pcall(string.rep, 'x', 1e7) return 1")
 
 
 def test_arguments_that_need_more_than_there_is_are_refused(make_node: Callable[..., Node]) -> None:

@@ -69,7 +69,6 @@ function base.load(...)
   local ok, source = xpcall(function() return all_of(reader) end, box.error_handler)
   if not ok then
     box.check_memory(source)
-    box.own_error(nil)
     return nil, source
   end
   return compiled(source, name or '=(load)')
@@ -117,7 +116,6 @@ end
 local function caught(ok, ...)
   if not ok then
     box.check_memory((...))
-    box.own_error(nil)
     box.check_time()
   end
   return ok, ...
@@ -186,8 +184,7 @@ function base.xpcall(...)
     if box.is_stopped() then
       return problem
     end
-    box.own_error(nil)  -- the handler may run out of memory
-    return box.own_error(handler(problem))
+    return handler(problem)
   end))
 end
 
@@ -207,7 +204,7 @@ end
 local function make_globals(is_eval)
   local globals = {}
   for _, name in ipairs {
-    'assert', 'gcinfo', 'ipairs', 'rawequal', 'select', 'tonumber', 'tostring', 'type', '_VERSION',
+    'assert', 'error', 'gcinfo', 'ipairs', 'rawequal', 'select', 'tonumber', 'tostring', 'type', '_VERSION',
   } do
     globals[name] = lua[name]
   end

@@ -8,7 +8,7 @@ local box = ...
 
 local error, getmetatable, next, pairs, pcall, rawget, rawset, select, setmetatable =
   error, getmetatable, next, pairs, pcall, rawget, rawset, select, setmetatable
-local assert, tonumber, tostring, type, unpack = assert, tonumber, tostring, type, unpack
+local tonumber, tostring, type, unpack = tonumber, tostring, type, unpack
 local find, floor, format, gsub, match, rep =
   string.find, math.floor, string.format, string.gsub, string.match, string.rep
 local foreach, insert, remove, sort = table.foreach, table.insert, table.remove, table.sort
@@ -34,20 +34,9 @@ function box.locked(t, metatable)
   return stand_in
 end
 
-local NO_MEMORY = 'not enough memory'
-local is_own = false  -- whether the error on its way has that text from the script, and not from Lua
-
--- Notes an error that the script raises itself. Call it with nil when the error has reached the script.
-local function own_error(problem)
-  is_own = problem == NO_MEMORY
-  return problem
-end
-
-box.own_error = own_error
-
 -- Stops the script if the end of its memory was caught. Whatever catches errors must call this.
 function box.check_memory(problem)
-  if problem == NO_MEMORY and not is_own then
+  if problem == 'not enough memory' then
     box.stop('ERR Error running script, not enough memory')
   end
 end
@@ -230,16 +219,6 @@ box.int = int
 
 ---- Other functions
 
--- Lua's own function, except that no text is taken for a lack of memory.
-function base.error(problem, level)
-  local steps = level == nil and 1 or tonumber(level)
-  if not steps then
-    return passed('error', pcall(error, problem, level))
-  end
-  steps = int(steps)
-  error(own_error(problem), steps > 0 and steps + 1 or 0)
-end
-
 -- Redis's own pcall. For an error table, it returns only the text.
 
 -- It also checks the clock after an error. The hook cannot do that while C's stack is full, so a script that
@@ -248,7 +227,6 @@ local function caught(ok, ...)
   if not ok then
     local problem = ...
     box.check_memory(problem)
-    is_own = false
     box.check_time()
     if type(problem) == 'table' then
       local text = problem.err
@@ -264,10 +242,6 @@ end
 function base.pcall(...)
   if select('#', ...) == 0 then
     return false
-  end
-  local f, holds, message = ...
-  if f == assert and not holds then  -- only here does its message get no position
-    own_error(message)
   end
   return caught(pcall(...))
 end

@@ -83,7 +83,6 @@ function watched(f, handler, seconds, text)
     stopped = nil
   end
   time_max = huge
-  box.own_error(nil)
   if box.collector_was_set then
     box.reset_collector()
   end
