@@ -273,7 +273,7 @@ def _series(
         "every_s": settings.rocksdb.backup_every or math.inf,
         "max_age_s": settings.rocksdb.backup_max_age,
         "is_complete": lambda: engine.roster.has_served and engine.own.has_all_data,
-        "ids": lambda: {engine.roster.identity.data, *engine.roster.identity.founders},
+        "ids": lambda: engine.roster.identity.ids,
         "turn": turn,
         "log": log_event,
     }

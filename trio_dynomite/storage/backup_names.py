@@ -1,8 +1,8 @@
 """The names of a node's backups: times such as 20261124T160844.123Z, in the order in which they were made.
 
 Whatever else is in their directory belongs to the operator. So do the backups of other data: a node that was
-wiped must not replace them by empty ones. A file in each backup has the ids of its data and of its cluster's
-founders (`cluster/peers/identity.py`), and backups with a common id continue each other.
+wiped must not replace them by empty ones. A file in each backup has the ids of its data
+(`cluster/peers/identity.py`), and a backup continues those with which it shares one.
 """
 
 from collections.abc import Iterable
@@ -11,7 +11,7 @@ from pathlib import Path
 
 from trio_dynomite.storage.files import write_whole
 
-_IDS = "ids"
+_IDS, _ID = "ids", b"%016x"
 _FORMAT = "%Y%m%dT%H%M%S.%fZ"
 _EPOCH, _MS = datetime.fromtimestamp(0, UTC), timedelta(milliseconds=1)
 
@@ -31,25 +31,21 @@ def backups_in(folder: Path) -> list[Path]:
 
 def write_ids(backup: Path, ids: Iterable[int]) -> None:
     """Note whose data a backup has. Raises OSError."""
-    write_whole(backup / _IDS, [b"%016x\n" % one for one in sorted(ids)])
+    write_whole(backup / _IDS, [_ID % one + b"\n" for one in sorted(ids)])
 
 
 def _read_ids(backup: Path) -> set[bytes]:
     try:
         return set((backup / _IDS).read_bytes().split())
     except OSError:  # older versions wrote none
-        return set()
+        return {_ID % 0}
 
 
 def series_in(folder: Path) -> list[Path]:
     """Return the newest backup with those that it continues, the oldest first."""
-    series, known = list[Path](), set[bytes]()
-    for path in reversed(backups_in(folder)):
-        ids = _read_ids(path)
-        if not (ids and known and ids.isdisjoint(known)):
-            series.insert(0, path)
-            known |= ids
-    return series
+    backups = backups_in(folder)
+    ids = _read_ids(backups[-1]) if backups else set()
+    return [path for path in backups if ids & _read_ids(path)]
 
 
 def why_no_newest(folder: Path) -> str | None:

@@ -99,23 +99,23 @@ async def test_backup_of_a_node_without_its_data_replaces_no_other(tmp_path: Pat
     assert len(backups_in(folder)) == 2
 
 
-async def test_backups_of_a_wiped_node_replace_the_former_ones_only_when_it_has_rejoined(
-    tmp_path: Path,
+@pytest.mark.parametrize(("ids", "stays"), [({1}, True), ({1, 0}, False)], ids=["wiped", "upgraded"])
+@pytest.mark.parametrize("has_ids", [True, False])
+async def test_backups_replace_only_those_of_the_same_data(
+    tmp_path: Path, ids: set[int], stays: bool, has_ids: bool
 ) -> None:
     store, folder = open_store(str(tmp_path / "node"), lambda key: 7, "slots"), tmp_path / "backups"
     backups = Backups(store=store, folder=folder, kept=1, turn=print, log=print)
-    former, wiped, founder = 1, 2, 3
-
-    async def back_up(*ids: int) -> Path:
-        backups.ids = lambda: ids
-        return Path((await backups.make(0))["path"])
-
-    good, _, empty = await back_up(former, founder), await back_up(wiped), await back_up(wiped)
-    assert backups_in(folder) == [good, empty]
-    assert f"{empty} does not continue {good}" in why_no_newest(folder)
-    assert [await back_up(wiped, founder)] == backups_in(folder)
-    assert why_no_newest(folder) is None
+    former = Path((await backups.make(0))["path"])
+    if not has_ids:
+        (former / "ids").unlink()
+    backups.ids = lambda: ids
+    await backups.make(1)
+    newest = Path((await backups.make(2))["path"])
     store.close()
+
+    assert backups_in(folder) == [former] * stays + [newest]
+    assert (f"{newest} does not continue {former}" in str(why_no_newest(folder))) is stays
 
 
 def test_a_backup_is_due_once_in_each_interval_if_the_node_has_its_data(tmp_path: Path) -> None:

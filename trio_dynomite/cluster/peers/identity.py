@@ -62,6 +62,8 @@ class Identity:
     _met_s: float | None = None
     """Since when a majority without founders is connected."""
     _has_begun: bool = False
+    _is_upgraded: bool = False
+    """The data was begun by a version before 0.3.0."""
     _foreign: tuple[str, str, float] | None = None
     """The last caller of another cluster, why it was refused, and when. With seeds, it may be no peer."""
 
@@ -77,6 +79,7 @@ class Identity:
         if self.run:
             self.founders = frozenset(() if is_copy else kept["founders"])
             self.data = kept["data"] if is_own else self.run
+        self._is_upgraded = kept.get("is_upgraded", store.is_restored)
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
         roster.members.begin()
         if self.run:
@@ -92,6 +95,7 @@ class Identity:
             "node": self.roster.node.name,
             "data": self.data,
             "founders": sorted(self.founders),
+            "is_upgraded": self._is_upgraded,
         }
         if store.capabilities.can_list:
             stored["holdings"] = self.roster.holdings.stored()
@@ -108,6 +112,11 @@ class Identity:
     def cluster(self) -> int:
         """The id of this node's cluster; 0 before it has founders."""
         return min(self.founders, default=0)
+
+    @property
+    def ids(self) -> set[int]:
+        """The ids that backups of this data have. Those of older versions have 0."""
+        return {self.data, 0} if self._is_upgraded else {self.data}
 
     @property
     def is_durable(self) -> bool:

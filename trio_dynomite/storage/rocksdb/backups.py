@@ -80,8 +80,8 @@ class Series(Saver):
     """0: no backup is too old."""
     is_complete: Callable[[], bool] = lambda: True
     """Whether the node has all its data. Until then, its backups must not replace better ones."""
-    ids: Callable[[], Iterable[int]] = tuple
-    """The ids of the node's data and of its cluster."""
+    ids: Callable[[], Iterable[int]] = lambda: (0,)
+    """As `Identity.ids`."""
 
     def __attrs_post_init__(self) -> None:
         for path in backups_in(self.folder)[-1:]:
