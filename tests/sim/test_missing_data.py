@@ -164,6 +164,60 @@ def test_nodes_are_reordered_one_restart_after_the_other() -> None:
     assert values(simulation, A) == {VALUE}
 
 
+@pytest.mark.parametrize("restarts", [1, 2])
+def test_two_rings_have_no_quorum_together_while_nodes_restart_in_turn(restarts: int) -> None:
+    simulation = Simulation(layout([2, 2, 2]), seed=1)
+    simulation.give_disks()
+    names = list(simulation.nodes)
+    edit(simulation, simulation.settings.nodes[::2])
+    start(simulation, *names[::2])
+    simulation.run_for(2.0)
+    edit(simulation, simulation.settings.nodes)
+    start(simulation, *names[1::2])
+    for again in [[A], names[1::2]][:restarts]:
+        for name in again:
+            simulation.crash(name)
+            start(simulation, name)
+        simulation.run_for(8.0)
+    assert not reason(simulation, B)
+
+    keys = KEYS[:6]
+    granted = {
+        name: [key for key in keys if simulation.ask(name, Level.DC_QUORUM, b"SET", key, b"v", b"NX") == OK]
+        for name in (SECOND, B)
+    }
+    assert granted[SECOND]
+    assert not set(granted[SECOND]) & set(granted[B])
+    assert simulation.nodes[B].engine.edits.awaited() == [SECOND, THIRD]
+    for name in (SECOND, THIRD):
+        simulation.crash(name)
+    start(simulation, SECOND, THIRD)
+
+    assert {simulation.ask(B, Level.DC_QUORUM, b"GET", key) for key in granted[SECOND]} == {VALUE}
+    simulation.run_for(2.0)
+    assert not any(node.engine.roster.holdings.told for node in simulation.nodes.values())
+
+
+def test_range_takes_no_writes_while_its_former_owner_takes_its_own_copy_for_complete() -> None:
+    """After an edit that is undone, that owner would serve without them."""
+    simulation = filled(3)
+    stop_all(simulation)
+    first, second, third = simulation.settings.nodes
+    edit(simulation, (third, first, second))
+    start(simulation, A, B)
+    simulation.run_for(8.0)
+    assert (bool(reason(simulation, A)), bool(reason(simulation, B))) == (False, True)
+
+    assert simulation.ask(A, Level.DC_ONE, b"SET", b"{c}", b"v").startswith(b"-NOREPLICAS")
+    simulation.crash(B)
+    simulation.run_for(3.0)
+    assert simulation.ask(A, Level.DC_ONE, b"SET", b"{c}", b"v").startswith(b"-NOREPLICAS")
+
+    start(simulation, B, third.name)
+    wait_serving(simulation)
+    assert simulation.ask(A, Level.DC_ONE, b"SET", b"{c}", b"v") == OK
+
+
 def test_added_node_copies_from_a_node_that_starts_with_it() -> None:
     simulation = Simulation(layout([2]), seed=1)
     simulation.give_disks()

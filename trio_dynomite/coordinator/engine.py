@@ -63,6 +63,7 @@ from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
 from trio_dynomite.coordinator.requests.internal_commands import script_of, uses_of
 from trio_dynomite.coordinator.requests.request import over_limit
+from trio_dynomite.coordinator.routing.edits import Edits
 from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
 from trio_dynomite.data.effect import FIELDS, last_clock, newest_clock
@@ -118,6 +119,7 @@ class Engine:
     doubts: Doubts = field(init=False)
     unconfirmed: UnconfirmedWrites = field(init=False)
     unsettled: Unsettled = field(init=False)
+    edits: Edits = field(init=False)
     sender: Sender = field(init=False)
     executor: Executor = field(init=False)
     forwarder: Forwarder = field(init=False)
@@ -161,7 +163,7 @@ class Engine:
         self.keyspace, self.store = roster.keyspace, roster.store
         self.replica, self.broadcasts = roster.replica, roster.broadcasts
         self.counters = self.load.counters
-        self.terms = Terms(roster)
+        self.terms, self.edits = Terms(roster), Edits(roster, self.table)
         self.doubts = Doubts(roster, self.table, self.terms)
         self.unconfirmed = UnconfirmedWrites(roster, self.doubts)
         self.unsettled = Unsettled(roster, self.table, self.doubts, self.unconfirmed)
@@ -465,9 +467,11 @@ class Engine:
     def routes_changed(self, peer: Peer | None = None) -> None:
         """Update all routes; or those of a peer that connected, disconnected or changed its state."""
         table = self.table
+        self.edits.begin()
         for route in table.routes:
             if peer is None or _concerns(route) or peer.name in route.placement.all:
                 route.refresh(self.node.name, self.own)
+        self.edits.end()
         self.roster.choose_neighbours(self._sharing())
         primaries = [self.node.name if route.is_primary else route.primary_name for route in table.routes]
         if primaries != self.own.primaries:
@@ -524,6 +528,8 @@ class Engine:
 
     def synced(self) -> None:
         """Check which routes are ready, after a sync with a peer or a change of its agreement."""
+        if self.roster.holdings.told:  # it may have been the last former replica to read
+            self.turn.soon(self.routes_changed)
         for route in self.table.routes:
             if route.is_replica:
                 route.check_ready()

@@ -63,7 +63,7 @@ class Holdings:
     former_ring: View | None = None
     """`ring` at the start."""
     told: set[FormerRange] = field(factory=set)
-    """The ranges of former rings that peers remember. Used without a `ring`."""
+    """The ranges of former rings that peers or the data remember, until their replicas were read."""
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     is_guess: bool = False
@@ -95,6 +95,7 @@ class Holdings:
             nodes = [decode_member(packed).node for packed in stored["ring"]]
             self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
             self.former_ring, self.is_guess = self.ring, stored.get("is_guess", False)
+            self.told.update(self.ranges_before(view.ring))
         elif stored is None and store.is_restored:
             own = {slot for part in self.missing(view) for slot in part.slots}
             used = {slot for slot, records in enumerate(store.records) if len(records)}
@@ -103,18 +104,17 @@ class Holdings:
 
     def stored(self) -> dict[str, Any]:
         """The holdings in the form that `recall` reads."""
+        both = {"is_behind": self.is_behind, "told": sorted(self.told)}
         if self.ring is None:
-            return {"is_behind": self.is_behind, "elders": sorted(self.elders), "told": sorted(self.told)}
+            return both | {"elders": sorted(self.elders)}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
-        return {"owner": self.owner, "ring": ring, "is_behind": self.is_behind, "is_guess": self.is_guess}
+        return both | {"owner": self.owner, "ring": ring, "is_guess": self.is_guess}
 
     def ranges_before(self, ring: int) -> list[FormerRange]:
         """The ranges of the last ring that this node remembers, other than the one with this number."""
-        if self.ring is None:
-            return sorted(self.told)
-        view = self.former_ring if self.ring.ring == ring else self.ring
+        view = self.ring if self.ring is None or self.ring.ring != ring else self.former_ring
         if view is None or view.ring == ring:
-            return []
+            return sorted(self.told)
         slot_of = view.partitioner.slot_of_position
         return [(slot_of(part.first), slot_of(part.last), part.placement.all) for part in view.ranges]
 

@@ -33,6 +33,9 @@ class Former:
     """The roster's."""
     moved: set[str] = field(factory=set)
     """Replicas that already use a later ring."""
+    must_be_read: bool = False
+    """Whether one has moved only when it was read in the later ring, since the initial sync may have ended
+    before its last writes (`edits.py`)."""
 
     @property
     def others(self) -> list[Peer]:
@@ -52,7 +55,8 @@ class Former:
 
     def look(self) -> None:
         """Update which replicas have moved."""
-        self.moved.update([peer.name for peer in self.others if peer.is_open and peer.has_same_ring])
+        moved = [peer for peer in self.others if peer.is_open and peer.has_same_ring]
+        self.moved.update([peer.name for peer in moved if peer.synced or not self.must_be_read])
 
     @property
     def is_left(self) -> bool:
@@ -65,7 +69,9 @@ class Former:
 
     def agrees(self, number: int) -> bool:
         """Whether enough reachable replicas accept this node as the primary of route `number` and were
-        read."""
+        read. If all have stopped before they moved, they may return to the former ring with their data."""
+        if self.must_be_read and self.others and not (self.moved or self.me in self._names):
+            return False
         reachable = [peer for peer in self.others if peer.is_up]
         agreeing = sum([peer.agrees(number) for peer in reachable])
         return agreeing >= min(len(reachable), self.need)
