@@ -59,6 +59,17 @@ def test_commands_do_not_overtake_one_that_waits_for_a_key(tmp_path: Path) -> No
                 assert pipeline.get(source).get(target).execute() == [1, True, True, b"new", b"old"]
 
 
+def test_a_replica_fetches_the_key_with_the_empty_name(tmp_path: Path) -> None:
+    settings = {
+        "storage": {"engine": "redis", "path": str(tmp_path)},
+        "consistency": {"write": "DC_QUORUM"},
+    }
+    with PatientCluster({"dc1": [1, 1]}, settings) as cluster:
+        cluster.wait_stable()
+        assert cluster["node1"].command("HSET", "", "field", "value") == 1
+        assert [node.command("HGET", "", "field") for node in cluster] == [b"value"] * 2
+
+
 def test_requests_time_out_while_the_server_hangs_and_do_not_run_later(tmp_path: Path) -> None:
     settings = {
         "storage": {"engine": "redis", "path": str(tmp_path)},

@@ -82,6 +82,14 @@ def first_of(effects: Flat) -> Flat:
     return effects if type(effects) is list else effects.first_effect()  # type: ignore[attr-defined]
 
 
+def keys_in(effects: Flat) -> list[bytes]:
+    """Return the keys of some effects. A flush has an empty name in that place, but so may a key."""
+    keys: list[bytes] = effects[2::FIELDS]
+    if b"" not in keys:
+        return keys
+    return [key for kind, key in zip(effects[::FIELDS], keys, strict=True) if kind != FLUSH]
+
+
 def selected(effects: Flat, is_wanted: Callable[[Flat], bool]) -> Flat:
     """Return the effects that are wanted."""
     each = (effects[at : at + FIELDS] for at in range(0, len(effects), FIELDS))

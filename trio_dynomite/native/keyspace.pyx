@@ -13,6 +13,7 @@ import msgspec
 
 from trio_dynomite.data.effect import COUNT as _COUNT
 from trio_dynomite.data.effect import EXPIRE as _EXPIRE
+from trio_dynomite.data.effect import FLUSH as _FLUSH
 from trio_dynomite.data.effect import PATCH as _PATCH
 from trio_dynomite.data.effect import PUT as _PUT
 from trio_dynomite.data.record import digest as digest_of_record
@@ -38,7 +39,7 @@ cdef extern from *:
     bint add_overflows "__builtin_add_overflow"(int64_t a, int64_t b, int64_t* sum) noexcept nogil
     bint multiply_overflows "__builtin_mul_overflow"(int64_t a, int64_t b, int64_t* product) noexcept nogil
 
-cdef int COUNT = _COUNT, EXPIRE = _EXPIRE, PATCH = _PATCH, PUT = _PUT
+cdef int COUNT = _COUNT, EXPIRE = _EXPIRE, FLUSH = _FLUSH, PATCH = _PATCH, PUT = _PUT
 cdef object _decode = msgspec.msgpack.Decoder().decode
 
 
@@ -422,18 +423,18 @@ cdef class Keyspace:
     def missing_in(self, Effects effects not None) -> list[bytes]:
         """As `Store.missing_in`."""
         cdef Packed data = Packed(effects.buffer.data, effects.buffer.data + effects.buffer.size)
-        cdef uint64_t slot = 0
+        cdef uint64_t kind = 0, slot = 0
         cdef const uint8_t* key = NULL
         cdef size_t size = 0
         cdef list missing = []
         cdef Entry* entry
         while data.at < data.end:
-            skip(&data)
+            read_unsigned(&data, &kind)
             read_unsigned(&data, &slot)
             read_bytes(&data, &key, &size)
             for _ in range(3):
                 skip(&data)
-            if size and slot < <uint64_t>self.table.slot_count:
+            if kind != <uint64_t>FLUSH and slot < <uint64_t>self.table.slot_count:
                 entry = self.table.held(<int>slot, key, size)
                 if entry == NULL or (entry.form & IS_OBJECT and is_on_disk((<tuple>self.table.record(entry))[4])):
                     missing.append(key[:size])

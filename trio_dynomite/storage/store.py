@@ -43,6 +43,7 @@ from trio_dynomite.data.effect import (
     PUT,
     RECORD,
     Flat,
+    keys_in,
     unpack_record,
 )
 from trio_dynomite.data.elements import CELLS
@@ -274,7 +275,7 @@ class Store(Listing):
 
     def missing_in(self, effects: Flat) -> list[bytes]:
         """Return the keys of effects, or at least those that are not wholly in memory. A flush has none."""
-        return [key for key in effects[2::FIELDS] if key]
+        return keys_in(effects)
 
     def when_writable(self, then: Callable[[], None]) -> bool:
         """Whether storage keeps up with writes. If not, `then` is called in a later turn, when it does."""

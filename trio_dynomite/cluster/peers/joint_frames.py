@@ -18,11 +18,13 @@ from attrs import define, field
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.effect import (
     FIELDS,
+    FLUSH,
     PUT,
     RECORD,
     WHOLE,
     Flat,
     is_whole_record,
+    keys_in,
     missing_base,
     unpack_record,
 )
@@ -62,7 +64,7 @@ class JointFrames:
             elif kind == RECORD:
                 if isinstance(body := unpack_record(payload)[COUNTS], Cells):
                     self._stamps.update([cell[STAMP] for _, cell in body.cells.items()])
-            elif key and key not in has_gap:
+            elif kind != FLUSH and key not in has_gap:
                 base = missing_base(store.get(slot, key), kind, stamp, payload, store.cutoffs[slot])
                 if base is not None and base not in self._stamps:
                     has_gap[key] = True
@@ -71,7 +73,7 @@ class JointFrames:
                 self._awaited.add(key)
                 wanted.append(key)
         if self._awaited:
-            self._pin([key for key in sent.effects[2::FIELDS] if key])
+            self._pin(keys_in(sent.effects))
         return [key for key in wanted if key in self._awaited]
 
     def add_deltas(self, sent: Deltas, is_enough: Callable[[Delta], bool]) -> list[bytes]:

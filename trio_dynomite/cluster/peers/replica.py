@@ -16,6 +16,7 @@ from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import (
     FIELDS,
+    FLUSH,
     OFFER,
     Flat,
     newest_clock,
@@ -84,8 +85,8 @@ class Replica:
         """Let the keys expire that the writer has found expired. It has published that only in its
         datacenter."""
         keyspace = self.keyspace
-        for key, clock in zip(effects[2::FIELDS], effects[3::FIELDS], strict=True):
-            if key and not self.store.missing([key]):
+        for kind, key, clock in zip(effects[::FIELDS], effects[2::FIELDS], effects[3::FIELDS], strict=True):
+            if kind != FLUSH and not self.store.missing([key]):
                 keyspace.expire_if_due(key, min(milliseconds(clock << NODE_BITS), keyspace.now_ms))
 
     def merge_floors(self, floors: Iterable[tuple[int, int]]) -> None:

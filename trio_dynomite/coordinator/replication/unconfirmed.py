@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.coordinator.replication.doubt import Doubt
-from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, selected
+from trio_dynomite.data.effect import Flat, keys_in
 from trio_dynomite.protocol.calls import Confirm
 
 if TYPE_CHECKING:
@@ -71,9 +71,7 @@ class UnconfirmedWrites:
             each.append(Frames(primary, clock - 1))
         frames = each[-1]
         frames.until = max(frames.until, clock)
-        if b"" in (keys := effects[2::FIELDS]):
-            keys = selected(effects, lambda one: one[0] != FLUSH)[2::FIELDS]
-        frames.keys |= dict.fromkeys(keys)
+        frames.keys |= dict.fromkeys(keys_in(effects))
         frames.spared.update(spared)
         frames.effects.append(effects)
         route.has_unconfirmed = self.has_changed = True
