@@ -797,6 +797,37 @@ def test_a_script_reads_in_its_turn_before_it_would_time_out(monkeypatch: pytest
     assert (replies, simulation.ask(HOME, Level.DC_ONE, b"LLEN", b"{t}l")) == ([b"0"], b":199\r\n")
 
 
+def test_a_script_that_has_run_for_long_is_not_repeated(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = a_cluster([1], has_core=True)
+    fill_large(simulation)
+    monkeypatch.setattr(slow_disk, "_READS_S", [5])
+    store_of(simulation).fetcher.careful = 1
+    engine, spent_s = simulation.nodes[HOME].engine, iter(range(1000))
+    engine.read_mono_s = lambda: engine.turn.mono_s + next(spent_s) / 10
+
+    replies = sent(simulation, "EVAL return(redis.call('LPOP','{t}l')) 0")
+    simulation.run_for(0.1)
+
+    assert replies == [b"0"]
+
+
+def test_a_script_that_waits_for_the_disk_outlasts_a_long_script(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = a_cluster([1], has_core=True)
+    fill_large(simulation)
+    monkeypatch.setattr(slow_disk, "_READS_S", [0.2])
+    store_of(simulation).fetcher.careful = 1
+    node = simulation.nodes[HOME]
+    long_s = 2 * node.engine.deadlines.request_timeout_s
+
+    replies = sent(simulation, "EVAL return(redis.call('LPOP','{t}l')) 0")
+    simulation.run_for(0.1)
+    node.engine.roster.say_busy(node.engine.turn.mono_s + long_s)
+    node.keep_busy(long_s)
+    simulation.run_for(2 * long_s)
+
+    assert replies == [b"0"]
+
+
 def test_requests_without_a_forecast_take_a_turn_each(
     has_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:

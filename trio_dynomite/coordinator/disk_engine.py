@@ -36,6 +36,8 @@ if TYPE_CHECKING:
 
 _STEPS_MAX = 128
 """Later commands of a script do not stop it, since each stop repeats all that came before."""
+_RUN_MAX_S = 0.02
+"""Nor does one after so long: repeating that would hold up more than the read, and use up its time."""
 _PATIENCE = 1 / 2
 """A request waits until this part of its time is left."""
 
@@ -48,6 +50,7 @@ class _Run:
     then: Callable[[_Run], None]
     passed: int
     """The steps up to the one at which the last attempt has stopped."""
+    is_long: Callable[[], bool]
     stamp: int = 0
     """The last timestamp before it."""
     steps: int = 0
@@ -81,7 +84,7 @@ class _Run:
         if self.steps == self.passed:  # storage lets its waiter ask once more, which is not for the next step
             self.keyspace.store.when_here(keys, lambda: None)
             return True
-        return self.keyspace.store.when_here(keys, partial(self.then, self), uses)
+        return self.is_long() or self.keyspace.store.when_here(keys, partial(self.then, self), uses)
 
 
 @define(eq=False)
@@ -116,7 +119,8 @@ class DiskEngine(Engine):
             return self._submit_now(route, row, args, caller)
         passed = caller.steps if isinstance(caller, Forward) and caller.args is args else 0
         self._fetcher.careful -= not passed
-        run = _Run(self.keyspace, self._go_on, passed)
+        until_s = self.read_mono_s() + _RUN_MAX_S if row.more_keys is None else inf
+        run = _Run(self.keyspace, self._go_on, passed, lambda: self.read_mono_s() > until_s)
         if row.more_keys is None:
             reply = self._try_script(run, route, row, args, caller)
             if not run.is_stopped:

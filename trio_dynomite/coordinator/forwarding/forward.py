@@ -210,19 +210,20 @@ class Forward(Request):
             self._failed(NotRun("no primary became ready in time", is_late=True))
 
     def _renews(self) -> bool:
-        """Whether it has a second deadline, because a long script of its primary has used up the first.
+        """Whether it has a second deadline, because a long script here or on its primary took the first.
 
         Another node's request has none: that node may not hear the primary, and have reported an error.
         While the script keeps a link from opening, it gets as many as it needs."""
         deadlines, turn, primary = self.forwarder.deadlines, self.forwarder.turn, self.route.primary
+        runs_here = self.route.is_primary if self.row.write else self.route.serves  # it waits for storage
+        busy_s = max(deadlines.scripts.busy_s if runs_here else -inf, primary.busy_s if primary else -inf)
         if (
             not self._is_last
             and self.lane is not None
             and not self.lane.client.is_remote
-            and primary is not None
-            and turn.mono_s < primary.busy_s + deadlines.patience_s
+            and turn.mono_s < busy_s + deadlines.patience_s
         ):
-            self._is_renewed, self._is_last = True, primary.is_open
+            self._is_renewed, self._is_last = True, runs_here or primary is None or primary.is_open
             self.deadline_s = deadlines.watch(self, turn.mono_s, deadlines.within(self.until_ms, turn))
         return self._is_renewed and turn.mono_s + _ROUNDING_S < self.deadline_s
 
