@@ -229,6 +229,14 @@ def test_request_between_the_handshake_and_the_end_of_the_input_is_answered(subj
             assert wire.read() == PONG
 
 
+def test_large_request_right_behind_the_handshake_is_answered(subject: Subject) -> None:
+    for _ in range(10):
+        with closing(Wire(call(subject.node), subject.context)) as wire:
+            wire.shake_hands()
+            wire.sock.sendall(wire.sealed(command(b"SET", b"k", bytes(500_000))))
+            assert wire.read() == b"+OK\r\n"
+
+
 def test_plain_text_gets_an_error(subject: Subject) -> None:
     with subject.unharmed():
         for said in (PING, b"GET / HTTP/1.1\r\n\r\n", b"\0"):

@@ -31,7 +31,7 @@ WAITING_MAX = 512
 PATIENCE_S = 10.0
 """How long a whole handshake may take."""
 _EARLY_MAX = 1 << 17
-"""Bytes that are kept until there is a whole record, or while the thread is busy."""
+"""Bytes that are read while the thread is busy."""
 _TOGETHER = 8
 """Handshakes that the thread continues in one batch."""
 _HEAD = 5
@@ -76,8 +76,8 @@ class Handshake:
             if self.refusal:
                 self.channel.write(self.refusal)
             self.channel.close_when_sent()
-        elif len(self._early) > _EARLY_MAX:
-            self.channel.close("too much data during the TLS handshake")
+        elif len(self._early) > _EARLY_MAX and self.is_queued:
+            self.channel.hold(True)  # requests follow the last message immediately; `worked` reads on
         else:
             self.go_on()
 
