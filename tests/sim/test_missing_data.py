@@ -152,6 +152,20 @@ def test_data_of_an_older_version_is_complete_unless_it_has_moved(step: int) -> 
     assert values(simulation, A) == {VALUE}
 
 
+def test_data_of_an_older_version_that_has_moved_in_part_waits_for_its_rack() -> None:
+    simulation, added = before_a_node_is_added()
+    stop_all(simulation)
+    for name in (A, B):
+        simulation.nodes[name].engine.store.identity = b""
+    start(simulation, B, added)
+    simulation.run_for(5.0)
+    assert reason(simulation, B).endswith(f"({A})")
+
+    start(simulation, A)
+
+    assert values(simulation, B) == {VALUE}
+
+
 def test_nodes_are_reordered_one_restart_after_the_other() -> None:
     simulation = filled(2)
     edit(simulation, simulation.settings.nodes[::-1])
@@ -164,24 +178,76 @@ def test_nodes_are_reordered_one_restart_after_the_other() -> None:
     assert values(simulation, A) == {VALUE}
 
 
-@pytest.mark.parametrize("restarts", [1, 2])
-def test_two_rings_have_no_quorum_together_while_nodes_restart_in_turn(restarts: int) -> None:
+def before_racks_grow(*, on_disks: bool) -> tuple[Simulation, list[str]]:
+    """Three racks of one node run, and the second node of each waits for their restart."""
     simulation = Simulation(layout([2, 2, 2]), seed=1)
-    simulation.give_disks()
+    if on_disks:
+        simulation.give_disks()
     names = list(simulation.nodes)
     edit(simulation, simulation.settings.nodes[::2])
     start(simulation, *names[::2])
     simulation.run_for(2.0)
     edit(simulation, simulation.settings.nodes)
     start(simulation, *names[1::2])
-    for again in [[A], names[1::2]][:restarts]:
-        for name in again:
-            simulation.crash(name)
-            start(simulation, name)
-        simulation.run_for(8.0)
+    return simulation, names[1::2]
+
+
+def restart(simulation: Simulation, *names: str) -> None:
+    for name in names:
+        simulation.crash(name)
+    start(simulation, *names)
+    simulation.run_for(5.0)
+
+
+def test_nodes_in_memory_keep_the_keys_of_added_nodes_while_they_restart_in_turn() -> None:
+    simulation, _ = before_racks_grow(on_disks=False)
+    fill(simulation, A)
+    for name in (A, SECOND, THIRD):
+        assert reason(simulation, B)
+        restart(simulation, name)
+
+    assert values(simulation, B, Level.DC_QUORUM) == {VALUE}
+
+
+def test_former_owner_keeps_the_keys_that_the_new_one_could_not_store() -> None:
+    simulation, added = before_a_node_is_added()
+    start(simulation, added)
+    store = simulation.nodes[added].engine.store
+    store.has_unstored = True
+    restart(simulation, A, B)
+    simulation.run_for(6.0)
+    handoff = simulation.nodes[B].engine.repair.handoff
+    assert (reason(simulation, added), handoff.is_done) == ("", False)
+
+    store.has_unstored = False
+    simulation.run_for(3.0)
+    assert handoff.is_done
+
+
+def test_removed_racks_that_still_run_count_for_the_former_ring() -> None:
+    simulation = filled(1, 1, 1, 1, 1)
+    edit(simulation, simulation.settings.nodes[:3])
+    restart(simulation, A, SECOND)
+    assert simulation.ask(A, Level.DC_QUORUM, b"GET", KEYS[0]).startswith(b"-")
+
+    restart(simulation, THIRD)
+
+    assert values(simulation, A, Level.DC_QUORUM) == {VALUE}
+
+
+@pytest.mark.parametrize("way", ["once", "with a second restart", "during the upgrade"])
+def test_two_rings_have_no_quorum_together_while_nodes_restart_in_turn(way: str) -> None:
+    simulation, added = before_racks_grow(on_disks=True)
+    if way == "during the upgrade":
+        fill(simulation, A)
+        simulation.crash(A)
+        simulation.nodes[A].engine.store.identity = b""
+    restart(simulation, A)
+    if way == "with a second restart":
+        restart(simulation, *added)
     assert not reason(simulation, B)
 
-    keys = KEYS[:6]
+    keys = [b"lock:%d" % number for number in range(8)]
     granted = {
         name: [key for key in keys if simulation.ask(name, Level.DC_QUORUM, b"SET", key, b"v", b"NX") == OK]
         for name in (SECOND, B)
@@ -189,12 +255,9 @@ def test_two_rings_have_no_quorum_together_while_nodes_restart_in_turn(restarts:
     assert granted[SECOND]
     assert not set(granted[SECOND]) & set(granted[B])
     assert simulation.nodes[B].engine.edits.awaited() == [SECOND, THIRD]
-    for name in (SECOND, THIRD):
-        simulation.crash(name)
-    start(simulation, SECOND, THIRD)
+    restart(simulation, SECOND, THIRD)
 
     assert {simulation.ask(B, Level.DC_QUORUM, b"GET", key) for key in granted[SECOND]} == {VALUE}
-    simulation.run_for(2.0)
     assert not any(node.engine.roster.holdings.told for node in simulation.nodes.values())
 
 

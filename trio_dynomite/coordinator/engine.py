@@ -528,7 +528,7 @@ class Engine:
 
     def synced(self) -> None:
         """Check which routes are ready, after a sync with a peer or a change of its agreement."""
-        if self.roster.holdings.told:  # it may have been the last former replica to read
+        if self.edits.awaited():  # it may have been the last former replica to read
             self.turn.soon(self.routes_changed)
         for route in self.table.routes:
             if route.is_replica:

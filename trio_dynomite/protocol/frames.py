@@ -81,7 +81,7 @@ class Ability(enum.IntEnum):
     LOANS_IN_USE = 1 << 22  # the node has loans or may get more, so nodes without LOANS must wait
     PARTS = 1 << 19  # the node compares a huge slot part by part
     STAMPS = 1 << 15  # heartbeats with the time of the sender's timestamps
-    UNSAVED = 1 << 14  # the node has copied slots that are in no snapshot yet (`peers/unsaved.py`)
+    UNSAVED = 1 << 14  # the node has copied slots that it has not stored yet (`peers/unsaved.py`)
     SENTINEL = 1 << 23  # the node answers SENTINEL; no frame depends on it
     ONLY_QUORUMS = 1 << 26  # the node has made no write at DC_ONE in this run or the last
 

@@ -84,7 +84,7 @@ class Holdings:
     def recall(self, stored: Mapping[str, Any] | None, store: Store, view: View) -> None:
         """Read the stored holdings. Data without any is of an older version.
 
-        It is taken to be complete, unless all its records belong to other nodes."""
+        That is taken to be complete, unless records of other nodes show that `[[nodes]]` was edited."""
         self.is_behind |= store.may_lack_writes or bool(stored and stored.get("is_behind"))
         self.elders.update(stored.get("elders", ()) if stored else ())
         for first, last, names in stored.get("told", ()) if stored else ():
@@ -99,8 +99,12 @@ class Holdings:
         elif stored is None and store.is_restored:
             own = {slot for part in self.missing(view) for slot in part.slots}
             used = {slot for slot, records in enumerate(store.records) if len(records)}
-            if used & own or not used:
+            if used <= own:
                 self.complete(view)
+            else:
+                me = view.nodes[self.me]
+                mates = [n for n in view.nodes.values() if (n.datacenter, n.rack) == (me.datacenter, me.rack)]
+                self.elders.update([node.name for node in mates if node is not me])
 
     def stored(self) -> dict[str, Any]:
         """The holdings in the form that `recall` reads."""
@@ -117,6 +121,13 @@ class Holdings:
             return sorted(self.told)
         slot_of = view.partitioner.slot_of_position
         return [(slot_of(part.first), slot_of(part.last), part.placement.all) for part in view.ranges]
+
+    def lost_for_others(self) -> set[int]:
+        """The slots that this node had in a former ring, if it has started empty.
+
+        Their new owners can only get them here: the other former replicas refuse them until they restart."""
+        own = [one for one in self.told if self.ring is None and self.me in one[2]]
+        return {slot for first, last, _ in own for slot in range(first, last + 1)}
 
     def formers_of(self, part: Missing) -> list[frozenset[str]]:
         """The other nodes that had a missing part: a set for each former range in it."""

@@ -174,14 +174,20 @@ def _why_unread(roster: Roster, part: Missing, read: set[str]) -> str:
 
 
 def _elders(roster: Roster, part: Missing) -> str:
-    """The unread nodes that may have had a range before this node was added: its replicas, and this rack."""
+    """The unread nodes that may have had a range before this node was added: its replicas, and this rack.
+
+    In memory, these may have restarted empty. Then any node that runs with the former list may have it."""
     peers, here = roster.peers.values(), (roster.node.datacenter, roster.node.rack)
     has_joined = roster.members.is_open and any(peer.is_serving for peer in peers)
     return ", ".join(
         peer.name
         for peer in peers
         if (peer.name in roster.holdings.elders or has_joined)
-        and (peer.name in part.replicas or (peer.node.datacenter, peer.node.rack) == here)
+        and (
+            peer.name in part.replicas
+            or (peer.node.datacenter, peer.node.rack) == here
+            or (roster.members.is_unlisted_by(peer) and not roster.identity.keeps_data(peer))
+        )
         and peer.name not in roster.holdings.read
         and _may_have_data(roster, peer)
     )

@@ -430,6 +430,7 @@ class Syncs:
         assert peer.link is not None
         roster, ring = self.roster, self.roster.own.view.ring
         slots = {slot for part in roster.holdings.missing(roster.own.view) for slot in part.slots}
+        slots |= roster.holdings.lost_for_others()
         roster.replica.regained |= slots  # it may have keys that were deleted while it was down
 
         def done(complete: bool) -> None:

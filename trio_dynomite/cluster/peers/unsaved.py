@@ -1,7 +1,8 @@
 """A node with snapshots writes one after it has copied slots that it lacked.
 
 Until then, it reports `Ability.UNSAVED`, and former owners keep these slots (`repair/handoff.py`). Otherwise,
-their next snapshot would replace the only file with the keys.
+their next snapshot would replace the only file with the keys. Another node reports that while its disk or
+server has refused writes.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.saving import OnSaved
     from trio_dynomite.turn import Turn
 
+_UNSAVED = int(Ability.UNSAVED)
 _AGAIN_S = 10.0
 """After a snapshot that has failed."""
 
@@ -38,17 +40,19 @@ class Unsaved:
     def copied(self) -> None:
         """Request a snapshot with the records that are here now."""
         if self.save is not None:
-            self.own.abilities |= int(Ability.UNSAVED)
+            self.own.abilities |= _UNSAVED
             self._requests, self._again_s = self._requests + 1, inf
             self.save(partial(self._saved, self._requests))
 
-    def tick(self) -> None:
-        """Try again when that is due."""
-        if self.turn.mono_s >= self._again_s:
+    def tick(self, *, has_unstored: bool) -> None:
+        """Try again when that is due. `has_unstored` is as in `Store`."""
+        if self.save is None:
+            self.own.abilities = self.own.abilities & ~_UNSAVED | (_UNSAVED if has_unstored else 0)
+        elif self.turn.mono_s >= self._again_s:
             self.copied()
 
     def _saved(self, request: int, failure: str | None) -> None:
         if request == self._requests and failure is None:
-            self.own.abilities &= ~int(Ability.UNSAVED)
+            self.own.abilities &= ~_UNSAVED
         elif request == self._requests:
             self._again_s = self.turn.mono_s + _AGAIN_S

@@ -1,6 +1,6 @@
 """Handoff: give keys to their new owners after the ring has changed, then delete them here.
 
-Slots are handed over when all their replicas serve them, and have saved them if they make snapshots; other
+Slots are handed over when all their replicas serve them, and have stored them if they keep data; other
 nodes do not matter. They are compared with one replica, as in anti-entropy. The replica gets the records that
 it lacks as hints. When it has them all, they are removed here without tombstones.
 """

@@ -16,6 +16,7 @@ from trio_dynomite.topology.view import Placement
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.holdings import FormerRange
+    from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
@@ -37,20 +38,26 @@ class Edits:
             return
         for first, last, names in new:
             for route, _ in self.table.routes_of(range(first, last + 1)):
-                if route.is_replica:
-                    self._add(route, names)
+                self._add(route, names)
+        if not (roster.has_served or roster.holdings.told or roster.holdings.former_ring):
+            for peer in filter(self._has_other_list, roster.peers.values()):  # it may have had any key
+                for route in self.table.routes:
+                    self._add(route, (peer.name,))
+
+    def _has_other_list(self, peer: Peer) -> bool:
+        return (peer.is_open and not peer.has_same_ring) or self.roster.members.is_unlisted_by(peer)
 
     def _add(self, route: Route, names: tuple[str, ...]) -> None:
         me, peers = self.roster.node.name, self.roster.peers
-        near = {me, *[name for name, peer in peers.items() if peer.node.datacenter == route.local]}
-        placement = Placement(((route.local, tuple(sorted(near.intersection(names)))),))
+        near = [name for name in names if name not in peers or peers[name].node.datacenter == route.local]
+        placement = Placement(((route.local, tuple(sorted(near))),))
         is_known = any([former.placement == placement for former in route.formers])
-        if set(placement.all) != set(route.local_names) and not is_known:
-            route.formers += (Former(placement, route.local, me, peers, must_be_read=True),)
+        if route.is_replica and set(near) != set(route.local_names) and not is_known:
+            route.formers += (Former(placement, route.local, me, peers, is_edited=True),)
 
     def awaited(self) -> list[str]:
         """Return the former replicas for lack of which a route has no quorum."""
-        formers = [one for route in self.table.routes for one in route.formers if one.must_be_read]
+        formers = [one for route in self.table.routes for one in route.formers if one.is_edited]
         waiting = [one for one in formers if not one.is_left]
         return sorted({peer.name for one in waiting for peer in one.others if peer.name not in one.moved})
 

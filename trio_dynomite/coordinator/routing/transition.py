@@ -33,9 +33,9 @@ class Former:
     """The roster's."""
     moved: set[str] = field(factory=set)
     """Replicas that already use a later ring."""
-    must_be_read: bool = False
-    """Whether one has moved only when it was read in the later ring, since the initial sync may have ended
-    before its last writes (`edits.py`)."""
+    is_edited: bool = False
+    """Whether `[[nodes]]` was edited (`edits.py`). Then removed replicas may still run. Another has moved
+    only when it was read in the later ring, since the initial sync may have ended before its last writes."""
 
     @property
     def others(self) -> list[Peer]:
@@ -51,12 +51,14 @@ class Former:
         """How many of the others make a majority, with this node if it was a replica."""
         mine = self.me in self._names
         left = len(self.others) + mine
+        if self.is_edited:
+            return min(quorum(len(self._names)), left) - mine
         return quorum(left) - mine if left else 0
 
     def look(self) -> None:
         """Update which replicas have moved."""
         moved = [peer for peer in self.others if peer.is_open and peer.has_same_ring]
-        self.moved.update([peer.name for peer in moved if peer.synced or not self.must_be_read])
+        self.moved.update([peer.name for peer in moved if peer.synced or not self.is_edited])
 
     @property
     def is_left(self) -> bool:
@@ -70,7 +72,7 @@ class Former:
     def agrees(self, number: int) -> bool:
         """Whether enough reachable replicas accept this node as the primary of route `number` and were
         read. If all have stopped before they moved, they may return to the former ring with their data."""
-        if self.must_be_read and self.others and not (self.moved or self.me in self._names):
+        if self.is_edited and self.others and not (self.moved or self.me in self._names):
             return False
         reachable = [peer for peer in self.others if peer.is_up]
         agreeing = sum([peer.agrees(number) for peer in reachable])
