@@ -237,6 +237,18 @@ def test_large_request_right_behind_the_handshake_is_answered(subject: Subject) 
             assert wire.read() == b"+OK\r\n"
 
 
+def test_handshake_goes_on_if_a_read_ends_within_its_second_record(subject: Subject) -> None:
+    with closing(Wire(call(subject.node), subject.context)) as wire:
+        wire.shake_hands()
+        last = wire.sealed(PING)
+        cut = 5 + int.from_bytes(last[3:5]) + 10
+        wire.sock.sendall(last[:cut])
+        with closing(Wire(call(subject.node), subject.context)) as other:
+            other.agree()  # so the node has read the first part
+        wire.sock.sendall(last[cut:])
+        assert wire.read() == PONG
+
+
 def test_plain_text_gets_an_error(subject: Subject) -> None:
     with subject.unharmed():
         for said in (PING, b"GET / HTTP/1.1\r\n\r\n", b"\0"):

@@ -82,9 +82,9 @@ class Handshake:
             self.go_on()
 
     def go_on(self) -> None:
-        """Pass the buffered bytes to the thread, once they contain a complete record."""
+        """Pass the complete records to the thread, if there are any."""
         early = self._early
-        size = _HEAD if len(early) < _HEAD else _HEAD + (early[3] << 8 | early[4])
+        size = _end_of_record(early, 0)
         if self.is_queued:
             return
         if len(early) < size:
@@ -94,8 +94,10 @@ class Handshake:
         if not self.has_begun:
             self.incoming, self.outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self.has_begun = self.is_queued = True
-        self.incoming.write(self._early)
-        self._early.clear()
+        while (end := _end_of_record(early, size)) <= len(early):
+            size = end
+        self.incoming.write(early[:size])  # the rest must begin with the head of a record
+        del early[:size]
         self.handshakes.add_work(self)
 
     def _wake_at(self, count: int) -> None:
@@ -249,6 +251,12 @@ class Handshakes:
     def _drop_late(self) -> None:
         for late in self._waiting.added_before(time.monotonic() - PATIENCE_S):
             self._drop(late, "the TLS handshake took too long")
+
+
+def _end_of_record(data: bytearray, at: int) -> int:
+    """Return where the record that begins there ends, or its head if that is incomplete."""
+    head = data[at : at + _HEAD]
+    return at + _HEAD + (head[3] << 8 | head[4] if len(head) == _HEAD else 0)
 
 
 def _work_on(batch: list[Handshake]) -> None:
