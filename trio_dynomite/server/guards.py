@@ -15,7 +15,7 @@ from trio_dynomite.protocol.replies import QUEUED, error
 from trio_dynomite.server.modes import GATED, MONITORING, MULTI, SUBSCRIBED
 from trio_dynomite.server.permission import must_log_in
 from trio_dynomite.server.tracking import end_caching
-from trio_dynomite.server.transaction import AT_ONCE, discard
+from trio_dynomite.server.transaction import AT_ONCE, database_after, discard
 
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
@@ -72,6 +72,7 @@ def _queue(session: Session, row: Row, args: list[bytes]) -> bytes:
     if len(transaction.requests) >= session.server.settings.limits.multibulk:
         return refuse(session, row, "ERR too many commands in a transaction (limits.multibulk)")
     transaction.add(row, args)
+    transaction.database = database_after(session, transaction.database, row, args)
     limit = session.server.limits.unfinished
     if transaction.size > limit:
         discard(session)

@@ -69,7 +69,8 @@ def refusal(session: Session, row: Row, args: list[bytes]) -> str | None:
     users = session.server.users
     if (why := must_log_in(session, row, args)) is not None:
         return why
-    denial = gate.denial(users, session.user, row, args, session.database)
+    database = (session.transaction or session).database
+    denial = gate.denial(users, session.user, row, args, database)
     if denial is None or (denial.reason is Reason.PATTERN and session.modes & MULTI):
         return None
     note(session, denial, IN_MULTI if session.modes & MULTI else TOPLEVEL)

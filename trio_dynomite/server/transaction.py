@@ -67,6 +67,8 @@ class Transaction:
     """The `Row.write_kind` of its writes, combined."""
     spreads: bool = False
     """Whether it has a command on all keys."""
+    database: int = 0
+    """The database of its next command."""
 
     def add(self, row: Row, args: list[bytes]) -> None:
         """Queue a request."""
@@ -78,7 +80,7 @@ class Transaction:
 
 def begin(session: Session) -> None:
     """MULTI."""
-    session.transaction = Transaction()
+    session.transaction = Transaction(database=session.database)
     session.modes |= MULTI
 
 
@@ -101,13 +103,16 @@ def databases_of(session: Session, requests: list[Request]) -> list[int]:
     """Return the database of each request; for SELECT and RESET, the one that they select."""
     found, database = [], session.database
     for row, args in requests:
-        if row.name == "select":
-            with suppress(CommandError):
-                database = session.server.databases.number_of(args[1])
-        elif row.name == "reset":
-            database = 0
-        found.append(database)
+        found.append(database := database_after(session, database, row, args))
     return found
+
+
+def database_after(session: Session, database: int, row: Row, args: list[bytes]) -> int:
+    """Return the database that is selected after a request in `database`."""
+    if row.name == "select":
+        with suppress(CommandError):
+            return session.server.databases.number_of(args[1])
+    return 0 if row.name == "reset" else database
 
 
 def run(session: Session, requests: list[Request], watched: list[tuple[bytes, int]]) -> bytes | None:

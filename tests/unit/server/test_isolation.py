@@ -52,6 +52,14 @@ def test_scripts_find_keys_of_their_own_database(subject: Subject) -> None:
     assert "No permissions to access database" in client.error("EVAL", "redis.call('SELECT', 1)", "0")
 
 
+def test_queued_commands_are_checked_in_the_database_of_a_queued_select(subject: Subject) -> None:
+    client = user(subject, "resetkeys alldbs (~a +@all db=0) (~b +@all db=1)")
+    for words in (["MULTI"], ["SET", "a", "0"], ["SELECT", "1"], ["SET", "b", "1"]):
+        client(*words)
+    assert client.error("SET", "a", "1").startswith("NOPERM")
+    assert client.error("EXEC").startswith("EXECABORT")
+
+
 def test_limited_user_without_a_name_runs_no_scripts(subject: Subject) -> None:
     client = user(subject, "~* db=0", name="")
     script = "redis.call('SELECT', 1) return redis.call('GET', 'secret')"
