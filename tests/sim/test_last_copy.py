@@ -47,6 +47,18 @@ def test_only_replica_is_forgotten_only_by_force() -> None:
     assert list(simulation.nodes["a"].engine.table.view.nodes) == ["a"]
 
 
+@pytest.mark.parametrize("full", ["a", "b"])
+def test_replica_that_could_not_store_its_writes_is_no_copy(full: str) -> None:
+    gone = a_node("c", "two", (10,))
+    simulation = running(a_node("a", "one", (10,)), a_node("b", "one", (40,)), gone)
+    store = simulation.nodes[full].engine.store
+    store.failure, store.has_unstored = "No space left on device", True
+    simulation.run_for(1.0)
+    stop(simulation, "c")
+
+    assert forget(simulation, b"c").startswith("ERR c has the last copy")
+
+
 @pytest.mark.parametrize("has_copied", [True, False])
 def test_successor_counts_as_a_copy_when_it_has_copied(has_copied: bool) -> None:
     simulation = running(*[a_node(name, rack, (token,)) for name, rack, token in TWO_RACKS])

@@ -1,6 +1,7 @@
 """Whether keys or quorum writes may be lost with a member that is down.
 
 Other members that are down count as no copies: they may be removed at the same time, here or on another node.
+Nor do those whose storage has refused writes: they have these only in memory.
 """
 
 from __future__ import annotations
@@ -17,13 +18,16 @@ def why_needed(roster: Roster, table: RouteTable, name: str) -> str:
     """Why the member `name` must not lose its ranges; "" if running nodes have all that it has."""
     if name not in roster.peers:
         return ""
-    running = _running_with_data(roster, table)
-    if any([_has_last_copy(route, name, running) for route in table.routes]):
+    unstored = {peer.name for peer in roster.peers.values() if not peer.acknowledges}
+    if roster.store.has_unstored:
+        unstored.add(roster.node.name)
+    running, me = _running_with_data(roster, table) - unstored, roster.node.name
+    if any([_has_last_copy(route, name, running, is_here=me not in unstored) for route in table.routes]):
         return (
-            f"{name} has the last copy of some keys, or their other replicas do not serve: start these, or"
-            " start it and add a rack that copies them"
+            f"{name} has the last copy of some keys, or their other replicas do not serve or store them: start"
+            " these, or start it and add a rack that copies them"
         )
-    sure = _sure(roster)
+    sure = _sure(roster) - unstored
     for route in table.routes if roster.store.capabilities.can_list else ():
         if awaited := " or ".join(sorted(_last_writers(roster, route, name, sure))):
             return f"{name} may have acknowledged writes that no serving replica has: start {awaited}"
@@ -37,11 +41,11 @@ def _running_with_data(roster: Roster, table: RouteTable) -> set[str]:
     return names | {roster.node.name} if roster.own.has_all_data else names
 
 
-def _has_last_copy(route: Route, name: str, running: set[str]) -> bool:
+def _has_last_copy(route: Route, name: str, running: set[str], *, is_here: bool) -> bool:
     complete = set(route.placement.all) - route.unsynced
     complete.update([peer.name for peer in route.everywhere() if route.knows(peer)])
     complete.update([former for each in route.formers for former in each.placement.all])
-    return name in complete and complete.isdisjoint(running) and not route.serves
+    return name in complete and complete.isdisjoint(running) and not (route.serves and is_here)
 
 
 def _sure(roster: Roster) -> set[str]:
