@@ -224,6 +224,23 @@ def test_former_owner_keeps_the_keys_that_the_new_one_could_not_store() -> None:
     assert handoff.is_done
 
 
+def test_node_with_the_new_list_does_not_wait_for_a_doubt_of_the_former_ring() -> None:
+    simulation = filled(2, 1, 1, on_disks=False)
+    simulation.crash(B)
+    edit(simulation, tuple(node for node in simulation.settings.nodes if node.name != B))
+    restart(simulation, A)
+    simulation.isolate([SECOND])
+    for key in KEYS:
+        simulation.call(THIRD, Level.DC_QUORUM, [b"SET", key + b"!", b"v"], lambda reply: None)
+    simulation.run_for(3.0)
+    assert simulation.nodes[THIRD].engine.doubts.open
+    simulation.network.heal()
+
+    restart(simulation, SECOND)
+
+    assert not reason(simulation, SECOND)
+
+
 def test_removed_racks_that_still_run_count_for_the_former_ring() -> None:
     simulation = filled(1, 1, 1, 1, 1)
     edit(simulation, simulation.settings.nodes[:3])

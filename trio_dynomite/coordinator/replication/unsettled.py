@@ -253,12 +253,12 @@ class Unsettled:
 
         A replica of this datacenter may become primary by it, so it waits for the end of a doubt. That may
         take long, so other datacenters and a minority go without the doubtful keys, and the page names their
-        slots."""
+        slots. So does a node with other `[[nodes]]`, whose verdict would never come."""
         routes = self._shared(peer)
         if doubts := self.doubts.on(routes):
-            if peer.node.datacenter == self.roster.node.datacenter and not self.doubts.may_be_left_out(
-                doubts
-            ):
+            is_near = peer.node.datacenter == self.roster.node.datacenter
+            may_judge = is_near and (peer.has_same_ring or self.roster.members.is_open)
+            if may_judge and not self.doubts.may_be_left_out(doubts):
                 self.doubts.when_ended(again)
                 return
             keys = {key for doubt in doubts for key in doubt.keys}
