@@ -110,7 +110,7 @@ def _check(backups: list[_Backup], warn: Callable[[str], object]) -> None:
     if missing := [slot for slot in range(SLOTS) if not any(one.has(slot) for one in backups)]:
         raise MigrationError(
             f"no backup has slot {missing[0]}, or {len(missing) - 1} others: name a directory with the"
-            " backups of all nodes, or at least of one rack"
+            " backups of all nodes, or at least of one rack; if the ring was changing, take other backups"
         )
 
 

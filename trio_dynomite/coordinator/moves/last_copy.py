@@ -24,8 +24,8 @@ def why_needed(roster: Roster, table: RouteTable, name: str) -> str:
     running, me = _running_with_data(roster, table) - unstored, roster.node.name
     if any([_has_last_copy(route, name, running, is_here=me not in unstored) for route in table.routes]):
         return (
-            f"{name} has the last copy of some keys, or their other replicas do not serve or store them: start"
-            " these, or start it and add a rack that copies them"
+            f"{name} has the last copy of some keys, or their other replicas do not serve or store them:"
+            " start these, or start it and add a rack that copies them"
         )
     sure = _sure(roster) - unstored
     for route in table.routes if roster.store.capabilities.can_list else ():
