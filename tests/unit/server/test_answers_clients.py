@@ -118,9 +118,10 @@ def test_reply_off_silences_everything_until_on(client: Client) -> None:
     assert client.raw("PING") == b"+PONG\r\n"
 
 
-def test_reply_skip_silences_exactly_the_next_reply(client: Client) -> None:
+@pytest.mark.parametrize("command", ["PING", "RESET"])
+def test_reply_skip_silences_exactly_the_next_reply(client: Client, command: str) -> None:
     assert client.raw("CLIENT", "REPLY", "SKIP") == b""
-    assert client.raw("PING") == b""
+    assert client.raw(command) == b""
     assert client.raw("PING") == b"+PONG\r\n"
 
 

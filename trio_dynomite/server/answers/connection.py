@@ -45,8 +45,8 @@ def reset(session: Session, args: list[bytes]) -> bytes:
     session.resp = 2
     session.name = b""
     session.is_muted = False
-    session.skip_replies = 0
-    session.modes &= ~QUIET
+    if not session.skip_replies:  # else it is this reply that is skipped
+        session.modes &= ~QUIET
     session.server.pubsub.forget(session)
     session.server.tracking.disable(session)
     session.server.monitors.remove(session)
