@@ -375,6 +375,20 @@ def test_half_closed_client_gets_replies_of_delayed_commands() -> None:
     assert len(replies) == 4
 
 
+@pytest.mark.parametrize("crashed", [0, 1, 2])
+def test_read_goes_back_with_the_write_before_it_that_has_waited_for_a_loan(crashed: int) -> None:
+    cluster = started([1, 1, 1])
+    gone = cluster.names[crashed]
+    keys = [f"k{number}" for number in range(12)]
+    clients = [cluster.client(name, QUORUM) for name in cluster.names if name != gone for _ in keys[::2]]
+    clients[0]("MULTI", *[f"SET {key} old" for key in keys], "EXEC")
+    cluster.simulation.crash(gone)
+    replies = [client.send(f"SET {key} new", f"GET {key}") for client, key in zip(clients, keys, strict=True)]
+    cluster.run_until(lambda: all(len(pair) == 2 for pair in replies))
+
+    assert {read for written, read in replies if written == b"OK"} == {b"new"}
+
+
 def test_half_closed_client_gets_replies_behind_a_finished_pop() -> None:
     cluster = started()
     client = cluster.client()

@@ -94,7 +94,10 @@ class Forward(Request):
 
     def _go_elsewhere(self, lane: Lane) -> bool:
         if lane.client.stays:
-            self.done(None)  # type: ignore[arg-type]  # to another node
+            # Back to the other node, with those behind it: a read could run here, and would miss this write.
+            for one in (self, *lane.waiting):
+                if isinstance(one, Forward) and one.is_waiting:
+                    one.done(None)  # type: ignore[arg-type]
             return True
         self.route.use()
         if self.row.write:
