@@ -241,6 +241,19 @@ def test_node_with_the_new_list_does_not_wait_for_a_doubt_of_the_former_ring() -
     assert not reason(simulation, SECOND)
 
 
+def test_removed_datacenter_does_not_count_for_the_former_ring() -> None:
+    simulation = Simulation(layout([1, 1, 1], [1, 1]), seed=1)
+    simulation.give_disks()
+    simulation.start()
+    fill(simulation, A)
+    stop_all(simulation)
+    edit(simulation, simulation.settings.nodes[:3])
+
+    restart(simulation, A, SECOND)
+
+    assert values(simulation, A, Level.DC_QUORUM) == {VALUE}
+
+
 def test_removed_racks_that_still_run_count_for_the_former_ring() -> None:
     simulation = filled(1, 1, 1, 1, 1)
     edit(simulation, simulation.settings.nodes[:3])
