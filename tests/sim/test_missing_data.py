@@ -241,6 +241,26 @@ def test_node_with_the_new_list_does_not_wait_for_a_doubt_of_the_former_ring() -
     assert not reason(simulation, SECOND)
 
 
+def test_replica_that_may_lack_quorum_writes_waits_for_the_deleted_majority() -> None:
+    simulation = filled(1, 1, 1)
+    simulation.crash(A)
+    simulation.run_for(1.0)
+    assert simulation.ask(SECOND, Level.DC_QUORUM, b"SET", b"late", b"v") == OK
+    stop_all(simulation)
+    node, nodes = simulation.nodes[A], simulation.settings.nodes
+    node.settings = evolve(
+        node.settings, consistency=evolve(node.settings.consistency, write=Level.DC_QUORUM)
+    )
+    edit(simulation, nodes[:1])
+    restart(simulation, A)
+    assert reason(simulation, A).endswith(f"not in [[nodes]] ({SECOND}, {THIRD})")
+
+    edit(simulation, nodes[:2])
+    restart(simulation, A, SECOND)
+
+    assert simulation.ask(A, Level.DC_QUORUM, b"GET", b"late") == VALUE
+
+
 def test_removed_datacenter_does_not_count_for_the_former_ring() -> None:
     simulation = Simulation(layout([1, 1, 1], [1, 1]), seed=1)
     simulation.give_disks()

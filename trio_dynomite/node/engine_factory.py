@@ -26,7 +26,7 @@ from trio_dynomite.coordinator.routing.table import make_routes
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.membership.member import Member
 from trio_dynomite.membership.settings import GossipSettings
-from trio_dynomite.model import Capabilities
+from trio_dynomite.model import Capabilities, Level
 from trio_dynomite.native import compiled
 from trio_dynomite.protocol import replies
 from trio_dynomite.storage.memory import memory_store
@@ -164,6 +164,7 @@ def _roster_settings(
         clock_drift_max_ms=int(settings.timeouts.max_clock_drift * 1000),
         warm_up_s=settings.timeouts.warm_up,
         accepts_loss=settings.storage.accept_loss,
+        writes_quorums=settings.consistency.write > Level.DC_ONE,
         peer_output_max=settings.limits.peer_output,
         hints_per_peer_max=settings.limits.hints_per_peer,
         hints_rate=settings.hints.rate,

@@ -28,7 +28,7 @@ def warm_up(roster: Roster, waited_s: float) -> None:
     is_time = waited_s > roster.settings.warm_up_s and not roster.syncs
     if (unheard and not is_time) or roster.syncs.to_copy():
         return
-    reason = _why_unlisted(roster, unheard) or _why_wait(roster)
+    reason = _why_unlisted(roster, unheard) or _why_wait(roster) or _why_outvoted(roster)
     if is_time and roster.settings.accepts_loss and not roster.has_served and not roster.identity.is_refused:
         if reason:
             roster.log("data.given_up", reason=reason)
@@ -116,6 +116,19 @@ def _why_wait(roster: Roster) -> str:
     for part in missing:
         if reason := _why_missing(roster, part):
             return f"slots {part.slots[0]} to {part.slots[-1]} are missing: {reason}"
+    return ""
+
+
+def _why_outvoted(roster: Roster) -> str:
+    """Why this node may lack quorum writes: most replicas of its data were deleted from `[[nodes]]`."""
+    ring, me = roster.holdings.ring, roster.node
+    if ring is None or roster.members.is_open or not roster.settings.writes_quorums:
+        return ""
+    for part in ring.ranges:
+        names = part.placement.in_datacenter(me.datacenter)
+        deleted = sorted(set(names) - roster.own.view.nodes.keys())
+        if me.name in names and 2 * len(deleted) > len(names):
+            return f"nodes that may have its last writes are not in [[nodes]] ({', '.join(deleted)})"
     return ""
 
 

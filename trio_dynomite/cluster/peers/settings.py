@@ -22,6 +22,8 @@ class RosterSettings:
     warm_up_s: float
     accepts_loss: bool = False
     """The first initial sync ends after `warm_up_s`, whatever is missing."""
+    writes_quorums: bool = False
+    """Whether the default level of writes is above `DC_ONE`."""
     clock_drift_max_ms: int
     peer_output_max: int
     """With more unacknowledged bytes besides the longest frame, the link is closed."""
