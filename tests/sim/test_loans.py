@@ -9,7 +9,7 @@ import pytest
 
 from tests.sim.spanning import ONE, QUORUM, Client, Cluster, started
 from trio_dynomite.data.databases import is_hidden, journal_of
-from trio_dynomite.model import Level
+from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.simulation import Simulation
@@ -387,6 +387,25 @@ def test_read_goes_back_with_the_write_before_it_that_has_waited_for_a_loan(cras
     cluster.run_until(lambda: all(len(pair) == 2 for pair in replies))
 
     assert {read for written, read in replies if written == b"OK"} == {b"new"}
+
+
+def test_read_goes_back_with_the_write_before_it_that_has_waited_for_a_server() -> None:
+    cluster = started([1, 1, 1], prepare=lambda it: (it.give_servers(), without_core(it)))
+    simulation = cluster.simulation
+    names = simulation.nodes[cluster.names[0]].engine.table.of_key(b"k").local_names
+    primary, stand_in = (simulation.nodes[name] for name in names[:2])
+    primary.turn(partial(primary.engine.set_state, NodeState.STANDBY))
+    simulation.run_for(1.0)
+    client = cluster.client(names[2], ONE)
+    stand_in.server.pause(1.0)
+    written = client.send("APPEND k new")
+    simulation.run_for(0.03)
+    read = client.send("GET k")
+    simulation.run_for(0.03)
+    primary.turn(partial(primary.engine.set_state, NodeState.NORMAL))
+    cluster.run_until(lambda: bool(read))
+
+    assert (written, read) == ([3], [b"new"])
 
 
 def test_half_closed_client_gets_replies_behind_a_finished_pop() -> None:

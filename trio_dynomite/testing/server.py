@@ -253,6 +253,10 @@ class SimServer:
         self._free_s = max(self._free_s, self.timeline.now_s + self.rng.uniform(0.0001, 0.002))
         self.timeline.at(self._free_s, lambda: self._arrived(run_number, data, on_reply))
 
+    def pause(self, seconds: float) -> None:
+        """Answer nothing for so long."""
+        self._free_s = max(self._free_s, self.timeline.now_s + seconds)
+
     def send_all(self, data: bytes, count: int, on_replies: Callable[[Any], None]) -> None:
         """As `send`, for a request with a list of replies."""
         assert count == 1

@@ -152,9 +152,9 @@ class Serving:
         return answer.lanes
 
     def _may_fetch(self, row: Row, args: list[bytes]) -> bool:
-        """Whether a request on several keys may wait for a storage server. Later ones would overtake it."""
+        """Whether a write, or a request on several keys, may wait for storage and be overtaken."""
         store = self.router.keyspace.store
-        if row.has_one_key or not store.capabilities.is_remote or row is SPAN:
+        if (row.has_one_key and not row.write) or not store.capabilities.is_remote or row is SPAN:
             return False
         return row.more_keys is not None or bool(store.missing(row.keys(args)))
 

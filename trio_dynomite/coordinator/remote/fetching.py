@@ -147,7 +147,7 @@ class FetchingEngine(Engine):
         """Submit a request again when the records of these keys are here."""
         self.held += 1
         request = self.forwarder.hold(route, row, args, caller)
-        if request.lane is not None and not row.has_one_key:
+        if request.lane is not None and (not row.has_one_key or (row.write and request.lane.client.stays)):
             request.lane.waits_here += (request,)  # later ones may be in the lane already
         store.fetch(missing, lambda: self._fetched(request))
 
