@@ -251,8 +251,9 @@ def test_replica_that_may_lack_quorum_writes_waits_for_the_deleted_majority() ->
     node.settings = evolve(
         node.settings, consistency=evolve(node.settings.consistency, write=Level.DC_QUORUM)
     )
-    edit(simulation, nodes[:1])
-    restart(simulation, A)
+    for count in (2, 1):
+        edit(simulation, nodes[:count])
+        restart(simulation, A)
     assert reason(simulation, A).endswith(f"not in [[nodes]] ({SECOND}, {THIRD})")
 
     edit(simulation, nodes[:2])

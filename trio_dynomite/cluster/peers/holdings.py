@@ -16,7 +16,7 @@ majority with it.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field, frozen
@@ -121,6 +121,11 @@ class Holdings:
             return sorted(self.told)
         slot_of = view.partitioner.slot_of_position
         return [(slot_of(part.first), slot_of(part.last), part.placement.all) for part in view.ranges]
+
+    def in_datacenter(self, names: Iterable[str], view: View) -> list[str]:
+        """Those of some former replicas that were, or may have been, in this node's datacenter."""
+        nodes, here = {**self.former_nodes, **view.nodes}, view.nodes[self.me].datacenter
+        return sorted([name for name in names if name not in nodes or nodes[name].datacenter == here])
 
     def lost_for_others(self) -> set[int]:
         """The slots that this node had in a former ring, if it has started empty.

@@ -121,13 +121,17 @@ def _why_wait(roster: Roster) -> str:
 
 def _why_outvoted(roster: Roster) -> str:
     """Why this node may lack quorum writes: most replicas of its data were deleted from `[[nodes]]`."""
-    ring, me = roster.holdings.ring, roster.node
-    if ring is None or roster.members.is_open or not roster.settings.writes_quorums:
+    holdings, view = roster.holdings, roster.own.view
+    if holdings.ring is None or roster.members.is_open or not roster.settings.writes_quorums:
         return ""
-    for part in ring.ranges:
-        names = part.placement.in_datacenter(me.datacenter)
-        deleted = sorted(set(names) - roster.own.view.nodes.keys())
-        if me.name in names and 2 * len(deleted) > len(names):
+    serving = [peer for peer in roster.peers.values() if peer.is_serving and peer.has_same_ring]
+    read = holdings.in_datacenter(holdings.read.intersection([peer.name for peer in serving]), view)
+    if any([roster.replica.slots_shared_with(roster.peers[name]) for name in read]):
+        return ""
+    for _, _, formers in sorted(holdings.told):
+        names = holdings.in_datacenter(formers, view)
+        deleted = [name for name in names if name not in view.nodes]
+        if roster.node.name in names and 2 * len(deleted) > len(names):
             return f"nodes that may have its last writes are not in [[nodes]] ({', '.join(deleted)})"
     return ""
 

@@ -49,9 +49,8 @@ class Edits:
 
     def _add(self, route: Route, names: tuple[str, ...]) -> None:
         me, peers = self.roster.node.name, self.roster.peers
-        nodes = {**self.roster.holdings.former_nodes, **self.table.view.nodes}
-        near = [name for name in names if name not in nodes or nodes[name].datacenter == route.local]
-        placement = Placement(((route.local, tuple(sorted(near))),))
+        near = self.roster.holdings.in_datacenter(names, self.table.view)
+        placement = Placement(((route.local, tuple(near)),))
         is_known = any([former.placement == placement for former in route.formers])
         if route.is_replica and set(near) != set(route.local_names) and not is_known:
             route.formers += (Former(placement, route.local, me, peers, is_edited=True),)
