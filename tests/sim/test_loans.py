@@ -408,6 +408,19 @@ def test_read_goes_back_with_the_write_before_it_that_has_waited_for_a_server() 
     assert (written, read) == ([3], [b"new"])
 
 
+def test_write_waits_for_an_earlier_one_with_its_hash_tag_whose_key_is_fetched() -> None:
+    cluster = started([1], prepare=lambda it: (it.give_servers(), without_core(it)))
+    client, other = cluster.client(level=ONE), cluster.client(level=ONE)
+    client("APPEND {t}flag 0")
+    cluster.simulation.nodes[cluster.names[0]].server.pause(0.5)
+    replies = client.send("APPEND {t}data new", "APPEND {t}flag 1")
+    cluster.simulation.run_for(0.1)
+    seen = other.send("GET {t}flag")
+    cluster.run_until(lambda: bool(seen) and len(replies) == 2)
+
+    assert (replies, seen) == ([3, 2], [b"0"])
+
+
 def test_half_closed_client_gets_replies_behind_a_finished_pop() -> None:
     cluster = started()
     client = cluster.client()

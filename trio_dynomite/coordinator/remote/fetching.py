@@ -1,7 +1,8 @@
 """The engine of a node whose records are on a storage server: it fetches them before a command runs.
 
 All missing records of a turn are requested together. Requests on one key keep their order, since its record
-arrives for all of them at once. While a request on several keys waits, later ones of its client wait, too.
+arrives for all of them at once. Later requests of a client wait for one on several keys, for a write with a
+hash tag, and for a write of another node, which may have to go back undone.
 """
 
 from __future__ import annotations
@@ -147,9 +148,16 @@ class FetchingEngine(Engine):
         """Submit a request again when the records of these keys are here."""
         self.held += 1
         request = self.forwarder.hold(route, row, args, caller)
-        if request.lane is not None and (not row.has_one_key or (row.write and request.lane.client.stays)):
+        if request.lane is not None and self._goes_first(row, args, stays=request.lane.client.stays):
             request.lane.waits_here += (request,)  # later ones may be in the lane already
         store.fetch(missing, lambda: self._fetched(request))
+
+    def _goes_first(self, row: Row, args: list[bytes], *, stays: bool) -> bool:
+        """Whether later requests of its client must wait for a held one."""
+        if not row.has_one_key:
+            return True
+        opening = self.table.view.partitioner.hash_tag[:1].encode()
+        return row.write and (stays or (bool(opening) and opening in args[row.first]))
 
     def _fetched(self, request: Forward) -> None:
         if not self.warmup.ask(request, lambda: self._go_on(request)):
