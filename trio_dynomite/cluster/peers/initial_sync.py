@@ -126,8 +126,8 @@ def _why_outvoted(roster: Roster) -> str:
         return ""
     serving = [peer for peer in roster.peers.values() if peer.is_serving and peer.has_same_ring]
     read = holdings.in_datacenter(holdings.read.intersection([peer.name for peer in serving]), view)
-    if any([roster.replica.slots_shared_with(roster.peers[name]) for name in read]):
-        return ""
+    if holdings.is_behind and any([roster.replica.slots_shared_with(roster.peers[name]) for name in read]):
+        return ""  # a backup from before they were replaced
     for _, _, formers in sorted(holdings.told):
         names = holdings.in_datacenter(formers, view)
         deleted = [name for name in names if name not in view.nodes]
