@@ -421,6 +421,22 @@ def test_write_waits_for_an_earlier_one_with_its_hash_tag_whose_key_is_fetched()
     assert (replies, seen) == ([3, 2], [b"0"])
 
 
+def test_reads_with_one_hash_tag_keep_their_order_and_are_fetched_together() -> None:
+    cluster = started([1], prepare=lambda it: (it.give_servers(), without_core(it)))
+    client, other = cluster.client(level=ONE), cluster.client(level=ONE)
+    client("SET {t}flag old")
+    node = cluster.simulation.nodes[cluster.names[0]]
+    node.server.pause(0.5)
+    fetched = node.engine.store.fetched
+    replies = client.send(*[f"STRLEN {{t}}{number}" for number in range(20)], "GET {t}flag")
+    cluster.simulation.run_for(0.1)
+    assert node.engine.store.fetched == fetched + 20
+    other.send("SET {t}flag new")
+    cluster.run_until(lambda: len(replies) == 21)
+
+    assert replies[-1] == b"new"
+
+
 def test_half_closed_client_gets_replies_behind_a_finished_pop() -> None:
     cluster = started()
     client = cluster.client()

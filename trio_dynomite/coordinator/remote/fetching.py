@@ -1,7 +1,7 @@
 """The engine of a node whose records are on a storage server: it fetches them before a command runs.
 
 All missing records of a turn are requested together. Requests on one key keep their order, since its record
-arrives for all of them at once. Later requests of a client wait for one on several keys, for a write with a
+arrives for all of them at once. Later requests of a client wait for one on several keys, for one with a
 hash tag, and for a write of another node, which may have to go back undone.
 """
 
@@ -90,8 +90,11 @@ class FetchingEngine(Engine):
         store = self.store
         assert isinstance(store, RemoteStore)
         is_held = (lanes := caller.lanes) and lanes.hold(route)
-        may_run = not is_held and (route.is_ready if row.write else route.serves)
+        is_here = route.is_ready if row.write else route.serves
+        may_run = is_here and not is_held
         missing = self._missing(store, row, args) if may_run and not row.is_module else []
+        if is_here and is_held and lanes and lanes.of(route).waits_here and not row.is_module:
+            _fetch_ahead(store, row.keys(args))
         if not (missing or row.is_module):
             return Engine.submit_to(self, route, row, args, caller)
         if may_run and self.lent and self.recalls.holds(route, row, args, caller):
@@ -150,6 +153,9 @@ class FetchingEngine(Engine):
         request = self.forwarder.hold(route, row, args, caller)
         if request.lane is not None and self._goes_first(row, args, stays=request.lane.client.stays):
             request.lane.waits_here += (request,)  # later ones may be in the lane already
+            if row.has_one_key and not request.is_ordered:
+                request.is_ordered = True
+                request.lane.sent(None)
         store.fetch(missing, lambda: self._fetched(request))
 
     def _goes_first(self, row: Row, args: list[bytes], *, stays: bool) -> bool:
@@ -157,7 +163,7 @@ class FetchingEngine(Engine):
         if not row.has_one_key:
             return True
         opening = self.table.view.partitioner.hash_tag[:1].encode()
-        return row.write and (stays or (bool(opening) and opening in args[row.first]))
+        return (row.write and stays) or (bool(opening) and opening in args[row.first])
 
     def _fetched(self, request: Forward) -> None:
         if not self.warmup.ask(request, lambda: self._go_on(request)):
@@ -166,6 +172,12 @@ class FetchingEngine(Engine):
     def _go_on(self, request: Forward) -> None:
         if request.is_waiting:
             self.written_keys.run_late(request.waiter, request.resume)
+
+
+def _fetch_ahead(store: RemoteStore, keys: list[bytes]) -> None:
+    """Fetch the keys of a request that waits for another. Otherwise, each would cost a round trip."""
+    if (missing := store.missing(keys)) and store.refusal(missing) is None:
+        store.fetch(missing, lambda: None, is_ahead=True)
 
 
 def _may_overwrite(store: RemoteStore, key: bytes) -> TypeGuard[ListedStore]:
