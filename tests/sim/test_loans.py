@@ -428,7 +428,7 @@ def test_reads_with_one_hash_tag_keep_their_order_and_are_fetched_together() -> 
     node = cluster.simulation.nodes[cluster.names[0]]
     node.server.pause(0.5)
     fetched = node.engine.store.fetched
-    replies = client.send(*[f"STRLEN {{t}}{number}" for number in range(20)], "GET {t}flag")
+    replies = client.send(*[f"PTTL {{t}}{number}" for number in range(20)], "GET {t}flag")
     cluster.simulation.run_for(0.1)
     assert node.engine.store.fetched == fetched + 20
     other.send("SET {t}flag new")
