@@ -86,6 +86,7 @@ class AclSession:
     name: bytes = b""
     modes: int = 0
     database: int = 0
+    transaction: None = None
     last_blocking: None = None
 
     def enter(self, user: User) -> None:
