@@ -17,10 +17,6 @@ from trio_dynomite.testing.storms.small_ring import small_ring
 
 TIMEOUT_S = 240.0 * max(TIMES, 1)
 """What a test may take, unless its mark says otherwise."""
-GIVES_WAY = bool(os.environ.get("LIMITS_IN_CPU_TIME"))
-"""For a process that runs only when no other does, as the simulations of ./test."""
-WAITING_S = 3600.0
-"""How long such a process may wait for a core."""
 
 # A shell ignores SIGINT for what it starts in the background, and so would nodes that tests start.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
@@ -33,8 +29,6 @@ STDERR = pytest.StashKey[int]()
 def pytest_configure(config: pytest.Config) -> None:
     """Keep the stderr that pytest does not capture."""
     config.stash[STDERR] = os.dup(2)
-    if GIVES_WAY:
-        faulthandler.register(signal.SIGVTALRM, file=config.stash[STDERR], chain=True)
 
 
 def _limit(item: pytest.Item) -> None:
@@ -45,9 +39,6 @@ def _limit(item: pytest.Item) -> None:
     if not item.config.getoption("usepdb"):
         mark = item.get_closest_marker("ends_within")
         limit_s = TIMEOUT_S if mark is None else mark.args[0]
-        if GIVES_WAY:
-            signal.setitimer(signal.ITIMER_VIRTUAL, limit_s)
-            limit_s += WAITING_S
         faulthandler.dump_traceback_later(limit_s, exit=True, file=item.config.stash[STDERR])
 
 
@@ -58,7 +49,6 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     try:
         return (yield)
     finally:
-        signal.setitimer(signal.ITIMER_VIRTUAL, 0)
         faulthandler.cancel_dump_traceback_later()
 
 

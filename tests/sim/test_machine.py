@@ -4,7 +4,7 @@ The model knows, per key, every value that a reader may find: the last acknowled
 outcome is unknown. One node at a time is away, as a quorum of three promises to survive.
 """
 
-from hypothesis import HealthCheck, settings
+from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 
@@ -126,6 +126,4 @@ class ClusterMachine(RuleBasedStateMachine):
 
 
 TestCluster = ClusterMachine.TestCase
-TestCluster.settings = settings(
-    max_examples=30, stateful_step_count=15, deadline=None, suppress_health_check=[HealthCheck.too_slow]
-)
+TestCluster.settings = settings(max_examples=30, stateful_step_count=15, deadline=None)
