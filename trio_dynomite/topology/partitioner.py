@@ -51,6 +51,10 @@ class Partitioner:
         """The properties that all nodes of a cluster share; peers compare it in the handshake."""
         return f"{self.name}/{self.hash_tag}"
 
+    def may_have_tag(self, name: bytes) -> bool:
+        """Whether a name's key has the character that opens a hash tag."""
+        return bool(self.hash_tag) and ord(self.hash_tag[0]) in key_of(name)
+
 
 def make(name: str, hash_tag: str) -> Partitioner:
     """Make the partitioner `name`: `slots`, or one of `HASHES`.

@@ -2,6 +2,7 @@
 
 import pytest
 
+from trio_dynomite.data.databases import name_of
 from trio_dynomite.topology.hashes import HASHES
 from trio_dynomite.topology.partitioner import make
 
@@ -71,6 +72,13 @@ def test_a_hash_tag_may_be_one_character_twice() -> None:
 
 def test_without_a_hash_tag_a_hash_takes_the_whole_key() -> None:
     assert make("murmur", "").position(b"a{b}c") == HASHES["murmur"](b"a{b}c")
+
+
+def test_the_database_of_a_name_is_no_hash_tag() -> None:
+    names = [b"a", b"{a}b", name_of(1, b"a"), name_of(1, b"{a}b")]
+
+    assert [make("slots", "{}").may_have_tag(name) for name in names] == [False, True, False, True]
+    assert not any([make("murmur", "").may_have_tag(name) for name in names])
 
 
 def test_partitioners_are_equal_when_name_and_tag_are() -> None:

@@ -162,8 +162,7 @@ class FetchingEngine(Engine):
         """Whether later requests of its client must wait for a held one."""
         if not row.has_one_key:
             return True
-        opening = self.table.view.partitioner.hash_tag[:1].encode()
-        return (row.write and stays) or (bool(opening) and opening in args[row.first])
+        return (row.write and stays) or self.table.view.partitioner.may_have_tag(args[row.first])
 
     def _fetched(self, request: Forward) -> None:
         if not self.warmup.ask(request, lambda: self._go_on(request)):
