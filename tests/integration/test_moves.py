@@ -10,9 +10,10 @@ from typing import Any
 import pytest
 
 from tests.clusters import PatientCluster
+from tests.integration.admin_port import get
 from trio_dynomite.cli.launch.command_line import run
 from trio_dynomite.config import load
-from trio_dynomite.testing.local import LocalCluster, wait_until
+from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -22,11 +23,20 @@ SECTIONS: dict[str, dict[str, object]] = {
 }
 
 
+def wait_for_share(node: LocalNode, slots: int) -> None:
+    """Wait until the node's plan gives it so many slots."""
+
+    def targets() -> dict[str, int]:
+        return {one["name"]: one["target_slots"] for one in get(node, "/api/plan").json().get("nodes", [])}
+
+    wait_until(lambda: targets().get(node.name) == slots, "node2 has a share")
+
+
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[LocalCluster]:
     """One rack, whose second node has joined by itself."""
     with PatientCluster({"dc1": [2]}, SECTIONS) as made:
-        wait_until(lambda: "target_slots=8192" in made["node2"].log_text(), "node2 has a share")
+        wait_for_share(made["node2"], 8192)
         yield made
 
 
@@ -60,7 +70,7 @@ def operator(cluster: LocalCluster, capsys: pytest.CaptureFixture[str]) -> Opera
 def test_slots_that_come_back_to_a_memcached_bring_no_old_values(capsys: pytest.CaptureFixture[str]) -> None:
     with PatientCluster({"dc1": [2]}, SECTIONS | {"storage": {"engine": "memcached"}}) as cache:
         first, operator, keys = cache["node1"], Operator(cache, capsys), [f"k{at}" for at in range(20)]
-        wait_until(lambda: "target_slots=8192" in cache["node2"].log_text(), "node2 has a share")
+        wait_for_share(cache["node2"], 8192)
         operator.targets("rebalance", "--wait")
         assert [first.command("SET", key, "old") for key in keys] == [b"OK"] * 20
         operator.targets("remove", "node2")
@@ -154,7 +164,7 @@ def test_a_node_that_is_taken_back_has_the_weight_of_its_file(capsys: pytest.Cap
     file = cluster.directory / "cluster.toml"
     file.write_text(file.read_text("utf-8").replace('name = "node2"', 'name = "node2"\nweight = 3'), "utf-8")
     with cluster:
-        wait_until(lambda: "target_slots=4096" in cluster["node1"].log_text(), "node2 has a share")
+        wait_for_share(cluster["node1"], 4096)
         operator = Operator(cluster, capsys)
         assert operator.targets("remove", "node2") == {"node1": 16384}
 
