@@ -54,8 +54,7 @@ from trio_dynomite.server.server import Server
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
     from trio_dynomite.node.storage_session import StorageSession
-    from trio_dynomite.storage.rocksdb.backups import Backups
-    from trio_dynomite.storage.rocksdb.copying import Copies
+    from trio_dynomite.storage.rocksdb.backups import Series
     from trio_dynomite.storage.rocksdb.syncing import Syncing
     from trio_dynomite.storage.rocksdb.tidying import Tidying
     from trio_dynomite.storage.servers.managed import ManagedServer
@@ -87,10 +86,10 @@ class NodeProcess:
     """Of a store in memory."""
     storage: StorageSession | None = field(init=False)
     """The server that keeps its records, if it does not keep them itself."""
-    disk_tasks: tuple[Syncing, Tidying, Backups] | None = field(init=False)
+    disk_tasks: tuple[Syncing, Tidying] | None = field(init=False)
     """Of a RocksDB."""
-    copies: Copies | None = field(init=False)
-    """The backups of a Redis."""
+    backups: Series | None = field(init=False)
+    """Of a RocksDB or a Redis."""
     services: Services = field(init=False)
     """All tasks of the running node."""
     supervisors: Supervisors = field(init=False)
@@ -131,8 +130,8 @@ class NodeProcess:
             engine.roster.unsaved.save = self.snapshots.want
         self.storage = self._make_storage()
         self.disk_tasks = store_factory.make_disk_tasks(settings, engine, self.hub.turn)
-        self.copies = store_factory.make_copies(settings, engine, self.hub.turn)
-        server.snapshots = self.disk_tasks[2] if self.disk_tasks else self.snapshots or self.copies
+        self.backups = store_factory.make_backups(settings, engine, self.hub.turn)
+        server.snapshots = self.backups or self.snapshots
         self._make_connections()
         raw.on_state, engine.roster.identity.on_taken = self._on_state, self._on_taken
         engine.moves.on_plan = self._on_plan
@@ -259,13 +258,12 @@ class NodeProcess:
         if self.snapshots is not None:
             start_soon("snapshots", self.snapshots.run)
         if self.disk_tasks is not None:
-            syncing, tidying, backups = self.disk_tasks
+            syncing, tidying = self.disk_tasks
             start_soon("disk reading", self._read_disk)
             start_soon("disk syncing", syncing.run)
             start_soon("disk tidying", tidying.run)
-            start_soon("backups", backups.run)
-        if self.copies is not None:
-            start_soon("backups", self.copies.run)
+        if self.backups is not None:
+            start_soon("backups", self.backups.run)
         if self.certificates is not None:
             start_soon("client handshakes", self.handshakes.run)
             start_soon("peer handshakes", self.peer_handshakes.run)

@@ -37,8 +37,7 @@ from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
 
 if TYPE_CHECKING:
-    from trio_dynomite.storage.rocksdb.backups import Backups
-    from trio_dynomite.storage.rocksdb.copying import Copies
+    from trio_dynomite.storage.rocksdb.backups import Series
     from trio_dynomite.storage.rocksdb.reading import Reading
     from trio_dynomite.storage.rocksdb.syncing import Syncing
     from trio_dynomite.storage.rocksdb.tidying import Tidying
@@ -232,24 +231,29 @@ def make_reading(engine: Engine, on_error: Callable[[Exception], None]) -> Readi
 
 def make_disk_tasks(
     settings: Settings, engine: Engine, turn: Callable[[Callable[[], None]], object]
-) -> tuple[Syncing, Tidying, Backups] | None:
+) -> tuple[Syncing, Tidying] | None:
     """Make the tasks for the node's RocksDB; None if it has none."""
     if settings.storage.engine != kinds.ROCKSDB:
         return None
-    from trio_dynomite.storage.rocksdb.backups import Backups
     from trio_dynomite.storage.rocksdb.store import RocksStore
     from trio_dynomite.storage.rocksdb.syncing import Syncing
     from trio_dynomite.storage.rocksdb.tidying import Tidying
 
     store = engine.store
     assert isinstance(store, RocksStore)
-    return Syncing(store, turn), Tidying(store.disk), Backups(store=store, **_series(settings, engine, turn))
+    return Syncing(store, turn), Tidying(store.disk)
 
 
-def make_copies(
+def make_backups(
     settings: Settings, engine: Engine, turn: Callable[[Callable[[], None]], object]
-) -> Copies | None:
-    """Make the task for the backups of a Redis; None if none are scheduled, since they need rocksdict."""
+) -> Series | None:
+    """Make the task for backups. A Redis has one only if they are scheduled, since they need rocksdict."""
+    if settings.storage.engine == kinds.ROCKSDB:
+        from trio_dynomite.storage.rocksdb.backups import Backups
+        from trio_dynomite.storage.rocksdb.store import RocksStore
+
+        assert isinstance(engine.store, RocksStore)
+        return Backups(store=engine.store, **_series(settings, engine, turn))
     if settings.storage.engine != kinds.REDIS or settings.is_passthrough or not settings.rocksdb.backup_every:
         return None
     from trio_dynomite.storage.rocksdb.copying import Copies

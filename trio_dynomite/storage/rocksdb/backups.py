@@ -113,13 +113,8 @@ class Series(Saver):
     def next_path(self, time_ms: int) -> Path:
         """Return the path of a new backup, and remove what is left of interrupted ones."""
         self.folder.mkdir(parents=True, exist_ok=True)
-        for left in self.folder.glob(f"*Z{_UNFINISHED}"):
-            shutil.rmtree(left, ignore_errors=True)
+        _remove(*self.folder.glob(f"*Z{_UNFINISHED}"))
         return next_backup(self.folder, time_ms)
-
-    def unfinished(self, path: Path) -> Path:
-        """Return the name that a backup has until it is complete."""
-        return path.with_name(path.name + _UNFINISHED)
 
     def finish(self, made: Path, path: Path, ids: Iterable[int]) -> None:
         """Move a complete database to `path`, and remove the oldest backups."""
@@ -146,17 +141,13 @@ class Backups(Series):
 
     def _make(self, database: Any, time_ms: int, ids: Iterable[int]) -> Path:
         beside, path = Path(database.path() + _BESIDE), self.next_path(time_ms)
-        self._remove_unfinished(beside)
+        _remove(beside, unfinished(beside))
         try:
             self._checkpoint(database, beside)
             self.finish(beside, path, ids)
         finally:
-            self._remove_unfinished(beside)
+            _remove(beside, unfinished(beside), unfinished(path))
         return path
-
-    def _remove_unfinished(self, beside: Path) -> None:
-        for left in (beside, Path(f"{beside}{_UNFINISHED}"), *self.folder.glob(f"*Z{_UNFINISHED}")):
-            shutil.rmtree(left, ignore_errors=True)
 
     def _checkpoint(self, database: Any, path: Path) -> None:
         database.flush()
@@ -169,6 +160,16 @@ class Backups(Series):
             self.store.disk.is_paused = False
 
 
+def unfinished(path: Path) -> Path:
+    """Return the name that a backup has until it is complete."""
+    return path.with_name(path.name + _UNFINISHED)
+
+
+def _remove(*folders: Path) -> None:
+    for folder in folders:
+        shutil.rmtree(folder, ignore_errors=True)
+
+
 def _move(source: Path, target: Path) -> None:
     """Move a directory, also to another file system. Until it is complete, it has another name."""
     try:
@@ -176,9 +177,8 @@ def _move(source: Path, target: Path) -> None:
     except OSError as why:
         if why.errno != errno.EXDEV:
             raise
-        unfinished = target.with_name(target.name + _UNFINISHED)
-        shutil.copytree(source, unfinished, copy_function=_copy)
-        unfinished.rename(target)
+        shutil.copytree(source, unfinished(target), copy_function=_copy)
+        unfinished(target).rename(target)
         shutil.rmtree(source)
     sync_folder(target.parent)
 

@@ -20,7 +20,7 @@ from attrs import define
 from trio_dynomite.data.effect import pack_record, unpack_record
 from trio_dynomite.errors import NoRoomError
 from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.storage.rocksdb.backups import Series
+from trio_dynomite.storage.rocksdb.backups import Series, unfinished
 from trio_dynomite.storage.rocksdb.opening import Tuning
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.store import Store
@@ -47,19 +47,19 @@ class Copies(Series):
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Copy all slots."""
         ids, path = self.ids(), await trio.to_thread.run_sync(self.next_path, time_ms)
-        unfinished = self.unfinished(path)
+        made = unfinished(path)
         try:
             slot_of = self.store.slot_of
             target = open_store(
-                str(unfinished), slot_of, self.partitioner, tuning=_FOR_WRITING, cache_bytes=0, has_core=False
+                str(made), slot_of, self.partitioner, tuning=_FOR_WRITING, cache_bytes=0, has_core=False
             )
             with closing(target):
                 await self._fill(target)
             if target.disk.error is not None:  # of the last commit
                 raise OSError(target.disk.error)
-            await trio.to_thread.run_sync(self.finish, unfinished, path, ids)
+            await trio.to_thread.run_sync(self.finish, made, path, ids)
         finally:
-            shutil.rmtree(unfinished, ignore_errors=True)
+            shutil.rmtree(made, ignore_errors=True)
         return {"path": str(path)}
 
     async def _fill(self, target: RocksStore) -> None:
