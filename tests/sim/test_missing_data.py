@@ -262,6 +262,77 @@ def test_replica_that_may_lack_quorum_writes_waits_for_the_deleted_majority() ->
     assert simulation.ask(A, Level.DC_QUORUM, b"GET", b"late") == VALUE
 
 
+def outvoted(level: Level, *, new_racks: int = 0) -> Simulation:
+    """A has missed a quorum write. All are stopped, and the next list has only A and some new nodes."""
+    simulation = Simulation(layout([1] * (3 + new_racks)), seed=1)
+    simulation.give_disks()
+    nodes = simulation.settings.nodes
+    for node in simulation.nodes.values():
+        node.settings = evolve(node.settings, consistency=evolve(node.settings.consistency, write=level))
+    edit(simulation, nodes[:3])
+    restart(simulation, A, SECOND, THIRD)
+    fill(simulation, A)
+    simulation.crash(A)
+    simulation.run_for(1.0)
+    assert simulation.ask(SECOND, Level.DC_QUORUM, b"SET", b"late", b"v") == OK
+    stop_all(simulation)
+    edit(simulation, nodes[:1] + nodes[3:])
+    return simulation
+
+
+def troubles(simulation: Simulation, name: str) -> dict[str, str]:
+    return {one.kind: one.reason for one in simulation.nodes[name].front.troubles.look()}
+
+
+def test_replica_that_serves_without_the_deleted_majority_reports_it() -> None:
+    simulation = outvoted(Level.DC_ONE)
+    restart(simulation, A)
+    assert values(simulation, A) == {VALUE}
+    assert troubles(simulation, A)["replicas_deleted"] == f"{SECOND}, {THIRD}"
+
+    edit(simulation, simulation.settings.nodes)
+    restart(simulation, A, SECOND, THIRD)
+
+    assert simulation.ask(A, Level.DC_QUORUM, b"GET", b"late") == VALUE
+    assert not troubles(simulation, A)
+
+
+@pytest.mark.parametrize("begins_alone", [False, True])
+def test_new_replica_does_not_stand_for_the_deleted_majority(begins_alone: bool) -> None:
+    simulation, added = outvoted(Level.DC_QUORUM, new_racks=1), "d1r4n1"
+    disk = simulation.nodes[A].disk
+    disk.restore(disk.back_up())  # as after a kill with snapshots
+    if begins_alone:
+        restart(simulation, added)
+        assert not reason(simulation, added)
+    waiting = [A] if begins_alone else [A, added]
+    restart(simulation, *waiting)
+    for name in waiting:
+        assert reason(simulation, name).endswith(f"not in [[nodes]] ({SECOND}, {THIRD})")
+
+    accept_loss(simulation, A)
+
+    assert values(simulation, added, Level.DC_QUORUM) == {VALUE}
+    assert "replicas_deleted" not in troubles(simulation, added)
+
+
+def test_backup_from_before_most_replicas_were_replaced_is_served() -> None:
+    simulation = outvoted(Level.DC_QUORUM, new_racks=2)
+    nodes, disk = simulation.settings.nodes, simulation.nodes[A].disk
+    backup = disk.back_up()
+    for listed in (nodes[:2] + nodes[3:4], nodes[:1] + nodes[3:]):
+        stop_all(simulation)
+        edit(simulation, listed)
+        restart(simulation, *[node.name for node in listed])
+    simulation.crash(A)
+    disk.restore(backup)
+
+    restart(simulation, A)
+
+    assert not reason(simulation, A)
+    assert simulation.ask(A, Level.DC_ONE, b"GET", b"late") == VALUE
+
+
 def test_removed_datacenter_does_not_count_for_the_former_ring() -> None:
     simulation = Simulation(layout([1, 1, 1], [1, 1]), seed=1)
     simulation.give_disks()
@@ -309,7 +380,7 @@ def test_two_rings_have_no_quorum_together_while_nodes_restart_in_turn(way: str)
     restart(simulation, SECOND, THIRD)
 
     assert {simulation.ask(B, Level.DC_QUORUM, b"GET", key) for key in granted[SECOND]} == {VALUE}
-    assert not any(node.engine.roster.holdings.told for node in simulation.nodes.values())
+    assert not any(node.engine.roster.holdings.former_ranges for node in simulation.nodes.values())
 
 
 def test_range_takes_no_writes_while_its_former_owner_takes_its_own_copy_for_complete() -> None:

@@ -32,6 +32,7 @@ PROBLEMS = {
     "shard_port_closed": ["cluster clients are served at client_port: set shard_port"],
     "share_refused": ["plan.refused"],
     "snapshot_damaged": ["snapshot.refused"],
+    "replicas_deleted": ["data.unread"],
     "snapshot_fails": ["snapshot.failed"],
     "storage_fails": [
         "storage server not connected",

@@ -54,6 +54,13 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{reason}",
             f"Start or reconnect the other nodes. {_IF_LOST}",
         ),
+        "replicas_deleted": Advice(
+            WARNING,
+            "{name} may lack writes of nodes that were deleted",
+            "Most replicas of its keys are no longer in [[nodes]] ({raw_reason}). Only they have the writes"
+            " that it has missed, also those at a quorum level.",
+            "To get these, list the nodes again and start them. If none is needed, restart {name}.",
+        ),
         "writes_in_doubt": Advice(
             CRITICAL,
             "{name} has writes of unknown outcome, and requests wait for it",

@@ -526,6 +526,10 @@ class Engine:
         routes = self.table.routes
         return self.own.has_all_data and any([peer in one.copies and one.lacks_serving for one in routes])
 
+    def why_not_serve(self) -> str:
+        """As in `Edits`."""
+        return self.edits.why_not_serve()
+
     def synced(self) -> None:
         """Check which routes are ready, after a sync with a peer or a change of its agreement."""
         if self.edits.awaited():  # it may have been the last former replica to read

@@ -69,8 +69,8 @@ class History(Fields):
     """In a WELCOME: the sender has known a run of the caller that the caller's data does not."""
     elders: tuple[str, ...] = ()
     """In a WELCOME: the nodes of the sender's former ring, if the caller was not in it."""
-    former_ranges: tuple[tuple[int, int, tuple[str, ...]], ...] = ()
-    """In a WELCOME: the first slot, last slot and replicas of each range in a ring before the caller's."""
+    former_ranges: tuple[tuple[int, int, tuple[tuple[str, tuple[str, ...]], ...]], ...] = ()
+    """In a WELCOME: the ranges of a ring before the caller's (`FormerRange` in `peers/holdings.py`)."""
 
 
 @frozen

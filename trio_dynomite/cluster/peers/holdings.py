@@ -16,20 +16,21 @@ majority with it.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
+import msgspec
 from attrs import define, field, frozen
 
 from trio_dynomite.membership.member import Member, decode_member, encode_member
-from trio_dynomite.topology.view import View
+from trio_dynomite.topology.view import Placement, Replicas, View
 
 if TYPE_CHECKING:
     from trio_dynomite.model import Node
     from trio_dynomite.storage.store import Store
 
-FormerRange = tuple[int, int, tuple[str, ...]]
-"""The first slot, the last slot and the replicas."""
+FormerRange = tuple[int, int, Replicas]
+"""The first slot, the last slot and the replicas in each datacenter."""
 
 
 @frozen
@@ -62,7 +63,7 @@ class Holdings:
     """For some of them, their primaries that are not in this node's `[[nodes]]`."""
     former_ring: View | None = None
     """`ring` at the start."""
-    told: set[FormerRange] = field(factory=set)
+    former_ranges: set[FormerRange] = field(factory=set)
     """The ranges of former rings that peers or the data remember, until their replicas were read."""
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
@@ -87,15 +88,15 @@ class Holdings:
         That is taken to be complete, unless records of other nodes show that `[[nodes]]` was edited."""
         self.is_behind |= store.may_lack_writes or bool(stored and stored.get("is_behind"))
         self.elders.update(stored.get("elders", ()) if stored else ())
-        for first, last, names in stored.get("told", ()) if stored else ():
-            self.told.add((first, last, tuple(names)))
+        if stored:
+            self.former_ranges |= msgspec.convert(stored.get("former_ranges", ()), set[FormerRange])
         if store.is_superseded:
             return
         if stored and "ring" in stored:
             nodes = [decode_member(packed).node for packed in stored["ring"]]
             self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
             self.former_ring, self.is_guess = self.ring, stored.get("is_guess", False)
-            self.told.update(self.ranges_before(view.ring))
+            self.former_ranges.update(self.ranges_before(view.ring))
         elif stored is None and store.is_restored:
             own = {slot for part in self.missing(view) for slot in part.slots}
             used = {slot for slot, records in enumerate(store.records) if len(records)}
@@ -108,7 +109,7 @@ class Holdings:
 
     def stored(self) -> dict[str, Any]:
         """The holdings in the form that `recall` reads."""
-        both = {"is_behind": self.is_behind, "told": sorted(self.told)}
+        both = {"is_behind": self.is_behind, "former_ranges": sorted(self.former_ranges)}
         if self.ring is None:
             return both | {"elders": sorted(self.elders)}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
@@ -118,29 +119,32 @@ class Holdings:
         """The ranges of the last ring that this node remembers, other than the one with this number."""
         view = self.ring if self.ring is None or self.ring.ring != ring else self.former_ring
         if view is None or view.ring == ring:
-            return sorted(self.told)
+            return sorted(self.former_ranges)
         slot_of = view.partitioner.slot_of_position
-        return [(slot_of(part.first), slot_of(part.last), part.placement.all) for part in view.ranges]
+        return [(slot_of(part.first), slot_of(part.last), part.placement.replicas) for part in view.ranges]
 
-    def in_datacenter(self, names: Iterable[str], view: View) -> list[str]:
-        """Those of some former replicas that were, or may have been, in this node's datacenter."""
-        nodes, here = {**self.former_nodes, **view.nodes}, view.nodes[self.me].datacenter
-        return sorted([name for name in names if name not in nodes or nodes[name].datacenter == here])
+    def _former_holders(self) -> Iterator[tuple[range, frozenset[str]]]:
+        """Iterate over the slots of each former range, with its replicas in all datacenters."""
+        for first, last, replicas in sorted(self.former_ranges):
+            yield range(first, last + 1), frozenset(Placement(replicas).all)
 
     def lost_for_others(self) -> set[int]:
         """The slots that this node had in a former ring, if it has started empty.
 
         Their new owners can only get them here: the other former replicas refuse them until they restart."""
-        own = [one for one in self.told if self.ring is None and self.me in one[2]]
-        return {slot for first, last, _ in own for slot in range(first, last + 1)}
+        formers = self._former_holders() if self.ring is None else ()
+        return {slot for slots, names in formers if self.me in names for slot in slots}
 
     def formers_of(self, part: Missing) -> list[frozenset[str]]:
         """The other nodes that had a missing part: a set for each former range in it."""
         if part.formers is not None:
             return [part.formers]
         # With Dynomite's partitioners, two ranges can share a slot. That only makes the node more careful.
-        told = [one for one in sorted(self.told) if one[0] <= part.slots[-1] and part.slots[0] <= one[1]]
-        formers = [frozenset(names) - {self.me} for _, _, names in told]
+        formers = [
+            names - {self.me}
+            for slots, names in self._former_holders()
+            if slots[0] <= part.slots[-1] and part.slots[0] <= slots[-1]
+        ]
         return [names for names in formers if names != part.replicas]
 
     def note_read(self, name: str, withheld: set[int]) -> None:

@@ -21,7 +21,6 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 from attrs import define
 
-from trio_dynomite.cluster.peers.members import unknown_peer
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
@@ -228,12 +227,12 @@ class Identity:
         self.roster.members.give_way(reason)
         if peer is not None:
             peer.was_refused = False  # something listens there
-            if reason.startswith(unknown_peer(self.roster.node.name)):
-                self.roster.holdings.elders.add(peer.name)
-                self.keep()
             if peer.refusal != reason:
                 self.roster.log("peer.refuses", peer=peer.name, reason=reason)
             peer.refusal = reason
+            if self.roster.members.is_unknown_to(peer):
+                self.roster.holdings.elders.add(peer.name)
+                self.keep()
         is_welcome = any(other.is_up for other in self.roster.peers.values())
         if refusal.code == TAKEN and not is_welcome and not self.is_taken:
             self.is_taken = True

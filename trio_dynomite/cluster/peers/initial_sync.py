@@ -28,7 +28,7 @@ def warm_up(roster: Roster, waited_s: float) -> None:
     is_time = waited_s > roster.settings.warm_up_s and not roster.syncs
     if (unheard and not is_time) or roster.syncs.to_copy():
         return
-    reason = _why_unlisted(roster, unheard) or _why_wait(roster) or _why_outvoted(roster)
+    reason = _why_unlisted(roster, unheard) or _why_wait(roster) or roster.coordinator.why_not_serve()
     if is_time and roster.settings.accepts_loss and not roster.has_served and not roster.identity.is_refused:
         if reason:
             roster.log("data.given_up", reason=reason)
@@ -119,23 +119,6 @@ def _why_wait(roster: Roster) -> str:
     return ""
 
 
-def _why_outvoted(roster: Roster) -> str:
-    """Why this node may lack quorum writes: most replicas of its data were deleted from `[[nodes]]`."""
-    holdings, view = roster.holdings, roster.own.view
-    if holdings.ring is None or roster.members.is_open or not roster.settings.writes_quorums:
-        return ""
-    serving = [peer for peer in roster.peers.values() if peer.is_serving and peer.has_same_ring]
-    read = holdings.in_datacenter(holdings.read.intersection([peer.name for peer in serving]), view)
-    if holdings.is_behind and any([roster.replica.slots_shared_with(roster.peers[name]) for name in read]):
-        return ""  # a backup from before they were replaced
-    for _, _, formers in sorted(holdings.told):
-        names = holdings.in_datacenter(formers, view)
-        deleted = [name for name in names if name not in view.nodes]
-        if roster.node.name in names and 2 * len(deleted) > len(names):
-            return f"nodes that may have its last writes are not in [[nodes]] ({', '.join(deleted)})"
-    return ""
-
-
 def _why_unlisted(roster: Roster, unheard: list[Peer]) -> str:
     """Why this node waits for nodes that were deleted from its `[[nodes]]`; "" if it does not."""
     names = _unlisted(roster, unheard)
@@ -195,6 +178,7 @@ def _elders(roster: Roster, part: Missing) -> str:
 
     In memory, these may have restarted empty. Then any node that runs with the former list may have it."""
     peers, here = roster.peers.values(), (roster.node.datacenter, roster.node.rack)
+    keeps_data = roster.identity.keeps_data
     has_joined = roster.members.is_open and any(peer.is_serving for peer in peers)
     return ", ".join(
         peer.name
@@ -203,7 +187,7 @@ def _elders(roster: Roster, part: Missing) -> str:
         and (
             peer.name in part.replicas
             or (peer.node.datacenter, peer.node.rack) == here
-            or (roster.members.is_unlisted_by(peer) and not roster.identity.keeps_data(peer))
+            or (not roster.members.is_open and roster.members.is_unknown_to(peer) and not keeps_data(peer))
         )
         and peer.name not in roster.holdings.read
         and _may_have_data(roster, peer)

@@ -348,9 +348,9 @@ class Members:
             return UNANSWERED_SEEDS
         return UNKNOWN_CLUSTER if self._lacks_members and self.may_lack_others else None
 
-    def is_unlisted_by(self, peer: Peer) -> bool:
+    def is_unknown_to(self, peer: Peer) -> bool:
         """Whether a peer runs with `[[nodes]]` that lack this node."""
-        return not self.is_open and peer.refusal.startswith(unknown_peer(self.own.name))
+        return peer.refusal.startswith(unknown_peer(self.own.name))
 
     def is_displaced(self, peer: Peer) -> bool:
         """Whether another node has the peer's last known address now."""

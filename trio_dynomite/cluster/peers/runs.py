@@ -24,6 +24,8 @@ class Runs:
     holdings: Holdings
     were_behind: set[str] = field(factory=set)
     """Peers that, at some time in this run, may have lacked writes that they had acknowledged."""
+    saw_later_run: set[str] = field(factory=set)
+    """Peers that have met a run of this node which its data does not know."""
     _runs_ms: tuple[int, ...] = ()
     """As in `History`; empty until the store is open. New data begins with 0."""
     _met_ms: dict[str, int] = field(factory=dict)
@@ -50,6 +52,7 @@ class Runs:
         self._met_ms.pop(name, None)
         self._lost_ms.pop(name, None)
         self.were_behind.discard(name)
+        self.saw_later_run.discard(name)
 
     def caught_up(self) -> None:
         """Note that the data has the writes of all earlier runs, also of those that it does not know."""
@@ -85,10 +88,12 @@ class Runs:
             self._met_ms[name] = runs_ms[-1]
         if history.is_behind or name in self._lost_ms:
             self.were_behind.add(name)
+        if history.saw_later_run:
+            self.saw_later_run.add(name)
         holdings.is_behind |= history.saw_later_run and not holdings.has_caught_up
         holdings.elders.update(history.elders)
         if holdings.ring is None:
-            holdings.told.update(history.former_ranges)
+            holdings.former_ranges.update(history.former_ranges)
         return before != self._known_of(name)
 
     def wiped(self, own: Node, peer: Node, history: History) -> list[tuple[Node, int]]:
@@ -101,4 +106,4 @@ class Runs:
 
     def _known_of(self, name: str) -> object:
         holdings, met = self.holdings, (self._met_ms.get(name), self._lost_ms.get(name))
-        return met, holdings.is_behind, len(holdings.elders), len(holdings.told)
+        return met, holdings.is_behind, len(holdings.elders), len(holdings.former_ranges)

@@ -21,8 +21,10 @@ def why_needed(roster: Roster, table: RouteTable, name: str) -> str:
     unstored = {peer.name for peer in roster.peers.values() if not peer.acknowledges}
     if roster.store.has_unstored:
         unstored.add(roster.node.name)
-    running, me = _running_with_data(roster, table) - unstored, roster.node.name
-    if any([_has_last_copy(route, name, running, is_here=me not in unstored) for route in table.routes]):
+    running = _running_with_data(roster, table) - unstored
+    stores_here = roster.node.name not in unstored
+    elsewhere = [route for route in table.routes if not (route.serves and stores_here)]
+    if any([_has_last_copy(route, name, running) for route in elsewhere]):
         return (
             f"{name} has the last copy of some keys, or their other replicas do not serve or store them:"
             " start these, or start it and add a rack that copies them"
@@ -41,11 +43,11 @@ def _running_with_data(roster: Roster, table: RouteTable) -> set[str]:
     return names | {roster.node.name} if roster.own.has_all_data else names
 
 
-def _has_last_copy(route: Route, name: str, running: set[str], *, is_here: bool) -> bool:
+def _has_last_copy(route: Route, name: str, running: set[str]) -> bool:
     complete = set(route.placement.all) - route.unsynced
     complete.update([peer.name for peer in route.everywhere() if route.knows(peer)])
     complete.update([former for each in route.formers for former in each.placement.all])
-    return name in complete and complete.isdisjoint(running) and not (route.serves and is_here)
+    return name in complete and complete.isdisjoint(running)
 
 
 def _sure(roster: Roster) -> set[str]:

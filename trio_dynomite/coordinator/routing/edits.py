@@ -1,16 +1,22 @@
 """A change of the ring by an edit of `[[nodes]]`: nodes take the new ring one by one, as they restart.
 
-Those that have not restarted may still be a majority of a key's former replicas, and acknowledge writes. So a
-replica gives its routes these former replicas (`transition.py`), and has no quorum until it has read a
-majority of them in the new ring. It stores them until then (`Holdings.told`).
+Any majority of a key's former replicas in one datacenter may have writes that no other node has. A replica
+stores the former ones (`Holdings.former_ranges`) until it has read enough of them.
+
+* Those that have not restarted may still acknowledge writes. So the route has no quorum until a majority was
+  read in the new ring (`Edited`).
+* A majority that was deleted from the list cannot be read. If writes use quorums, the node does not serve.
+  Otherwise, and in memory, it serves and reports the risk: single connections may have used quorums.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.coordinator.routing.levels import quorum
 from trio_dynomite.coordinator.routing.transition import Former
 from trio_dynomite.topology.view import Placement
 
@@ -23,47 +29,131 @@ if TYPE_CHECKING:
 
 
 @define(eq=False)
+class Edited(Former):
+    """The replicas that a part of the ring had before an edit."""
+
+    @property
+    def need(self) -> int:
+        """As in `Former`. Deleted replicas may still run, so they do not make the majority smaller."""
+        return min(quorum(len(self.names)) - (self.me in self.names), len(self.others))
+
+    def has_moved(self, peer: Peer) -> bool:
+        """As in `Former`, once it was read there: the initial sync may have ended before its last writes."""
+        return super().has_moved(peer) and peer.synced
+
+    def agrees(self, number: int) -> bool:
+        """As in `Former`. If all have stopped before they moved, they may return to the former ring."""
+        return bool(self.moved or self.me in self.names or not self.others) and super().agrees(number)
+
+
+@define(eq=False)
 class Edits:
     """The edits that one node has not seen end."""
 
     roster: Roster
     table: RouteTable
+    _unread: list[str] = field(factory=list)
     _begun: set[FormerRange] = field(factory=set)
+
+    @property
+    def _is_guarded(self) -> bool:
+        roster = self.roster
+        return roster.store.capabilities.can_list and not (
+            roster.members.is_open or roster.settings.accepts_loss
+        )
 
     def begin(self) -> None:
         """Give the routes the former replicas that have become known."""
-        roster, new = self.roster, sorted(self.roster.holdings.told - self._begun)
-        self._begun.update(new)
-        if roster.members.is_open or roster.settings.accepts_loss or not roster.store.capabilities.can_list:
+        if not self._is_guarded:
             return
-        for first, last, names in new:
-            for route, _ in self.table.routes_of(range(first, last + 1)):
+        roster, holdings = self.roster, self.roster.holdings
+        for former in sorted(holdings.former_ranges - self._begun):
+            self._begun.add(former)
+            for route, names in self._groups(former):
                 self._add(route, names)
-        if not (roster.has_served or roster.holdings.told or roster.holdings.former_ring):
+        if not (roster.has_served or holdings.former_ranges or holdings.former_ring):
             for peer in filter(self._has_other_list, roster.peers.values()):  # it may have had any key
                 for route in self.table.routes:
-                    self._add(route, (peer.name,))
+                    if route.is_replica and peer.node.datacenter == route.local:
+                        self._add(route, (peer.name,))
+
+    def _groups(self, former: FormerRange) -> Iterator[tuple[Route, tuple[str, ...]]]:
+        """Iterate over this node's routes in a former range, each with the replicas that made its quorums.
+
+        A datacenter may have been renamed, or have given nodes to this one."""
+        first, last, replicas = former
+        for route, _ in self.table.routes_of(range(first, last + 1)):
+            for datacenter, names in replicas if route.is_replica else ():
+                if datacenter == route.local or not set(names).isdisjoint(route.local_names):
+                    yield route, tuple(sorted(names))
 
     def _has_other_list(self, peer: Peer) -> bool:
-        return (peer.is_open and not peer.has_same_ring) or self.roster.members.is_unlisted_by(peer)
+        return (peer.is_open and not peer.has_same_ring) or self.roster.members.is_unknown_to(peer)
 
     def _add(self, route: Route, names: tuple[str, ...]) -> None:
-        me, peers = self.roster.node.name, self.roster.peers
-        near = self.roster.holdings.in_datacenter(names, self.table.view)
-        placement = Placement(((route.local, tuple(near)),))
+        placement = Placement(((route.local, names),))
         is_known = any([former.placement == placement for former in route.formers])
-        if route.is_replica and set(near) != set(route.local_names) and not is_known:
-            route.formers += (Former(placement, route.local, me, peers, is_edited=True),)
+        if set(names) != set(route.local_names) and not is_known:
+            route.formers += (Edited(placement, route.local, self.roster.node.name, self.roster.peers),)
 
     def awaited(self) -> list[str]:
         """Return the former replicas for lack of which a route has no quorum."""
-        formers = [one for route in self.table.routes for one in route.formers if one.is_edited]
+        formers = [one for route in self.table.routes for one in route.formers if isinstance(one, Edited)]
         waiting = [one for one in formers if not one.is_left]
         return sorted({peer.name for one in waiting for peer in one.others if peer.name not in one.moved})
 
+    def why_not_serve(self) -> str:
+        """Why this node must not begin to serve, although it has copied its ranges; "" if it may.
+
+        The last answer before it serves decides `unread`."""
+        roster = self.roster
+        if roster.has_served:
+            return ""
+        deleted = self._deleted_majorities()
+        if deleted and roster.settings.writes_quorums and roster.identity.is_durable:
+            return f"nodes that may have its last writes are not in [[nodes]] ({', '.join(deleted)})"
+        if deleted and deleted != self._unread:
+            roster.log("data.unread", peers=deleted)
+        self._unread = deleted
+        return ""
+
+    @property
+    def unread(self) -> list[str]:
+        """The deleted nodes without whose last writes this node has begun to serve."""
+        return self._unread if self.roster.has_served else []
+
+    def _deleted_majorities(self) -> list[str]:
+        """Return the deleted nodes that may have the only copies of quorum writes.
+
+        If no replica of a range is left, the initial sync decides: it may copy from another datacenter."""
+        found, listed = set[str](), self.table.view.nodes
+        for former in self.roster.holdings.former_ranges if self._is_guarded else ():
+            for route, names in self._groups(former):
+                deleted = set(names) - listed.keys()
+                if quorum(len(names)) <= len(deleted) < len(names) and not self._has_heir(route, names):
+                    found |= deleted
+        return sorted(found)
+
+    def _has_heir(self, route: Route, names: tuple[str, ...]) -> bool:
+        """Whether a replica was read that has what these former ones had, or has accepted the loss.
+
+        One that serves may also have begun empty while this node was stopped. So a former replica trusts it
+        only if its own data is a backup from before they ran together."""
+        roster = self.roster
+        was_replica = roster.node.name in names and roster.holdings.ring is not None
+        return any(
+            [
+                peer.is_serving and peer.has_same_ring and peer.has_all_data
+                for peer in route.copies
+                if peer.name in roster.holdings.read
+                and (peer.name in roster.runs.saw_later_run or not was_replica)
+            ]
+        )
+
     def end(self) -> None:
         """Forget the former ranges once no route waits for their replicas."""
-        if self._begun and self.roster.own.has_all_data and not self.table.is_changing:
+        roster = self.roster
+        if roster.holdings.former_ranges and roster.own.has_all_data and not self.table.is_changing:
             self._begun.clear()
-            self.roster.holdings.told.clear()
-            self.roster.identity.keep()
+            roster.holdings.former_ranges.clear()
+            roster.identity.keep()

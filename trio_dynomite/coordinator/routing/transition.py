@@ -33,32 +33,31 @@ class Former:
     """The roster's."""
     moved: set[str] = field(factory=set)
     """Replicas that already use a later ring."""
-    is_edited: bool = False
-    """Whether `[[nodes]]` was edited (`edits.py`). Then removed replicas may still run. Another has moved
-    only when it was read in the later ring, since the initial sync may have ended before its last writes."""
 
     @property
     def others(self) -> list[Peer]:
         """The other former replicas in this datacenter that are still members."""
-        return [self.peers[name] for name in self._names if name in self.peers]
+        return [self.peers[name] for name in self.names if name in self.peers]
 
     @property
-    def _names(self) -> tuple[str, ...]:
+    def names(self) -> tuple[str, ...]:
+        """All former replicas in this datacenter."""
         return self.placement.in_datacenter(self.local)
 
     @property
     def need(self) -> int:
         """How many of the others make a majority, with this node if it was a replica."""
-        mine = self.me in self._names
+        mine = self.me in self.names
         left = len(self.others) + mine
-        if self.is_edited:
-            return min(quorum(len(self._names)), left) - mine
         return quorum(left) - mine if left else 0
 
     def look(self) -> None:
         """Update which replicas have moved."""
-        moved = [peer for peer in self.others if peer.is_open and peer.has_same_ring]
-        self.moved.update([peer.name for peer in moved if peer.synced or not self.is_edited])
+        self.moved.update([peer.name for peer in self.others if self.has_moved(peer)])
+
+    def has_moved(self, peer: Peer) -> bool:
+        """Whether a former replica uses this node's ring."""
+        return peer.is_open and peer.has_same_ring
 
     @property
     def is_left(self) -> bool:
@@ -71,9 +70,7 @@ class Former:
 
     def agrees(self, number: int) -> bool:
         """Whether enough reachable replicas accept this node as the primary of route `number` and were
-        read. If all have stopped before they moved, they may return to the former ring with their data."""
-        if self.is_edited and self.others and not (self.moved or self.me in self._names):
-            return False
+        read."""
         reachable = [peer for peer in self.others if peer.is_up]
         agreeing = sum([peer.agrees(number) for peer in reachable])
         return agreeing >= min(len(reachable), self.need)
