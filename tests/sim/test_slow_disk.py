@@ -132,7 +132,7 @@ def waited_for(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
         return data is not None, data
 
     def note_key(area: Area, key: bytes) -> bytes | None:
-        if key[:1] == BODIES and key not in area.pending and (area._disk, key) not in cached:
+        if key[:1] == BODIES and key not in area.pending and (area.disk, key) not in cached:
             waited.append(key)
         return get(area, key)
 
@@ -212,6 +212,37 @@ def test_no_turn_waits_for_named_elements(
 
     assert (replies[-1] if form == "transaction" else replies[1:]) == [*ON_ELEMENTS.values()]
     assert waited_for == []
+
+
+@pytest.mark.parametrize(("words", "expected"), [("HSET {t}h 1 new", b"new"), ("HDEL {t}h 1", None)])
+def test_a_fetched_cell_that_a_write_has_overtaken_is_dropped(
+    has_core: bool, words: str, expected: Any
+) -> None:
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation)
+    replies = sent(simulation, "HGET {t}h 1")
+    simulation.run_for(1.2 * READ_S)
+
+    simulation.ask(HOME, Level.DC_ONE, *words.encode().split())
+    store_of(simulation).disk.recent.clear()
+    simulation.run_for(2 * READ_S)
+
+    assert replies == [expected]
+
+
+def test_a_pipeline_on_many_large_hashes_reads_each_key_once(has_core: bool) -> None:
+    simulation, keys = a_cluster([1], has_core), [f"h{number}" for number in range(200)]
+    sent(simulation, *[f"HSET {key} long {'v' * 200} short old" for key in keys])
+    simulation.run_for(1)
+    store = store_of(simulation)
+    store._book.forget()
+    before = counted(store, ("rocksdb.number.keys.read",))
+
+    replies = [sent(simulation, f"HGET {key} short") for key in keys]
+    simulation.run_for(3 * READ_S)
+
+    assert replies == [[b"old"]] * len(keys)
+    assert counted(store, ("rocksdb.number.keys.read",)) == before  # lists of keys are counted apart
 
 
 def test_consumers_of_a_queue_wait_together_while_others_are_served(
@@ -433,11 +464,12 @@ def test_a_write_that_damage_interrupts_is_neither_stored_nor_sent(
     digests = [replica.digest_of(keys) for replica in others]
 
     def get_or_fail(area: Area, key: bytes) -> bytes | None:
-        if area._disk is store.disk and key[:1] == b"B" and (len(area.pending) > 100 or "SMOVE" in words):
+        if area.disk is store.disk and key[:1] == b"B" and (len(area.pending) > 100 or "SMOVE" in words):
             raise store.disk.unreadable(key, OSError("Corruption"))
         return get(area, key)
 
     monkeypatch.setattr(Area, "get", get_or_fail)
+    monkeypatch.setattr(slow_disk, "_FAILS", "SMOVE" in words)  # or a thread would bring the member
     if "MSET" in words:
         make_unreadable(monkeypatch, store, keys[0])
     stored = store.disk.pairs(b"B", b"S", 1000)  # bodies and headers

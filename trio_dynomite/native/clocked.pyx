@@ -24,10 +24,10 @@ cdef class Clocked(Source):
         """Return the record of a key that the table does not have now, or None."""
         return self.slots[slot].get(key)
 
-    def trim(self) -> None:
+    def trim(self, int64_t taken=0) -> None:
         cdef int _
         for _ in range(2 * self.table.slot_count):
-            if self.table.used + self.table.garbage <= self.bytes_max:
+            if self.table.used + self.table.garbage + taken <= self.bytes_max:
                 return
             self.hand = (self.hand + 1) % self.table.slot_count
             self.sweep(self.hand, WAS_USED | IS_CHANGED)

@@ -16,6 +16,8 @@ from trio_dynomite.data.stamp import STAMP_BYTES
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder().decode
 _BYTES, _SCORE, _NOTHING, _OTHER = b"b", b"f", b"-", b"x"
+PLAIN = _BYTES[0]
+"""The first byte before a timestamp and a byte string."""
 _AT = 1 + STAMP_BYTES
 """Where a plain value begins."""
 _double, _unsigned = Struct(">d"), Struct(">Q")
@@ -32,7 +34,9 @@ def encode_record(record: Record) -> bytes:
             return _BYTES + stamp.to_bytes(STAMP_BYTES) + value
         if type(value) is float:
             return _SCORE + stamp.to_bytes(STAMP_BYTES) + _double.pack(value)
-    return _OTHER + _encode([_number(stamp), value, _number(expiry), expires_ms, _packed(extra)])
+    if type(extra) is not list:
+        extra = _packed(extra)
+    return _OTHER + _encode([_number(stamp), value, _number(expiry) if expiry else b"", expires_ms, extra])
 
 
 def decode_record(data: bytes) -> Record:

@@ -33,6 +33,7 @@ from trio_dynomite.data.uses import (
 from trio_dynomite.storage.codec import signed, signed_in
 from trio_dynomite.storage.rocksdb.cells import DiskCells
 from trio_dynomite.storage.rocksdb.disk import Disk, Range
+from trio_dynomite.storage.rocksdb.packed_cells import KINDS
 from trio_dynomite.storage.rocksdb.shelf import SMALL_AT, DiskShelf
 
 _STREAM = "stream"
@@ -44,7 +45,20 @@ _LOOKUP_ELEMENTS = 16
 def header(body: Any) -> list[Any]:
     """Return what a record's header says about a body on a `DiskShelf`. Writes the groups of a stream."""
     shelf: DiskShelf = body.shelf
-    return _fields(body, shelf) if shelf.small_at == SMALL_AT else [shelf.small_at, *_fields(body, shelf)]
+    fields = _cells_fields(body, shelf) if type(body) is ShelvedCells else _fields(body, shelf)
+    return fields if shelf.small_at == SMALL_AT else [shelf.small_at, *fields]
+
+
+def _cells_fields(body: ShelvedCells, shelf: DiskShelf) -> list[Any]:
+    scores: Any = body._scores
+    dates: Any = body._expiry_index
+    made, sum_, cells = signed(body.made), signed(body.sum), len(body.cells)
+    if scores is None and dates is None:
+        return [body.kind, shelf.number, made, body.live, body.due_ms, sum_, cells, 0, 0]
+    sizes = [len(scores or ()), len(dates or ())]
+    fields = [body.kind, shelf.number, made, body.live, body.due_ms, sum_, cells, *sizes]
+    fronts = [order.front if order is not None else b"" for order in (scores, dates)]
+    return [*fields, *fronts] if any(fronts) else fields
 
 
 def _fields(body: Any, shelf: DiskShelf) -> list[Any]:
@@ -54,38 +68,38 @@ def _fields(body: Any, shelf: DiskShelf) -> list[Any]:
         shelf.groups.write(body.groups, body.group_changes)
         counters = [signed(body.last_id), signed(body.max_deleted_id), body.added]
         return [_STREAM, shelf.number, len(body.entries), *counters, body.entries.front]
-    if isinstance(body, OpaqueBody):
-        return [OPAQUE, shelf.number, body.kind, body.payload]
-    sums = [signed(body.made), body.live, body.due_ms, signed(body.sum)]
-    sizes = [len(body.cells), len(body._scores or ()), len(body._expiry_index or ())]
-    fields = [body.kind, shelf.number, *sums, *sizes]
-    fronts = [order.front if order is not None else b"" for order in (body._scores, body._expiry_index)]
-    return [*fields, *fronts] if any(fronts) else fields
+    return [OPAQUE, shelf.number, body.kind, body.payload]
 
 
 def body_of(disk: Disk, slot: int, owner: bytes, fields: list[Any]) -> Any:
     """Return the body that a header describes."""
+    small_at = SMALL_AT
     if type(fields[0]) is int:
-        body = body_of(disk, slot, owner, fields[1:])
-        body.shelf.small_at = fields[0]
-        return body
+        small_at, fields = fields[0], fields[1:]
+    body = (_cells_of if fields[0] in KINDS else _other_of)(disk, slot, owner, fields)
+    body.shelf.small_at = small_at
+    return body
+
+
+def _cells_of(disk: Disk, slot: int, owner: bytes, fields: list[Any]) -> Any:
+    kind, number, made, live, due_ms, sum_, cells, scores, deadlines = fields[:9]
+    sizes = {"cells": cells, "scores": scores, "deadlines": deadlines}
+    fronts = dict(zip(("scores", "deadlines"), fields[9:], strict=False)) if len(fields) > 9 else None
+    shelf = DiskShelf(disk, slot, number, owner, sizes, fronts)
+    dates = shelf.order("deadlines", ()) if deadlines else None
+    return ShelvedCells(
+        kind, shelf, signed_in(made), live, due_ms, signed_in(sum_), cells - live, None, dates
+    )
+
+
+def _other_of(disk: Disk, slot: int, owner: bytes, fields: list[Any]) -> Any:
     kind, number, *rest = fields
     if kind == LIST:
         return ListBody(DiskShelf(disk, slot, number, owner, {"head": rest[0], "tail": rest[1]}))
     if kind == _STREAM:
         fronts = {"entries": rest[4]} if len(rest) > 4 else {}
         return _stream(DiskShelf(disk, slot, number, owner, {"entries": rest[0]}, fronts), rest[1:4])
-    if kind == OPAQUE:
-        return OpaqueBody(rest[0], rest[1], DiskShelf(disk, slot, number, owner, {}))
-    made, live, due_ms, sum_, cells, scores, deadlines = rest[:7]
-    sizes = {"cells": cells, "scores": scores, "deadlines": deadlines}
-    shelf = DiskShelf(
-        disk, slot, number, owner, sizes, dict(zip(("scores", "deadlines"), rest[7:], strict=False))
-    )
-    dates = shelf.order("deadlines", ()) if deadlines else None
-    return ShelvedCells(
-        kind, shelf, signed_in(made), live, due_ms, signed_in(sum_), cells - live, expiry_index=dates
-    )
+    return OpaqueBody(rest[0], rest[1], DiskShelf(disk, slot, number, owner, {}))
 
 
 def _stream(shelf: DiskShelf, counters: list[Any]) -> StreamBody:
@@ -96,15 +110,18 @@ def _stream(shelf: DiskShelf, counters: list[Any]) -> StreamBody:
 
 def used_of(large: Mapping[bytes, Any], uses: Uses) -> list[tuple[Any, Use]]:
     """Return the uses of these bodies on shelves, in terms of their elements."""
-    uses, least = list(uses), dict[Every, int]()
+    least: dict[Every, int]
+    uses, least = list(uses), {}
     for key, use in uses:
-        if isinstance(use, Every):
+        if type(use) is Every:
             least[use] = min(least.get(use, ALL), _members(large.get(key)))
     used: list[tuple[Any, Use]] = []
     for key, use in uses:
         if (body := large.get(key)) is None:
             continue
-        if isinstance(use, Every):
+        if type(use) is list:
+            used.append((body, use))
+        elif isinstance(use, Every):
             is_read = _members(body) <= least[use] * _LOOKUP_ELEMENTS
             used += [(body, part) for part in _ALL_PARTS] if is_read else [(body, Guess([]))]
         elif not isinstance(use, Undelivered):
@@ -122,9 +139,9 @@ def _members(body: Any) -> int:
 def entries_of(body: Any, use: Use) -> list[bytes]:
     """Return the single keys that must be read from the database for a use of a body on a `DiskShelf`."""
     entries: list[bytes] = []
-    if isinstance(use, list | Guess) and isinstance(body, ShelvedCells):
+    if type(body) is ShelvedCells and isinstance(use, (list, Guess)):
         entries = body.cells.entries_of(use if isinstance(use, list) else use.words)  # type: ignore[attr-defined]
-    elif isinstance(use, Span | Pop) and body.kind == LIST:
+    elif isinstance(use, (Span, Pop)) and body.kind == LIST:
         entries = body.items.entries_of(use)
     return entries
 
@@ -133,7 +150,7 @@ def is_walk(body: Any, use: Use) -> bool:
     """Whether a use may read more than `entries_of` returns."""
     if isinstance(use, Span) and body.kind == LIST:
         return bool(body.items.ranges_of(use))
-    return not isinstance(use, list | Pop)
+    return not isinstance(use, (list, Pop))
 
 
 def ranges_of(body: Any, use: Use, draw: Draw | None) -> Iterable[Range]:

@@ -110,9 +110,9 @@ class Cache:
         changed, self._changed = self._changed, {}
         return {}, {name: self._young[name] for name in changed}
 
-    def trim(self) -> None:
-        """Drop records if there are too many. All changes were taken."""
-        if self._bytes > self._bytes_max // 2:
+    def trim(self, taken: int = 0) -> None:
+        """Drop records if they do not fit beside `taken` bytes. All changes were taken."""
+        if self._bytes > (self._bytes_max - taken) // 2:
             self._age()
 
     def clear(self) -> None:

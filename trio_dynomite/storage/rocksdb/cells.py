@@ -3,21 +3,23 @@
     prefix, place (6 bytes), element → cell
 
 A write changes one key, whatever the size of the collection. A page of a scan is a range of keys. The latest
-cells stay decoded, since a command reads a cell, merges it, and reads it again to count.
+cells stay decoded (`recent.py`).
 """
 
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 
-from trio_dynomite.data.buckets import PLACE_MASK, Page, place
+from xxhash import xxh3_64_digest
+
+from trio_dynomite.data.buckets import PLACE_MASK, Page
 from trio_dynomite.data.compact_cells import CompactCell, compact
 from trio_dynomite.data.record import VALUE, Record
 from trio_dynomite.data.uses import Places
-from trio_dynomite.storage.codec import decode_record, encode_record
-from trio_dynomite.storage.rocksdb.disk import Area, Pair, Range
+from trio_dynomite.storage.codec import PLAIN, decode_record, encode_record
+from trio_dynomite.storage.rocksdb.disk import FIRST_CHUNK, Area, Pair, Range
+from trio_dynomite.storage.rocksdb.recent import UNKNOWN
 
 _PLACE_BYTES = 6
-_RECENT_MAX = 32
 _STRETCH = 8
 """The average number of elements in a stretch of places."""
 _STRETCH_MAX = 40
@@ -36,7 +38,7 @@ class DiskCells:
         self._area, self._prefix = area, area.prefix
         self.size = size
         """The number of elements."""
-        self._recent: dict[bytes, Record | None] = {}
+        self._recent = area.disk.recent
         self._drawn: list[Range] = []
         """Draws that were made ahead, and have found a live element. Each is used once."""
 
@@ -44,11 +46,11 @@ class DiskCells:
         return self.size
 
     def _key(self, element: bytes) -> bytes:
-        return self._prefix + place(element).to_bytes(_PLACE_BYTES) + element
+        return self._prefix + xxh3_64_digest(element)[-_PLACE_BYTES:] + element  # as `buckets.place`
 
     def entries_of(self, elements: list[bytes]) -> list[bytes]:
         """Return the keys that `get` would read from the database for these elements."""
-        return self._area.unchanged([self._key(one) for one in elements if one not in self._recent])
+        return self._written().unchanged(self._recent.missing(map(self._key, elements)))
 
     def ranges_of(self, use: Places) -> list[Range]:
         """Return what `page` would read."""
@@ -56,41 +58,50 @@ class DiskCells:
 
     def get(self, element: bytes) -> Record | None:
         """Return the cell of `element`."""
-        try:
-            return self._recent[element]
-        except KeyError:
-            data = self._area.get(self._key(element))
-            cell = None if data is None else decode_record(data)
-            self._remember(element, cell)
-            return cell
+        return self._at(self._key(element))
+
+    def _at(self, key: bytes) -> Record | None:
+        cell = self._recent.get(key)
+        return self._recent.read(key, self._written().get(key)) if cell is UNKNOWN else cell
+
+    def _written(self) -> Area:
+        """Return the area with the pending changes, even if they were made through another object for this
+        body. An outdated cell would spread to that one."""
+        return self._area.disk.written.get(self._prefix, self._area)
 
     def __setitem__(self, element: bytes, cell: Record) -> None:
-        if self.get(element) is None:
+        key = self._key(element)
+        if self._at(key) is None:
             self.size += 1
-        self._area.put(self._key(element), encode_record(cell))
-        self._remember(element, cell)
+        self._area.put(key, encode_record(cell))
+        self._recent.written(key, cell)
 
     def __delitem__(self, element: bytes) -> None:
-        if self.get(element) is None:
+        key = self._key(element)
+        if self._at(key) is None:
             raise KeyError(element)
         self.size -= 1
-        self._area.put(self._key(element), None)
-        self._remember(element, None)
-
-    def _remember(self, element: bytes, cell: Record | None) -> None:
-        if len(self._recent) >= _RECENT_MAX:
-            self._recent.clear()
-        self._recent[element] = cell
+        self._area.put(key, None)
+        self._recent.written(key, None)
 
     def items(self) -> Iterator[tuple[bytes, Record]]:
         """Iterate over all elements and cells, in the order of places."""
         at = len(self._prefix) + _PLACE_BYTES
-        for key, data in self._area.walk():
+        for key, data in self._area.walk(first=self._first_chunk()):
             yield key[at:], decode_record(data)
 
     def portions(self, *, living: bool = False) -> Iterable[Iterable[tuple[bytes, CompactCell]]]:
         """Like `items`, with cells in the form that is kept in memory."""
-        return [((element, compact(cell)) for element, cell in self.items())]
+        at = len(self._prefix) + _PLACE_BYTES
+        for pairs in self._area.chunks(first=self._first_chunk()):
+            yield [
+                (key[at:], b"\0" + data[1:] if data[0] == PLAIN else compact(decode_record(data)))
+                for key, data in pairs
+            ]
+
+    def _first_chunk(self) -> int:
+        """Return a limit with which one read finds the end of a short body, and asks the disk for no more."""
+        return min(self.size + 1, FIRST_CHUNK)
 
     def between(self, start: int, end: int) -> Iterable[tuple[bytes, CompactCell]]:
         """Return the elements from place `start` up to `end`, and their cells."""

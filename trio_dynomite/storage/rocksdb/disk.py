@@ -13,7 +13,7 @@ followed.
 
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from itertools import islice
+from itertools import chain, islice
 from math import inf
 from typing import Any, NamedTuple
 
@@ -22,6 +22,7 @@ from sortedcontainers import SortedList
 
 from trio_dynomite.errors import NoRoomError, UnreadableError
 from trio_dynomite.storage.rocksdb.opening import BLOCK_BYTES, Opened, Tuning, open_database
+from trio_dynomite.storage.rocksdb.recent import RecentCells
 
 Pair = tuple[bytes, bytes]
 
@@ -36,6 +37,8 @@ limit. A slow disk takes hardly longer for that than for one block."""
 _AT_HAND_MAX, _AT_HAND_BYTES = 8192, 1024
 """A turn keeps about so many of the short values that it passes. Reading one again would need the table's
 filter, which a walk does not bring into the cache."""
+_RECENT_BYTES = 1 << 20
+"""The memory for decoded cells, until a store gives them a part of its own."""
 _RANGE_FROM = 1024
 """From this many keys on, a range is deleted as a range."""
 _HOLLOW_FROM = 50_000
@@ -96,6 +99,9 @@ class Disk:
         """Called before a turn reads from the database, which may have to wait."""
         self.at_hand: dict[bytes, bytes | None] = {}
         """Some committed values that this turn has fetched or passed, and is about to use."""
+        self.recent = RecentCells(_RECENT_BYTES)
+        self.may_be_slow: Callable[[], bool] = lambda: True
+        """Whether reads have waited lately. If not, reading more of a file than one block only costs time."""
 
     def area(self, prefix: bytes) -> "Area":
         """Return the area with this prefix. While it has pending changes, there is only one."""
@@ -185,7 +191,8 @@ class Disk:
     def pairs(self, lower: bytes, upper: bytes, limit: int, *, reverse: bool = False) -> list[Pair]:
         """Return up to `limit` committed pairs from one end of a range. Raises UnreadableError."""
         self.before_read()
-        cursor, pairs = self.database.iter(_options(upper, limit)), list[Pair]()
+        pairs: list[Pair]
+        cursor, pairs = self.database.iter(_options(upper, limit if self.may_be_slow() else 0)), []
         try:
             if reverse:
                 cursor.seek_to_last()
@@ -308,29 +315,32 @@ def prefix_of(key: bytes) -> bytes:
 class Area:
     """The keys that begin with one prefix, in order."""
 
-    __slots__ = ("_disk", "_order", "pending", "prefix", "upper")
+    __slots__ = ("_order", "disk", "pending", "prefix")
 
     def __init__(self, disk: Disk, prefix: bytes) -> None:
-        self._disk = disk
+        self.disk = disk
         self.prefix = prefix
-        self.upper = prefix[:-1] + bytes([prefix[-1] + 1])
-        """Higher than all keys of the area, because prefixes end with a letter."""
         self.pending: dict[bytes, bytes | None] = {}
         """The changes since the last commit; None: deleted."""
         self._order: SortedList[bytes] | None = None
         """The pending keys in order, after a walk over many of them."""
 
+    @property
+    def upper(self) -> bytes:
+        """Higher than all keys of the area, because prefixes end with a letter."""
+        return b"%b%c" % (self.prefix[:-1], self.prefix[-1] + 1)
+
     def get(self, key: bytes) -> bytes | None:
         """Return the value of `key`. Raises UnreadableError."""
         value = self.pending.get(key, _UNKNOWN) if self.pending else _UNKNOWN
-        if value is not _UNKNOWN or (value := self._disk.at_hand.get(key, _UNKNOWN)) is not _UNKNOWN:
+        if value is not _UNKNOWN or (value := self.disk.at_hand.get(key, _UNKNOWN)) is not _UNKNOWN:
             return value
-        self._disk.before_read()
-        get = self._disk.database.get
+        self.disk.before_read()
+        get = self.disk.database.get
         try:
             found: bytes | None = get(key)
         except Exception as why:  # RocksDB's errors have no type of their own
-            raise self._disk.unreadable(key, why) from None
+            raise self.disk.unreadable(key, why) from None
         return found
 
     def unchanged(self, keys: list[bytes]) -> list[bytes]:
@@ -340,7 +350,7 @@ class Area:
     def put(self, key: bytes, value: bytes | None) -> None:
         """Set the value of `key`; None: delete it."""
         if not self.pending:
-            self._disk.written[self.prefix] = self
+            self.disk.written[self.prefix] = self
         if self._order is not None and key not in self.pending:
             self._order.add(key)
         self.pending[key] = value
@@ -348,7 +358,7 @@ class Area:
     def put_all(self, pairs: dict[bytes, bytes]) -> None:
         """Like `put`, for many keys."""
         if pairs:
-            self._disk.written[self.prefix] = self
+            self.disk.written[self.prefix] = self
             if self._order is not None:
                 self._order.update(pairs.keys() - self.pending.keys())
             self.pending.update(pairs)
@@ -369,11 +379,22 @@ class Area:
         """Iterate over the pairs with lower <= key < upper, at first in chunks of about `first`.
 
         Changes made meanwhile may be included or not."""
+        return chain.from_iterable(self.chunks(lower, upper, reverse=reverse, first=first))
+
+    def chunks(
+        self,
+        lower: bytes = b"",
+        upper: bytes | None = None,
+        *,
+        reverse: bool = False,
+        first: int = FIRST_CHUNK,
+    ) -> Iterator[list[Pair]]:
+        """Like `walk`, one chunk at a time."""
         lower, upper = max(lower, self.prefix), self.upper if upper is None else min(upper, self.upper)
         limit = min(first, CHUNK_MAX)
         while pairs := self._chunk(lower, upper, limit, reverse):
             is_last = len(pairs) < limit and not self.pending
-            yield from pairs
+            yield pairs
             if is_last:
                 return
             if reverse:
@@ -386,7 +407,7 @@ class Area:
     def _chunk(self, lower: bytes, upper: bytes, limit: int, reverse: bool) -> list[Pair]:
         """Return some pairs from one end of a range; an empty list if there are none."""
         while True:
-            stored = self._disk.pairs(lower, upper, limit, reverse=reverse)
+            stored = self.disk.pairs(lower, upper, limit, reverse=reverse)
             near = self._near(lower, upper, limit, reverse) if self.pending else []
             if not near:
                 return stored
@@ -430,6 +451,6 @@ class Area:
                 for key, _ in self.walk(lower, upper) if size else ():
                     self.put(key, None)
                 return
-        self._disk.doomed.append((lower, upper))
+        self.disk.doomed.append((lower, upper))
         if size >= _HOLLOW_FROM:
-            self._disk.hollow.append((lower, upper))
+            self.disk.hollow.append((lower, upper))

@@ -4,9 +4,9 @@ Whoever needs records asks for them before it runs, and is called when they are 
 turn are read by a `Reader`: threads (`reading.py`), or the simulator. This only saves waiting: a record
 that is still missing when it is used is read within the turn.
 
-The elements of a large body are fetched in a second step, since their keys follow from its record. They only
-go to RocksDB's own cache, where the turn reads them again. So writes meanwhile cannot outdate them. Ranges of
-elements are a third step (`ranges.py`).
+The elements of a large body are fetched in a second step, since their keys follow from its record. Cells are
+kept like records (`recent.py`). Those of lists only go to RocksDB's own cache, where the turn reads them
+again. Ranges of elements are a third step (`ranges.py`).
 
 A thread reads the names of its batch one after the other. So batches are large while the operating system has
 the files in memory, and shrink to single names on a slow disk.
@@ -15,7 +15,7 @@ the files in memory, and shrink to single names on a slow disk.
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from functools import partial
-from itertools import chain
+from itertools import chain, repeat
 from typing import Any, Protocol
 
 from attrs import define, field
@@ -26,6 +26,7 @@ from trio_dynomite.storage.rocksdb.bodies import entries_of, is_walk, ranges_of
 from trio_dynomite.storage.rocksdb.cache import Cache
 from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
 from trio_dynomite.storage.rocksdb.ranges import Pace, Ranges
+from trio_dynomite.storage.rocksdb.shelf import is_cell
 
 _BATCH_MAX = 256
 _BATCH_S = 0.002
@@ -83,7 +84,7 @@ class Fetcher:
     headers: Area
     cache: Cache
     wanted: dict[bytes, Batch]
-    """The book removes a name that is read or deleted meanwhile: its batch may bring an outdated value."""
+    """A record that is read meanwhile is removed, and so is a written cell: its batch may be outdated."""
     reader: Reader | None = None
     """None: all records are read when they are used."""
     fetched: int = 0
@@ -107,7 +108,7 @@ class Fetcher:
 
     def __attrs_post_init__(self) -> None:
         self.ranges = Ranges(self.disk)
-        self.disk.before_read = self._watch
+        self.disk.before_read, self.disk.may_be_slow = self._watch, lambda: self.wary > 0
 
     def _watch(self) -> None:
         if self.reader is not None:
@@ -173,7 +174,8 @@ class Fetcher:
         """Return the values of the first names that need no disk. Let `waiter` wait for the rest."""
         assert self.reader is not None
         values, wanted, peek = [], self.wanted, self.reader.peek
-        for name in names:
+        # Looking costs more than a place in a large batch, and a fast disk soon has that read.
+        for name in () if self._unsent and self._batch_size == _BATCH_MAX else names:
             may_exist, data = (True, None) if name in wanted else peek(name)
             if may_exist and data is None:
                 break
@@ -228,15 +230,18 @@ class Fetcher:
         self.fetched += len(batch.names)
         self._adapt(len(batch.names), took_s)
         wanted, prefix = self.wanted, self.headers.prefix
-        valid = [
-            at
-            for at, name in enumerate(batch.names)
-            if wanted.get(name) is batch and wanted.pop(name) and name.startswith(prefix)
-        ]
-        if values is not None and len(valid) == len(values):
-            self._fill(batch.names, values)
-        elif values is not None:
-            self._fill([batch.names[at] for at in valid], [values[at] for at in valid])
+        names, records = [], []
+        for name, data in zip(batch.names, values or repeat(None), strict=False):
+            if wanted.get(name) is not batch:
+                continue
+            del wanted[name]
+            if name.startswith(prefix):
+                names.append(name)
+                records.append(data)
+            elif values is not None and is_cell(name):
+                self._keep_cell(name, data)
+        if values is not None:
+            self._fill(names, records)
         for waiter in batch.waiters:
             waiter.batches -= 1
         return [partial(self._serve, waiter) for waiter in batch.waiters if not waiter.batches]
@@ -244,6 +249,12 @@ class Fetcher:
     def _fill(self, names: list[bytes], values: list[bytes | None]) -> None:
         with suppress(Exception):  # a damaged record fails the request that reads it again
             self.cache.fill(names, values)
+
+    def _keep_cell(self, name: bytes, data: bytes | None) -> None:
+        try:
+            self.disk.recent.read(name, data)
+        except Exception:  # as in `_fill`
+            return
 
     def _serve(self, waiter: _Waiter) -> None:
         if not (self._has_entries(waiter) and self._has_ranges(waiter)):

@@ -16,7 +16,7 @@ Numbers are reserved in blocks, so that not each of them needs a write.
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.cells import SORTED_SET, Cells, ShelvedCells
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, EXPIRY, STAMP, Record, has_body, newest
@@ -45,6 +45,10 @@ HEADS = [RECORDS + slot.to_bytes(_SLOT_BYTES) for slot in range(SLOTS + 1)]
 CACHE_BYTES = 64 << 20
 _SHELF_WEIGHT = 12_000
 """The estimated memory for a body on a shelf."""
+_CELLS_WEIGHT = 1400
+"""That for one which has only cells: those in memory are counted apart."""
+_CELLS_SHARE = 4
+"""Cells may take this fraction of the cache from the records."""
 _STRETCH = 1024
 """How many numbers are reserved at a time."""
 _NO_NOTE = (0, None)
@@ -57,7 +61,8 @@ def key_in(name: bytes) -> tuple[int, bytes]:
 
 def _shelved_body(record: Record) -> Any:
     """Return the body of a record if it is on a shelf; otherwise None."""
-    return record[COUNTS] if has_body(record) and type(record[COUNTS].shelf) is DiskShelf else None
+    body = record[COUNTS]
+    return body if type(getattr(body, "shelf", None)) is DiskShelf else None
 
 
 class Book:
@@ -82,7 +87,8 @@ class Book:
         self.notes: dict[bytes, tuple[int, Any]] = {}
         """Of records in the cache: their time in the calendar and their body on a shelf, if they have any."""
         self.cache = make_cache(self, cache_bytes)
-        self.fetcher = Fetcher(disk, self.headers, self.cache, {})
+        self.fetcher = Fetcher(disk, self.headers, self.cache, disk.recent.wanted)
+        disk.recent.bytes_max = cache_bytes // _CELLS_SHARE
         self.replaced: dict[int, Any] | None = None
         """The bodies that `drop` has kept, by their `id`; None: it keeps none."""
         self.writes = 0
@@ -106,9 +112,11 @@ class Book:
 
     def weight(self, record: Record) -> int:
         """As in `Owner`."""
-        body = _shelved_body(record)
-        if body is None:
+        body = record[COUNTS]
+        if type(getattr(body, "shelf", None)) is not DiskShelf:
             return weight_of_any(b"", record)
+        if type(body) is ShelvedCells and body.kind != SORTED_SET and not body.due_ms:
+            return _CELLS_WEIGHT
         return _SHELF_WEIGHT + (len(body) if type(body) is OpaqueBody else 0)
 
     def shelved(self, names: list[bytes]) -> dict[bytes, Any]:
@@ -130,14 +138,14 @@ class Book:
     def _decode(self, name: bytes, data: bytes) -> Record:
         if data[0] == PACKED:
             return self.packing.decode(data)
-        record = decode_record(data)
-        header = record[COUNTS]
+        stamp, value, expiry, expires_ms, header = record = decode_record(data)
         if type(header) is not list:
             return record
         try:
-            return (*record[:COUNTS], bodies.body_of(self._disk, key_in(name)[0], name, header))
+            body = bodies.body_of(self._disk, name[1] << 8 | name[2], name, header)
         except UnreadableError as error:  # of a stream's groups, without which there is no record to change
             raise UnreadableError(str(error)) from None
+        return stamp, value, expiry, expires_ms, body
 
     def _adopted(self, name: bytes, record: Record) -> Record:
         """Return `record` with a body that it may keep: a small one in memory, or one on its shelf."""
@@ -194,11 +202,17 @@ class Book:
 
     def set(self, name: bytes, record: Record | None) -> None:
         """Write this record at the end of the turn; None: delete it."""
-        old = self.cache.get(name)
-        if record is not None and has_body(record) and (old is None or old[COUNTS] is not record[COUNTS]):
-            record = self._adopted(name, record)
-        self._note(name, record)
+        if record is None or not self._is_as_noted(name, record):
+            old = self.cache.get(name)
+            if record is not None and has_body(record) and (old is None or old[COUNTS] is not record[COUNTS]):
+                record = self._adopted(name, record)
+            self._note(name, record)
         self.cache.set(name, record)
+
+    def _is_as_noted(self, name: bytes, record: Record) -> bool:
+        """Whether a record has the body on a shelf and the time in the calendar that its note has."""
+        due_ms, body = self.notes.get(name, _NO_NOTE)
+        return body is not None and body is record[COUNTS] and due_ms == due(record)
 
     def _note(self, name: bytes, record: Record | None) -> None:
         """Move a record in the calendar, and delete the body that it had on a shelf."""
@@ -227,15 +241,18 @@ class Book:
         self.headers.put_all(encoded)
         data: bytes | None
         for name, record in others.items():
-            if record is not None and has_body(record):
+            if record is not None and self._is_as_noted(name, record):
+                data = self._encode(name, record)
+            elif record is not None and has_body(record):
                 adopted = self._adopted(name, record)
                 if adopted is not record:
                     self.cache.keep(name, record := adopted)
                 data = self._encode(name, record)
+                self._note(name, record)
             else:
                 data = None if record is None else encode_record(record)
-            self._note(name, record)
-            self._summarize(key_in(name)[0], record)
+                self._note(name, record)
+            self._summarize(name[1] << 8 | name[2], record)
             self.headers.put(name, data)
         if self.recount is not None and self.recount.slot in self.journal.touched:
             head = HEADS[self.recount.slot]
@@ -256,9 +273,9 @@ class Book:
 
     def _encode(self, name: bytes, record: Record) -> bytes:
         """Encode a record with its body in the present form, and note whether that should change."""
-        body = record[COUNTS]
+        stamp, value, expiry, expires_ms, body = record
         if type(body.shelf) is DiskShelf:
-            data = encode_record((*record[:COUNTS], bodies.header(body)))
+            data = encode_record((stamp, value, expiry, expires_ms, bodies.header(body)))
             is_misshapen = count_of(body) <= body.shelf.small_at
         else:
             data = self.packing.encode(record)
@@ -279,12 +296,14 @@ class Book:
         self.tallies.write()
         if (self.journal.touched or self._disk.is_pending) and self._disk.commit(self.journal.put_into):
             self.journal.committed()
-        self.cache.trim()
+        self._disk.recent.trim()
+        self.cache.trim(self._disk.recent.used)
 
     def forget(self) -> None:
         """Clear the memory."""
         self.commit()
         self.cache.clear()
+        self._disk.recent.clear()
         self.fetcher.wanted.clear()
 
 

@@ -20,6 +20,7 @@ BODIES = b"B"
 SMALL_AT = 64
 """Half as many elements as one value can have, so that a body does not change its form at every write."""
 _CELLS, _SCORES, _EXPIRING, _ELEMENTS, _ENTRIES, _GROUPS = b"c", b"s", b"d", b"l", b"e", b"g"
+_LETTER_AT = len(BODIES) + 2 + 6
 _CODECS = {"scores": (_SCORES, sortable, score_in), "deadlines": (_EXPIRING, unsigned, unsigned_in)}
 
 
@@ -28,9 +29,15 @@ def bodies_of(slot: int) -> bytes:
     return BODIES + slot.to_bytes(2)
 
 
+def is_cell(key: bytes) -> bool:
+    """Whether a key of a body belongs to its cells."""
+    return key[_LETTER_AT] == _CELLS[0]
+
+
 class DiskShelf:
     """Implements `shelf.Shelf` on disk, for one body."""
 
+    __slots__ = ("_disk", "_fronts", "_groups", "number", "owner", "prefix", "sizes", "small_at")
     is_ordered = True
 
     def __init__(
@@ -43,7 +50,7 @@ class DiskShelf:
         fronts: dict[str, bytes] | None = None,
     ) -> None:
         self._disk = disk
-        self.prefix = bodies_of(slot) + number.to_bytes(6)
+        self.prefix = BODIES + (slot << 48 | number).to_bytes(8)
         """The start of all its keys."""
         self.number = number
         self.owner = owner
@@ -58,7 +65,7 @@ class DiskShelf:
 
     def cells(self) -> DiskCells:
         """Return the cells."""
-        return DiskCells(self._area(_CELLS), self.sizes.get("cells", 0))
+        return DiskCells(self._disk.area(self.prefix + _CELLS), self.sizes.get("cells", 0))
 
     def order(self, name: str, values: Iterable[Any]) -> DiskOrder:
         """Return the order `name`, with `values` in it if it is new."""
