@@ -199,3 +199,17 @@ def test_a_node_with_another_secret_starts_no_second_cluster(seeded: SeededNodes
     wait_logged(two, "peers.secret")
     with pytest.raises(DynomiteError, match="was not ready"):
         two.wait_ready(2.5)
+
+
+def test_new_owner_syncs_its_keys_before_the_former_one_deletes_them(tmp_path: Path) -> None:
+    storage = f'[storage]\nengine = "rocksdb"\npath = "{tmp_path}"\n[rocksdb]\ndurability = "none"'
+    with SeededNodes(tmp_path, storage) as seeded:
+        one, two = seeded.lay_out("node1", "rack1"), seeded.lay_out("node2", "rack1")
+        seeded.configure("node1", seed(one), "tokens = [0]").start()
+        one.wait_ready()
+        assert one.command("MSET", *range(100)) == b"OK"
+
+        seeded.configure("node2", seed(one), "tokens = [8191]").start()
+
+        wait_logged(one, "ring.shed")
+        assert int(two.info()["rocksdb_syncs"]) > 0

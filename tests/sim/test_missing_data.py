@@ -1,5 +1,7 @@
 """A node copies the ranges that its data lacks before it serves them, or says why it cannot."""
 
+from functools import partial
+
 import pytest
 from attrs import evolve
 
@@ -7,6 +9,7 @@ from tests.sim.joining import a_node, nobody_yet, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.model import Level
+from trio_dynomite.storage.saving import OnSaved
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -220,6 +223,22 @@ def test_former_owner_keeps_the_keys_that_the_new_one_could_not_store() -> None:
     assert (reason(simulation, added), handoff.is_done) == ("", False)
 
     store.has_unstored = False
+    simulation.run_for(3.0)
+    assert handoff.is_done
+
+
+def test_former_owner_keeps_the_keys_until_the_new_one_has_synced_them() -> None:
+    simulation, added = before_a_node_is_added()
+    start(simulation, added)
+    taker, wanted = simulation.nodes[added], list[OnSaved]()
+    taker.engine.roster.unsaved.sync = wanted.append
+    restart(simulation, A, B)
+    handoff = simulation.nodes[B].engine.repair.handoff
+    for failure in ("Input/output error", None):
+        simulation.run_for(11.0)
+        assert (reason(simulation, added), handoff.is_done) == ("", False)
+        taker.turn(partial(wanted.pop(), failure))
+
     simulation.run_for(3.0)
     assert handoff.is_done
 

@@ -57,10 +57,13 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.rocksdb.backups import Series
     from trio_dynomite.storage.rocksdb.syncing import Syncing
     from trio_dynomite.storage.rocksdb.tidying import Tidying
+    from trio_dynomite.storage.saving import OnSaved
     from trio_dynomite.storage.servers.managed import ManagedServer
     from trio_dynomite.storage.snapshotter import Snapshotter
 
 _LOOK_S = 0.05
+_REDIS_SYNC_S = 3.0
+"""With `everysec`, a Redis delays a write for up to two seconds while the sync before it runs."""
 
 log = get_logger()
 
@@ -132,6 +135,7 @@ class NodeProcess:
         self.disk_tasks = store_factory.make_disk_tasks(settings, engine, self.hub.turn)
         self.backups = store_factory.make_backups(settings, engine, self.hub.turn)
         server.snapshots = self.backups or self.snapshots
+        engine.roster.unsaved.sync = self._how_to_sync()
         self._make_connections()
         raw.on_state, engine.roster.identity.on_taken = self._on_state, self._on_taken
         engine.moves.on_plan = self._on_plan
@@ -146,6 +150,15 @@ class NodeProcess:
         from trio_dynomite.node.storage_session import open_session
 
         return open_session(self.settings, self.name, self.managed, self.hub, self.engine.store)
+
+    def _how_to_sync(self) -> Callable[[OnSaved], None] | None:
+        """As `Unsaved.sync`."""
+        if self.disk_tasks is not None:
+            syncing, _ = self.disk_tasks
+            return syncing.want
+        if store_factory.syncs_later(self.settings):
+            return lambda then: self.services.nursery.start_soon(self._let_sync, then)
+        return None
 
     def _make_connections(self) -> None:
         """Make the listeners, and the caller of other nodes."""
@@ -299,6 +312,11 @@ class NodeProcess:
         """Keep the connection to the storage server. A node cannot serve without it, so its end ends all."""
         storage.on_lost = self.services.nursery.cancel_scope.cancel
         await storage.run(task_status=task_status)
+
+    async def _let_sync(self, then: OnSaved) -> None:
+        """Give a Redis time to sync its file. WAITAOF would block the connection, and older ones lack it."""
+        await trio.sleep(_REDIS_SYNC_S)
+        self._turn(lambda: then(None))
 
     async def _note_start(self, *, task_status: trio.TaskStatus[None]) -> None:
         """Note this run before the node takes writes. Files that it cannot read stay the newest until it

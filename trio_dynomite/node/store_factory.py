@@ -229,6 +229,12 @@ def make_reading(engine: Engine, on_error: Callable[[Exception], None]) -> Readi
     return Reading(engine.store.fetcher, on_error)
 
 
+def syncs_later(settings: Settings) -> bool:
+    """Whether the node's records are in a Redis that may sync them some time after it has confirmed them."""
+    is_later = settings.redis.address is not None or settings.redis.append_only == "everysec"
+    return settings.storage.engine == kinds.REDIS and not settings.is_passthrough and is_later
+
+
 def make_disk_tasks(
     settings: Settings, engine: Engine, turn: Callable[[Callable[[], None]], object]
 ) -> tuple[Syncing, Tidying] | None:

@@ -151,6 +151,26 @@ async def test_every_second_nothing_waits(path: str, monkeypatch: pytest.MonkeyP
         assert slow.syncs == count, "nothing was written since"
 
 
+@pytest.mark.parametrize("failure", [None, "Input/output error"])
+async def test_requested_sync_is_reported_when_it_has_ended(path: str, failure: str | None) -> None:
+    store, ended = open_store(path, redis_slot, "slots", tuning=Tuning(durability="none")), list[str | None]()
+    store.disk.database = slow = Slow(store.disk.database)
+    task, slow.failure = Syncing(store, lambda act: act()), failure
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(task.run)
+        keyspace(store).put(b"a", b"v")
+        task.want(ended.append)
+        store.commit()
+        await until(lambda: slow.syncs == 1)
+        assert not ended
+        slow.go.set()
+        await until(lambda: bool(ended))
+        nursery.cancel_scope.cancel()
+    assert ended == [failure and store.failure]
+    slow.waits = False
+    store.close()
+
+
 async def test_none_is_never(path: str) -> None:
     async with running(path, "none") as (store, slow):
         keyspace(store).put(b"a", b"v")

@@ -47,15 +47,15 @@ def _finish(roster: Roster) -> None:
     roster.own.has_all_data = True
     roster.replica.regained.clear()
     roster.holdings.waits_for = ""
-    missing = roster.holdings.missing(roster.own.view) if roster.unsaved.save is not None else []
+    missing = roster.holdings.missing(roster.own.view)
     if roster.holdings.ring is None:
         # Its seeds are taken to be like this node: if they are stopped, only a disk keeps their data.
         roster.holdings.is_guess = roster.identity.is_durable and roster.members.may_lack_others
     roster.holdings.complete(roster.own.view)
     check_quorums(roster)
     roster.identity.keep()
-    if any(len(roster.store.records[slot]) for part in missing for slot in part.slots):
-        roster.unsaved.copied()
+    records = roster.store.records
+    roster.unsaved.copied(lambda: any(len(records[slot]) for part in missing for slot in part.slots))
     if roster.own.state is not NodeState.NORMAL:
         roster.coordinator.set_state(NodeState.NORMAL)
     else:

@@ -1,7 +1,7 @@
-"""A node with snapshots writes one after it has copied slots that it lacked.
+"""A node that has copied slots which it lacked brings them to its disk: by a snapshot, or a sync.
 
 Until then, it reports `Ability.UNSAVED`, and former owners keep these slots (`repair/handoff.py`). Otherwise,
-their next snapshot would replace the only file with the keys. Another node reports that while its disk or
+they would delete the only copy that survives a loss of power. A node also reports that while its disk or
 server has refused writes.
 """
 
@@ -23,36 +23,39 @@ if TYPE_CHECKING:
 
 _UNSAVED = int(Ability.UNSAVED)
 _AGAIN_S = 10.0
-"""After a snapshot that has failed."""
+"""After a snapshot or a sync that has failed."""
 
 
 @define(eq=False)
 class Unsaved:
-    """The copies of one node that are in no snapshot."""
+    """The copies of one node that may not be on its disk."""
 
     own: OwnState
     turn: Turn
     save: Callable[[OnSaved], None] | None = None
     """Requests a snapshot, if this node makes any."""
+    sync: Callable[[OnSaved], None] | None = None
+    """Requests a sync of all writes so far, if its storage writes them to a disk later."""
     _requests: int = 0
+    _is_pending: bool = False
     _again_s: float = inf
 
-    def copied(self) -> None:
-        """Request a snapshot with the records that are here now."""
-        if self.save is not None:
+    def copied(self, has_records: Callable[[], bool] = lambda: True) -> None:
+        """Bring the records that are here now to the disk, if some were copied."""
+        if (request := self.save or self.sync) is not None and has_records():
             self.own.abilities |= _UNSAVED
-            self._requests, self._again_s = self._requests + 1, inf
-            self.save(partial(self._saved, self._requests))
+            self._requests, self._is_pending, self._again_s = self._requests + 1, True, inf
+            request(partial(self._saved, self._requests))
 
     def tick(self, *, has_unstored: bool) -> None:
-        """Try again when that is due. `has_unstored` is as in `Store`."""
-        if self.save is None:
-            self.own.abilities = self.own.abilities & ~_UNSAVED | (_UNSAVED if has_unstored else 0)
-        elif self.turn.mono_s >= self._again_s:
+        """Update the report, and try again when that is due. `has_unstored` is as in `Store`."""
+        is_unsaved = self._is_pending or has_unstored
+        self.own.abilities = self.own.abilities & ~_UNSAVED | (_UNSAVED if is_unsaved else 0)
+        if self.turn.mono_s >= self._again_s:
             self.copied()
 
     def _saved(self, request: int, failure: str | None) -> None:
         if request == self._requests and failure is None:
-            self.own.abilities &= ~_UNSAVED
+            self._is_pending = False
         elif request == self._requests:
             self._again_s = self.turn.mono_s + _AGAIN_S

@@ -8,6 +8,8 @@ survive a loss of power, RocksDB's log must also be synced:
 * `everysec`: each second, if there was a commit.
 * `none`: when the node stops.
 
+At any durability, a node also syncs the slots that it has copied, before their former owners delete them.
+
 A failed sync counts as a failed disk (`coordinator/limits/full_disk.py`). The node then acknowledges nothing
 until it has reopened the database, which writes its log into tables.
 """
@@ -16,12 +18,15 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from functools import partial
+from math import inf
 
 import trio
 from attrs import define, field
 
-from trio_dynomite.storage.rocksdb.opening import ALWAYS, NEVER
+from trio_dynomite.storage.rocksdb.opening import ALWAYS, EVERY_SECOND
 from trio_dynomite.storage.rocksdb.store import RocksStore
+from trio_dynomite.storage.saving import OnSaved
 
 _SECOND = 1.0
 
@@ -34,29 +39,30 @@ class Syncing:
     turn: Callable[[Callable[[], None]], object]
     """Runs a function in a turn of the hub."""
     _wanted: trio.Event = field(factory=trio.Event)
+    _callbacks: list[OnSaved] = field(factory=list)
 
     async def run(self) -> None:
         """Sync when it is due, until cancelled."""
         durability = self.store.disk.tuning.durability
-        if durability == NEVER:
-            return
         if durability == ALWAYS:
             self.store.on_commit = self.wake
             self.wake()
-            await self._always()
         while True:
-            await trio.sleep(_SECOND)
+            with trio.move_on_after(_SECOND if durability == EVERY_SECOND else inf):
+                await self._wanted.wait()
+            callbacks, self._callbacks, self._wanted = self._callbacks, [], trio.Event()
             await self._sync()
+            for on_synced in callbacks:
+                self.turn(partial(on_synced, self.store.disk.error))
 
     def wake(self) -> None:
         """Sync soon: something was committed."""
         self._wanted.set()
 
-    async def _always(self) -> None:
-        while True:
-            await self._wanted.wait()
-            self._wanted = trio.Event()
-            await self._sync()
+    def want(self, on_synced: OnSaved) -> None:
+        """Request a sync of all turns up to this one."""
+        self._callbacks.append(on_synced)
+        self.wake()
 
     async def _sync(self) -> None:
         """Sync all commits so far."""
