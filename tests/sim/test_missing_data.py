@@ -369,7 +369,10 @@ def test_removed_racks_that_still_run_count_for_the_former_ring() -> None:
     simulation = filled(1, 1, 1, 1, 1)
     edit(simulation, simulation.settings.nodes[:3])
     restart(simulation, A, SECOND)
-    assert simulation.ask(A, Level.DC_QUORUM, b"GET", KEYS[0]).startswith(b"-")
+    for request in ([b"GET", KEYS[0]], [b"SET", KEYS[0], b"w"]):
+        for name in (A, SECOND):
+            reply = simulation.ask(name, Level.DC_QUORUM, *request)
+            assert reply.startswith(b"-NOREPLICAS DC_QUORUM needs a majority of the replicas that were")
 
     restart(simulation, THIRD)
 

@@ -210,7 +210,14 @@ class Forward(Request):
         if self._group is not None:
             self._group.expire()
         elif self.is_waiting and not self._renews():
-            self._failed(NotRun("no primary became ready in time", is_late=True))
+            route, writes = self.route, may_change(self.row)
+            reason = (
+                route.write_shortfall[self.write_level] if writes else route.read_shortfall[self.read_level]
+            )
+            if reason is None or route.has_left:
+                self._failed(NotRun("no primary became ready in time", is_late=True))
+            else:  # it has waited for former replicas
+                self.done(nothing_done(reason) if writes else error(f"NOREPLICAS {reason}"))
 
     def _renews(self) -> bool:
         """Whether it has a second deadline, because a long script here or on its primary took the first.
