@@ -22,6 +22,7 @@ from trio_dynomite.commands.row import Row
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.model import Level, NodeState
+from trio_dynomite.protocol.calls import AskReport
 from trio_dynomite.server.report.report import report_of
 from trio_dynomite.server.report.troubles import RECENT_S, Trouble
 from trio_dynomite.storage.snapshotter import DAMAGED, Snapshotter
@@ -158,6 +159,33 @@ def test_snapshots_that_fail_are_late_or_were_damaged(tmp_path: Path) -> None:
     assert metric(simulation, B, "saved_timestamp_seconds") == saver.saved_ms / 1000
     saver.failure = "Not a directory"
     assert problems(simulation) == {"snapshot_fails": f"{B} cannot write its snapshot"}
+
+
+def test_node_that_is_being_removed_is_not_to_be_started() -> None:
+    simulation = Simulation(layout([2, 1, 1]), 1)
+    simulation.start()
+    removed = simulation.settings.nodes[1]
+    simulation.crash(removed.name)
+    simulation.crash(A)
+    node = simulation.nodes[A]
+    node.settings = evolve(node.settings, nodes=tuple([one for one in node.settings.nodes if one != removed]))
+    simulation.restart(A)
+    simulation.run_for(5.0)
+
+    (down,) = [one for one in document(simulation, B)["problems"] if one["kind"] == "node_down"]
+
+    assert (down["nodes"], down["command"]) == ([removed.name], "")
+    assert "start only nodes that the new list has" in down["advice"]
+
+
+def test_version_without_reports_counts_as_another_one() -> None:
+    simulation = started()
+    simulation.nodes[B].engine.broadcasts.listen(AskReport, lambda *_: None)
+
+    (differ,) = [one for one in document(simulation)["problems"] if one["kind"] == "versions_differ"]
+
+    assert differ["nodes"] == [B]
+    assert differ["detail"].endswith(f"an older version on {B}.")
 
 
 def test_lag_of_a_datacenter_is_shown_until_it_has_caught_up() -> None:

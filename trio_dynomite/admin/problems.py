@@ -38,6 +38,10 @@ _NAMES_MAX = 5
 _UNREACHABLE = "The nodes are down, or the network to them is. In that case they still serve their clients."
 _NO_ROOM = "Replicas cannot store them, so clients get MISCONF, OOM or NOREPLICAS. Reads continue."
 _TAKEOVER = "Another node is becoming primary for these keys. That takes about two seconds; reads continue."
+_EDITED = (
+    "Nodes run with different [[nodes]]. Restart those with the old list, one at a time, and start only"
+    " nodes that the new list has."
+)
 
 Document = Mapping[str, Any]
 Problem = dict[str, Any]
@@ -53,6 +57,10 @@ class Settings:
     """The nodes that the cluster's file is known to list. Others may have their own, from `join`."""
     has_storage_servers: bool = False
     """A node that has lost its server closes its ports, so its peers cannot tell it from one that ended."""
+    is_edited: bool = False
+    """Whether a peer runs with other `[[nodes]]`, so that a node that is down may have been deleted."""
+    older: frozenset[str] = frozenset()
+    """The peers with a version that sends no reports."""
 
 
 def status_of(problems: Sequence[Problem]) -> str:
@@ -69,12 +77,12 @@ def find_problems(
     if own["state"] == "INIT":
         missing = [_unopened(own, is_alone=len(document["nodes"]) == 1)]
     else:
-        missing = [*_unavailable(document, troubles), *_unreachable(document, troubles, settings)]
+        missing = [*_unavailable(document, troubles, settings), *_unreachable(document, troubles, settings)]
     found = [
         *missing,
         *_not_serving(document, troubles),
         *_troubles(document, troubles),
-        *_mixed_versions(document),
+        *_mixed_versions(document, settings),
     ]
     return sorted(found, key=lambda problem: (_ORDER.index(problem["severity"]), -problem["since"]))
 
@@ -114,7 +122,9 @@ def _unopened(own: Mapping[str, Any], *, is_alone: bool) -> Problem:
     return _problem("keys_unavailable", CRITICAL, [own["name"]], own["since"], text, detail, advice)
 
 
-def _unavailable(document: Document, troubles: Mapping[str, Sequence[Trouble]]) -> Iterator[Problem]:
+def _unavailable(
+    document: Document, troubles: Mapping[str, Sequence[Trouble]], settings: Settings
+) -> Iterator[Problem]:
     nodes, refusing = {node["name"]: node for node in document["nodes"]}, _refusing(document, troubles)
     for datacenter in document["datacenters"]:
         lost = [part for part in datacenter["ranges"] if not (part["is_readable"] and part["is_writable"])]
@@ -137,6 +147,7 @@ def _unavailable(document: Document, troubles: Mapping[str, Sequence[Trouble]]) 
         else:
             text = f"Clients{where} get NOREPLICAS"
             way_out = _way_out(datacenter, [nodes[name] for name in missing], lost, refusing)
+            way_out = (_EDITED, "") if settings.is_edited else way_out
             details = _needs(datacenter, lost, nodes.values()), *way_out
         yield _problem("keys_unavailable", CRITICAL, missing, since, text, *details)
 
@@ -224,6 +235,8 @@ def _down(document: Document, nodes: Sequence[Mapping[str, Any]], text: str, set
     if kept:
         until = f" until {_clock(since + settings.hint_window_s)}" if settings.hint_window_s else ""
         reasons.append(f"{_count(kept)} hint{'s are' if kept != 1 else ' is'} kept for {whom}{until}.")
+    if settings.is_edited:
+        return _problem("node_down", WARNING, names, since, text, " ".join(reasons), _EDITED)
     start = "Start"
     if settings.has_storage_servers:
         start = "A node that still runs may be waiting for its storage server: see its log. Otherwise, start"
@@ -276,12 +289,13 @@ def _not_serving(document: Document, troubles: Mapping[str, Sequence[Trouble]]) 
             yield _problem("node_warming", NOTICE, [name], since, f"{name} is syncing", detail)
 
 
-def _mixed_versions(document: Document) -> Iterator[Problem]:
+def _mixed_versions(document: Document, settings: Settings) -> Iterator[Problem]:
     """Only nodes that are up count: one that is down may come back with another version."""
-    known = [node for node in document["nodes"] if node["liveness"] == "up" and node["version"]]
+    up = [node for node in document["nodes"] if node["liveness"] == "up"]
+    known = [node for node in up if node["version"] or node["name"] in settings.older]
     groups: dict[str, list[str]] = {}
     for node in known:
-        groups.setdefault(node["version"], []).append(node["name"])
+        groups.setdefault(node["version"] or "an older version", []).append(node["name"])
     if len(groups) < 2:
         return
     parts = [

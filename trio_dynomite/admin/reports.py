@@ -49,6 +49,8 @@ class Reports:
     """See `Observer.turn`."""
     heard: dict[str, Received] = field(factory=dict)
     """By name, this node's own report, too."""
+    older: set[str] = field(factory=set)
+    """Peers whose last answer has shown that they do not know the question."""
     _asked_s: float | None = None
     _waiting: set[str] = field(factory=set)
     """Peers that have not answered yet."""
@@ -117,6 +119,7 @@ class Reports:
         report = None if answer is LOST or answer is None else read_report(answer)
         if report is not None:
             self.heard[name] = Received(report, self.server.engine.turn.mono_s)
+        (self.older.add if answer is None else self.older.discard)(name)
         self._waiting.discard(name)
         if name in self._awaited:
             self._awaited.remove(name)
