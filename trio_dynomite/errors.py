@@ -48,7 +48,7 @@ class TakenError(DynomiteError):
 
 
 class UnsentError(DynomiteError):
-    """A node without storage has stopped before its peers had all its data."""
+    """A node has stopped with data that was only in its memory."""
 
 
 class ProtocolError(DynomiteError):

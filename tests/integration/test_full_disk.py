@@ -1,10 +1,12 @@
 """A disk that is really full: a clear refusal, reads, and life goes on when there is room."""
 
+import os
 import resource
 import subprocess
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
+from urllib.request import urlopen
 
 import pytest
 import redis
@@ -12,7 +14,7 @@ import redis
 from tests.clusters import wait_logged, whole_log
 from tests.integration.cluster import ONE, client
 from tests.integration.conftest import MakeCluster
-from trio_dynomite.testing.local import LocalNode, wait_until
+from trio_dynomite.testing.local import HOST, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -107,6 +109,40 @@ def test_no_write_is_acknowledged_that_the_disk_has_refused(
         node.command("SET", "large", "x" * 300_000)
 
     assert "MISCONF" in repr(node.command("SET", "small", "y"))
+
+
+@pytest.mark.parametrize("engine", ["rocksdb", "redis"])
+def test_stop_fails_if_it_drops_writes_that_the_disk_has_refused(
+    make_cluster: MakeCluster, small_disk: Path, engine: str
+) -> None:
+    (node,) = make_cluster({"dc1": [1]}, settings(small_disk, 0, engine))
+    fill(small_disk, 0)
+
+    def is_refused() -> bool:
+        with client(node, ONE) as connected, suppress(redis.RedisError):
+            connected.set("large", "x" * 100_000)
+        return refused(node)
+
+    wait_until(is_refused, "the disk refuses a write")
+
+    assert node.stop() == 1, node.log_text()[-3000:]
+    assert "writes that its storage has refused" in node.log_text()
+    assert "Traceback" not in node.log_text()
+
+
+def test_full_disk_is_reported_before_a_snapshot_fails(make_cluster: MakeCluster, small_disk: Path) -> None:
+    (node,) = make_cluster({"dc1": [1]}, {"storage": {"path": str(small_disk), "snapshot_every": "1h"}})
+
+    def is_reported() -> bool:
+        with urlopen(f"http://{HOST}:{node.admin_port}/metrics") as metrics:
+            return any([b"snapshot_lacks_room" in line and float(line.split()[-1]) for line in metrics])
+
+    assert node.command("SET", "large", os.urandom(4 << 20)) == node.command("SAVE") == b"OK"
+    assert not is_reported()
+    filler = fill(small_disk, 3 << 20)
+    wait_until(is_reported, "the next snapshot would not fit")
+    filler.unlink()
+    wait_until(lambda: not is_reported(), "there is room")
 
 
 def settings(place: Path, reserve: object, engine: str) -> dict[str, dict[str, object]]:

@@ -228,6 +228,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             f"{_CHECK_DISK} Then try again:",
             ("backup", "--node", "{name}"),
         ),
+        "snapshot_lacks_room": Advice(
+            WARNING,
+            "{name} has no room for its next snapshot",
+            "{reason} Then a restart loses its writes since the last one.",
+            "Free some space on its disk.",
+        ),
         "snapshot_old": Advice(
             WARNING,
             "{name} has made no snapshot for {span}",

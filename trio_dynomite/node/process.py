@@ -221,7 +221,8 @@ class NodeProcess:
     async def run(self, stop: trio.Event, task_status: trio.TaskStatus[None]) -> None:
         """Start all services, serve until `stop`, and end in order. It has started when it serves clients.
 
-        Raises UnsentError if it may have had the only copy of data that running peers lack."""
+        Raises UnsentError if it may have had the only copy of data that running peers lack, or drops writes
+        that its storage has refused."""
         log.info("starting", version=__version__, core=core_of(self.server))
         pauses = collector.tune(self.engine.store.freeze)
         self.server.statistics.more = self._statistics(pauses)
@@ -249,6 +250,8 @@ class NodeProcess:
                 log_event("stop.unsent", peers=self._left_behind)
                 if not isinstance(sys.exc_info()[1], Exception):  # do not hide a crash
                     raise UnsentError("the node has stopped, and data that only it had may be lost")
+        if stop.is_set() and self.engine.store.has_unstored:
+            raise UnsentError("the node has stopped with writes that its storage has refused")
         if stop.is_set() and self.managed is None:  # a managed server has yet to write its files
             await self.note_stop()
 

@@ -68,6 +68,10 @@ class Saver:
         """Return the path of a copy that could not be read at a start; "" if there is none."""
         return ""
 
+    def why_no_room(self) -> str:
+        """Return why the next copy will probably not fit on its disk; "" if it will, or that is unknown."""
+        return ""
+
     async def run(self) -> None:
         """Make copies when they are due or requested, until cancelled."""
         while True:

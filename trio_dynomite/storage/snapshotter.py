@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import gc
 import os
+import shutil
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -34,6 +35,7 @@ from trio_dynomite.storage.store import Store
 MEMBERS = "members"
 DAMAGED = "snapshot.damaged"
 _SLICE_S, _SLICE_BYTES = 0.002, 4 << 20
+_ROOM_MIN = 1 << 20
 _LAST_SLICE_S = 0.1
 """For the last snapshot, when no client is served any more."""
 _CATCH_UP_S, _PAUSE_S = 60.0, 0.1
@@ -53,16 +55,28 @@ class Snapshotter(Saver):
     is_catching_up: Callable[[], bool] = lambda: False
     _is_last: bool = False
     _has_damaged: bool = True
+    _size: int = 0
+    """Of the last snapshot."""
 
     def __attrs_post_init__(self) -> None:
         path = self.folder / SNAPSHOT
         if path.exists():
-            self.saved_ms = int(path.stat().st_mtime * 1000)
+            facts = path.stat()
+            self.saved_ms, self._size = int(facts.st_mtime * 1000), facts.st_size
 
     def damaged(self) -> str:
         """As in `Saver`. Only a start makes that file, so the disk is not asked once it is gone."""
         self._has_damaged = self._has_damaged and os.path.exists(self.folder / DAMAGED)
         return str(self.folder / DAMAGED) if self._has_damaged else ""
+
+    def why_no_room(self) -> str:
+        """As in `Saver`. The next snapshot is written beside the last, and is about as large."""
+        with suppress(OSError):  # the attempt reports other faults
+            folder = next(one for one in (self.folder, *self.folder.absolute().parents) if one.exists())
+            free, needed = shutil.disk_usage(folder).free, max(self._size, _ROOM_MIN)
+            if free < needed and not self.is_running:
+                return f"{free} bytes are free, and it needs about {needed}"
+        return ""
 
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Write the file, slice by slice."""
@@ -78,6 +92,7 @@ class Snapshotter(Saver):
             if size := await self._write(time_ms, must_wait):
                 if self.store.members_failure:  # the disk works again
                     self.store.keep_members(self.store.members)
+                self._size = size
                 return {"bytes": size}
 
     async def _write(self, time_ms: int, must_wait: Callable[[], bool]) -> int:

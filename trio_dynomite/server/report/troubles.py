@@ -175,6 +175,8 @@ def _of_copies(server: Server) -> Iterator[Trouble]:
         return
     if saver.failure is not None:
         yield Trouble(f"{saver.what}_fails", reason=saver.failure)
+    elif reason := saver.why_no_room():
+        yield Trouble("snapshot_lacks_room", reason=reason)
     elif saver.is_overdue(server.engine.turn.now_ms, server.started_ms):
         age_ms = server.engine.turn.now_ms - (saver.saved_ms or server.started_ms)
         yield Trouble(f"{saver.what}_old", figure=age_ms / 1000)
