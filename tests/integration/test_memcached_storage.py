@@ -1,6 +1,7 @@
 """Three racks with a memcached below each node: strings are kept, the rest is refused in words."""
 
 import os
+import socket
 import subprocess
 from pathlib import Path
 from shutil import which
@@ -8,10 +9,10 @@ from shutil import which
 import pytest
 
 from tests.clusters import whole_log
-from tests.integration.cluster import wait_missed
+from tests.integration.cluster import key_led_by, wait_missed
 from tests.integration.conftest import MakeCluster
 from tests.integration.storage_servers import kill_server, wait_replaced
-from trio_dynomite.testing.local import LocalCluster, wait_until
+from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, wait_until
 
 pytestmark = [
     pytest.mark.integration,
@@ -49,6 +50,8 @@ def test_strings_are_kept_and_the_rest_is_refused(cluster: LocalCluster) -> None
         ("KEYS", "*"): "cannot list its keys",
         ("DBSIZE",): "cannot list its keys",
         ("SET", "k" * 251, "v"): "memcached storage takes keys",
+        ("BLPOP", "k" * 251, 1): "memcached storage takes keys",
+        ("PFCOUNT", "k" * 251, *"abcdef"): "memcached storage takes keys",
         ("SET", "long", "x" * (1 << 20)): "item_size",
     }.items():
         assert refusal in str(third.command(*request)), request
@@ -101,6 +104,29 @@ def test_emptied_cache_refills_from_peers_on_use(make_cluster: MakeCluster, tmp_
     third.kill()
     cluster.wait_stable()
     assert second.command("GET", "k:7") == b"8", "it keeps what it learned"
+
+
+def test_writes_wait_while_other_racks_are_asked_for_their_key(cluster: LocalCluster) -> None:
+    first, second, third = cluster
+    key = key_led_by(cluster, second)
+    assert first.command("SET", key, 100) == b"OK"
+    wait_replaced(second, kill_server(second))
+    cluster.wait_stable()
+    assert second.command("INCR", f"{{{key}}}other") == 1, "it is primary again"
+    fetched = second.info()["storage_fetched"]
+    with socket.create_connection((HOST, second.port), PATIENCE_S) as connection:
+        first.freeze()
+        third.freeze()
+        connection.sendall(b"INCR %b\r\n" % key.encode())
+        wait_until(lambda: second.info()["storage_fetched"] != fetched, "it has asked its server")
+        assert [second.command("PING") for _ in range(10)] == [b"PONG"] * 10
+        connection.sendall(b"INCRBY %b 10\r\n" % key.encode())
+        assert second.command("PING") == b"PONG"
+        first.thaw()
+        third.thaw()
+
+        with connection.makefile("rb") as replies:
+            assert [replies.readline(), replies.readline()] == [b":101\r\n", b":111\r\n"]
 
 
 def test_value_without_room_is_dropped_and_the_node_continues(

@@ -437,20 +437,6 @@ def test_reads_with_one_hash_tag_keep_their_order_and_are_fetched_together() -> 
     assert replies[-1] == b"new"
 
 
-def test_forwarded_reads_with_one_hash_tag_keep_their_order() -> None:
-    cluster = started([3], prepare=lambda it: (it.give_servers(), without_core(it)))
-    primary = cluster.primary(b"t")
-    client, other = cluster.client(min(set(cluster.names) - {primary})), cluster.client(primary)
-    client("APPEND {t}flag 0")
-    cluster.simulation.nodes[primary].server.pause(0.5)
-    replies = client.send("PTTL {t}data", "GET {t}flag")
-    cluster.simulation.run_for(0.1)
-    other.send("APPEND {t}flag 1")
-    cluster.run_until(lambda: len(replies) == 2)
-
-    assert replies == [-2, b"01"]
-
-
 def test_half_closed_client_gets_replies_behind_a_finished_pop() -> None:
     cluster = started()
     client = cluster.client()

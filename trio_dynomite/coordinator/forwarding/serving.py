@@ -94,22 +94,9 @@ class Serving:
             requests: Any = group.requests
             if bundles is not None and type(requests) is not list:
                 keys += bundles.core.missing(requests, group.read_level)
-            else:
-                keys += [key for args in requests for key in self._keys_for_frame(args)]
+            elif not self.router.keyspace.store.capabilities.is_remote:  # else each waits for its own
+                keys += [key for args in requests for key in keys_here(self.router, args)]
         return keys
-
-    def _keys_for_frame(self, args: list[bytes]) -> list[bytes]:
-        """Return the keys of a request that its frame waits for.
-
-        With a storage server, each request waits for its own. But reads may have no lane that keeps them in
-        order, so the frame waits for those with a hash tag."""
-        router = self.router
-        if not router.keyspace.store.capabilities.is_remote:
-            return keys_here(router, args)
-        row = INTERNAL.get(args[0]) or find(args)
-        if row is None or row.write:
-            return []
-        return [key for key in keys_here(router, args) if router.table.view.partitioner.may_have_tag(key)]
 
     def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
         """Serve the groups of one GROUPS frame, if this node can do so alone now."""

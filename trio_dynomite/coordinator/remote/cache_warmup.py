@@ -14,14 +14,17 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.link import LOST
+from trio_dynomite.cluster.peers.link import LOST, Link
 from trio_dynomite.storage.remote.unlisted import UnlistedStore
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from trio_dynomite.cluster.peers.replica import Replica
+    from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.forwarding.forward import Forward
+    from trio_dynomite.coordinator.requests.request import Caller
+    from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.storage.remote.store import RemoteStore
     from trio_dynomite.turn import Turn
 
@@ -38,40 +41,56 @@ class CacheWarmup:
     """For how long; 0: never."""
     _until_s: float | None = field(default=None, init=False)
     """None: the node does not serve yet."""
+    _cold: UnlistedStore | None = field(default=None, init=False)
+    """The store, while other replicas are asked."""
+    _waiting: dict[bytes, list[Callable[[], None]]] = field(factory=dict, init=False)
+    """The keys that were asked for, and the requests that wait for the answers."""
 
     def begin(self) -> None:
         """Start: the node serves from now on."""
         store = self.store
         if self._until_s is None and self.lasts_s and isinstance(store, UnlistedStore):
             self._until_s = self.turn.mono_s + self.lasts_s
-            store.is_cold = True
+            self._cold, store.is_cold = store, True
             self.log("cache.cold", told="missing keys are fetched from other racks", for_s=self.lasts_s)
 
     def tick(self) -> None:
         """End it when the time is up."""
-        store = self.store
-        if self._until_s is not None and self.turn.mono_s >= self._until_s:
-            assert isinstance(store, UnlistedStore)
-            if store.is_cold:
-                store.is_cold = False
-                self.log("cache.warm", learned=store.learned)
+        store = self._cold
+        if store is not None and self._until_s is not None and self.turn.mono_s >= self._until_s:
+            self._cold, store.is_cold = None, False
+            self.log("cache.warm", learned=store.learned)
 
-    def ask(self, parked: Forward, then: Callable[[], None]) -> bool:
-        """Ask other replicas for those keys of a request that the server does not have, then call `then`.
+    @property
+    def is_on(self) -> bool:
+        """Whether any request may have to wait."""
+        return self._cold is not None or bool(self._waiting)
 
-        False: there is nothing to ask for, or no replica to ask."""
-        store = self.store
-        route = parked.route
-        if not isinstance(store, UnlistedStore) or not store.is_cold or route is None:
-            return False
-        if parked.read_level and not parked.row.write:  # that compares with others anyway
-            return False
-        keys = [key for key in parked.row.keys(parked.args) if store.is_unknown(key)]
-        links = [peer.link for peer in route.readers() if peer.link is not None]
-        if not keys or not links:
-            return False
+    def holds(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bool:
+        """Whether a request whose keys are cached must wait for other replicas."""
+        keys = row.keys(args)
+        return not self._waiting.keys().isdisjoint(keys) or bool(self._unknown(route, row, keys, caller))
+
+    def _unknown(self, route: Route, row: Row, keys: list[bytes], caller: Caller) -> list[bytes]:
+        is_compared = caller.read_level and not row.write
+        if self._cold is None or is_compared or not _links(route):
+            return []
+        return [key for key in dict.fromkeys(keys) if self._cold.is_unknown(key)]
+
+    def ask(self, route: Route, held: Forward, then: Callable[[], None]) -> None:
+        """Call `then` when the other replicas have answered for a key that `holds` a request."""
+        store, keys = self._cold, held.row.keys(held.args)
+        for key in keys:
+            if (
+                key in self._waiting
+            ):  # also if one has sent it already, or it would overtake the first request
+                self._waiting[key].append(then)
+                return
+        assert store is not None
+        keys, links, waiting = self._unknown(route, held.row, keys, held), _links(route), [then]
         left = len(links)
         store.pin(keys)
+        self._waiting.update(dict.fromkeys(keys, waiting))
 
         def answered(answer: Any) -> None:
             nonlocal left
@@ -79,9 +98,16 @@ class CacheWarmup:
             if answer is not LOST:
                 store.learned += self.replica.merge_records(answer.effects)
             if not left:
-                then()
+                for key in keys:
+                    store.was_asked_for(key)
+                    del self._waiting[key]
+                for go_on in waiting:
+                    go_on()
                 store.unpin(keys)
 
         for link in links:
             link.fetch(keys, answered)
-        return True
+
+
+def _links(route: Route) -> list[Link]:
+    return [peer.link for peer in route.readers() if peer.link is not None]

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, TypeGuard
 
 from attrs import define, field
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.row import Gather, Row
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.forwarding.forward import Forward
 from trio_dynomite.coordinator.remote import modules
@@ -79,11 +79,15 @@ class FetchingEngine(Engine):
         """Route a command. Commands of modules without keys go to this node's server."""
         if row.is_module and not row.keys(args):
             return modules.ask_here(self, row, args, caller)
+        fetches_itself = row.blocking is not None or row.gather is not Gather.NO
+        if fetches_itself and (refusal := self.store.refusal(row.keys(args))) is not None:
+            return error(refusal)  # or the server would end the connection
         return Engine.submit(self, row, args, caller)
 
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command to `route`, after fetching the records that are missing."""
-        if row.has_one_key and args[row.first] in self.store.cache.young:  # type: ignore[attr-defined]
+        is_cached = row.has_one_key and args[row.first] in self.store.cache.young  # type: ignore[attr-defined]
+        if is_cached and not self.warmup.is_on:
             return Engine.submit_to(self, route, row, args, caller)  # most of all requests
         if row.waits_if is not None and row.waits_if(args):
             return self.long_restores.submit(route, row, args, caller)
@@ -94,8 +98,12 @@ class FetchingEngine(Engine):
         may_run = is_here and not is_held
         missing = self._missing(store, row, args) if may_run and not row.is_module else []
         if is_here and is_held and lanes and lanes.of(route).waits_here and not row.is_module:
-            _fetch_ahead(store, row.keys(args))
+            _fetch_ahead(store, row, args, caller)
         if not (missing or row.is_module):
+            if may_run and self.warmup.is_on and self.warmup.holds(route, row, args, caller):
+                request = self._held(route, row, args, caller)
+                self.warmup.ask(route, request, lambda: self._go_on(request))
+                return None
             return Engine.submit_to(self, route, row, args, caller)
         if may_run and self.lent and self.recalls.holds(route, row, args, caller):
             return None  # before the server can get it
@@ -123,7 +131,7 @@ class FetchingEngine(Engine):
         full = over_limit(self.load, caller)
         if full is not None:
             return full
-        if is_passable(row, args) and not caller.read_level and _may_pass(store, missing[0]):
+        if _may_pass(store, row, args, caller):
             read_through(self, store, row, args, caller)
         else:
             self.hold(store, route, row, args, caller, missing)
@@ -149,6 +157,10 @@ class FetchingEngine(Engine):
         missing: list[bytes],
     ) -> None:
         """Submit a request again when the records of these keys are here."""
+        request = self._held(route, row, args, caller)
+        store.fetch(missing, lambda: self._go_on(request))
+
+    def _held(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> Forward:
         self.held += 1
         request = self.forwarder.hold(route, row, args, caller)
         if request.lane is not None and self._goes_first(row, args, stays=request.lane.client.stays):
@@ -156,7 +168,7 @@ class FetchingEngine(Engine):
             if row.has_one_key and not request.is_ordered:
                 request.is_ordered = True
                 request.lane.sent(None)
-        store.fetch(missing, lambda: self._fetched(request))
+        return request
 
     def _goes_first(self, row: Row, args: list[bytes], *, stays: bool) -> bool:
         """Whether later requests of its client must wait for a held one."""
@@ -164,18 +176,15 @@ class FetchingEngine(Engine):
             return True
         return (row.write and stays) or self.table.view.partitioner.may_have_tag(args[row.first])
 
-    def _fetched(self, request: Forward) -> None:
-        if not self.warmup.ask(request, lambda: self._go_on(request)):
-            self._go_on(request)
-
     def _go_on(self, request: Forward) -> None:
         if request.is_waiting:
             self.written_keys.run_late(request.waiter, request.resume)
 
 
-def _fetch_ahead(store: RemoteStore, keys: list[bytes]) -> None:
+def _fetch_ahead(store: RemoteStore, row: Row, args: list[bytes], caller: Caller) -> None:
     """Fetch the keys of a request that waits for another. Otherwise, each would cost a round trip."""
-    if (missing := store.missing(keys)) and store.refusal(missing) is None:
+    missing = store.missing(row.keys(args))
+    if missing and store.refusal(missing) is None and not _may_pass(store, row, args, caller):
         store.fetch(missing, lambda: None, is_ahead=True)
 
 
@@ -183,5 +192,7 @@ def _may_overwrite(store: RemoteStore, key: bytes) -> TypeGuard[ListedStore]:
     return isinstance(store, ListedStore) and store.may_overwrite(key)
 
 
-def _may_pass(store: RemoteStore, key: bytes) -> TypeGuard[ListedStore]:
-    return isinstance(store, ListedStore) and store.may_pass(key)
+def _may_pass(store: RemoteStore, row: Row, args: list[bytes], caller: Caller) -> TypeGuard[ListedStore]:
+    """Whether the server answers a read of an uncached key itself."""
+    is_plain = is_passable(row, args) and not caller.read_level
+    return is_plain and isinstance(store, ListedStore) and store.may_pass(args[row.first])

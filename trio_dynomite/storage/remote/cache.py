@@ -59,6 +59,8 @@ class Entry:
     """The head of a record that counts as live, although the server has expired or evicted its value."""
     is_partial: bool = False
     """Whether the server had only some parts of the key."""
+    was_asked_for: bool = False
+    """Whether the other replicas have sent what they have (`coordinator/remote/cache_warmup.py`)."""
     weight: int = 0
     """The bytes with which it was last counted."""
 

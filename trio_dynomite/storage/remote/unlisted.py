@@ -34,7 +34,7 @@ class UnlistedStore(RemoteStore):
     driver: UnlistingDriver = field(kw_only=True)
     expiry_index: ExpiryIndex = field(factory=NoExpiryIndex)
     is_cold: bool = False
-    """Whether other replicas may have what the server lacks. Absent keys are not cached then."""
+    """Whether other replicas may have what the server lacks."""
     not_kept: int = 0
     """Values for which the server had no room."""
     learned: int = 0
@@ -109,16 +109,19 @@ class UnlistedStore(RemoteStore):
             self.ask(request, partial(self.driver.wrote, entry), lambda is_written: None, lambda why: None)
 
     def is_unknown(self, key: bytes) -> bool:
-        """Whether the server did not have this cached key."""
+        """Whether the server did not have this cached key, and other replicas were not asked."""
         entry = self.cache.find(key)
-        return entry is not None and entry.record is None and not entry.is_sent
+        return entry is not None and entry.record is None and not (entry.is_sent or entry.was_asked_for)
+
+    def was_asked_for(self, key: bytes) -> None:
+        """Note that the other replicas have sent what they have of a key."""
+        if (entry := self.cache.find(key)) is not None:
+            entry.was_asked_for = True
 
     def _found(self, key: bytes, found: Entry) -> None:
         if self._is_outdated(key, found):
             found.record = None
         super()._found(key, found)
-        if self.is_cold and self.is_unknown(key) and key not in self.cache.pins:
-            self.cache.drop(key)
 
     def figures(self) -> dict[str, object]:
         """Return the engine's fields for INFO."""
