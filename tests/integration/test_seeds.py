@@ -46,7 +46,7 @@ def test_one_seed_is_enough_in_whatever_order_they_start(seeded: SeededNodes, or
 
 
 def test_killed_nodes_remember_their_cluster_at_other_addresses(tmp_path: Path) -> None:
-    with SeededNodes(tmp_path, '[storage]\nsnapshot_every = "1h"') as seeded:
+    with SeededNodes(tmp_path, f'[storage]\nsnapshot_every = "1h"\npath = "{tmp_path}"') as seeded:
         one, two = seeded.lay_out("node1", "rack1"), seeded.lay_out("node2", "rack2")
         seeded.configure("node1", seed(one, two)).start()
         seeded.configure("node2", seed(one, two)).start()
