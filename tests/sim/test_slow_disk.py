@@ -245,6 +245,26 @@ def test_a_pipeline_on_many_large_hashes_reads_each_key_once(has_core: bool) -> 
     assert counted(store, ("rocksdb.number.keys.read",)) == before  # lists of keys are counted apart
 
 
+@pytest.mark.parametrize(("read_s", "clients", "most"), [(0.001, 10, 1), (0.001, 50, 3), (0.02, 50, 1)])
+def test_many_clients_share_threads_unless_reads_take_long(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch, read_s: float, clients: int, most: int
+) -> None:
+    simulation, sizes, read = a_cluster([1], has_core), list[int](), slow_disk.SlowDisk.read
+    fetcher = store_of(simulation).fetcher
+    fetcher._read_s, fetcher._batch_size = read_s, 1
+
+    def note(disk: slow_disk.SlowDisk, batch: Batch) -> None:
+        sizes.append(len(batch.names))
+        read(disk, batch)
+
+    monkeypatch.setattr(slow_disk.SlowDisk, "read", note)
+    for number in range(clients):
+        assert not store_of(simulation).when_here([b"%d" % number], lambda: None)
+    fetcher.send()
+
+    assert (sum(sizes), max(sizes)) == (clients, most)
+
+
 def test_consumers_of_a_queue_wait_together_while_others_are_served(
     has_core: bool, waited_for: list[bytes]
 ) -> None:

@@ -9,7 +9,7 @@ kept like records (`recent.py`). Those of lists only go to RocksDB's own cache, 
 again. Ranges of elements are a third step (`ranges.py`).
 
 A thread reads the names of its batch one after the other. So batches are large while the operating system has
-the files in memory, and shrink to single names on a slow disk.
+the files in memory, and shrink to a few names on a slow disk.
 """
 
 from collections.abc import Callable, Collection, Iterable
@@ -31,6 +31,9 @@ from trio_dynomite.storage.rocksdb.shelf import is_cell
 _BATCH_MAX = 256
 _BATCH_S = 0.002
 """How long a batch should take."""
+_CROWD, _SHARED_MAX = 12, 3
+"""For so many names under way, a batch has at least one more, up to a limit. With many reads at a time, waking
+a thread for each costs more than they gain, unless the disk takes several milliseconds."""
 _SLOW_S = 0.0001
 """A read that takes longer has waited for the disk."""
 _WARY_A_WAIT, _WARY_MAX = 20, 1000
@@ -121,8 +124,10 @@ class Fetcher:
             return True
         return self.ranges.when_read(ranges, then, self.reader)
 
-    def when_here(self, names: list[bytes], then: Callable[[], None], used: Callable[[], Used]) -> bool:
-        """As `Store.when_here`. `used` is called when the records are here."""
+    def when_here(
+        self, names: list[bytes], then: Callable[[], None], used: Callable[[], Used] | None
+    ) -> bool:
+        """As `Store.when_here`. `used` is called when the records are here; None: it uses no elements."""
         if self.reader is None or self.disk.error is not None:
             return True
         if names == self._served and not self._has_asked_again:
@@ -188,12 +193,14 @@ class Fetcher:
 
     def _want(self, names: list[bytes]) -> dict[Batch, None]:
         """Return the batches that bring these names."""
-        wanted, unsent = self.wanted, self._unsent
+        wanted, unsent, size = self.wanted, self._unsent, self._batch_size
+        if size < _SHARED_MAX and self._read_s < 2 * _BATCH_S:
+            size = max(size, min(1 + len(wanted) // _CROWD, _SHARED_MAX))
         batches: dict[Batch, None] = {}
         for name in names:
             batch = wanted.get(name)
             if batch is None:
-                if not unsent or len(unsent[-1].names) >= self._batch_size:
+                if not unsent or len(unsent[-1].names) >= size:
                     unsent.append(Batch())
                 batch = wanted[name] = unsent[-1]
                 batch.names.append(name)

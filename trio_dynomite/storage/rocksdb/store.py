@@ -143,7 +143,7 @@ class RocksStore(Store):
             return True
         slot_of = self.slot_of
         names = [HEADS[slot_of(key)] + key for key in keys]
-        return self._book.fetcher.when_here(names, then, partial(self._used, names, uses))
+        return self._book.fetcher.when_here(names, then, partial(self._used, names, uses) if uses else None)
 
     def is_wary(self) -> bool:
         """As in `Store`."""
