@@ -265,6 +265,22 @@ def test_many_clients_share_threads_unless_reads_take_long(
     assert (sum(sizes), max(sizes)) == (clients, most)
 
 
+@pytest.mark.parametrize(("read_s", "is_wary"), [(0.00001, False), (0.001, True)])
+def test_walks_are_read_twice_only_if_fetched_elements_took_long(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch, read_s: float, is_wary: bool
+) -> None:
+    monkeypatch.setattr(slow_disk, "_READS_S", [read_s])
+    monkeypatch.setattr(slow_disk, "_WAITS", 0)
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation)
+    store_of(simulation).fetcher.wary = 0
+
+    replies = sent(simulation, "HGET {t}h 1")
+    simulation.run_for(READ_S)
+
+    assert (replies, store_of(simulation).is_wary()) == ([b"1"], is_wary)
+
+
 def test_consumers_of_a_queue_wait_together_while_others_are_served(
     has_core: bool, waited_for: list[bytes]
 ) -> None:

@@ -28,12 +28,13 @@ from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
 from trio_dynomite.storage.rocksdb.ranges import Pace, Ranges
 from trio_dynomite.storage.rocksdb.shelf import is_cell
 
-_BATCH_MAX = 256
+_BATCH_MAX, _LARGE = 256, 64
+"""Only a disk that needs no waiting gets large batches."""
 _BATCH_S = 0.002
 """How long a batch should take."""
 _CROWD, _SHARED_MAX = 12, 3
-"""For so many names under way, a batch has at least one more, up to a limit. With many reads at a time, waking
-a thread for each costs more than they gain, unless the disk takes several milliseconds."""
+"""For so many names under way, a batch has at least one more, up to a limit. With many reads at a time,
+waking a thread for each costs more than they gain, unless the disk takes several milliseconds."""
 _SLOW_S = 0.0001
 """A read that takes longer has waited for the disk."""
 _WARY_A_WAIT, _WARY_MAX = 20, 1000
@@ -157,7 +158,6 @@ class Fetcher:
         if entries:
             entries = [*dict.fromkeys(entries)]
             self.disk.at_hand = dict(zip(entries, self._look(waiter, entries), strict=False))
-            self._note_waits(waiter.batches)
         return not waiter.batches
 
     def _forecast(self, waiter: _Waiter, used: Used) -> list[bytes]:
@@ -180,7 +180,7 @@ class Fetcher:
         assert self.reader is not None
         values, wanted, peek = [], self.wanted, self.reader.peek
         # Looking costs more than a place in a large batch, and a fast disk soon has that read.
-        for name in () if self._unsent and self._batch_size == _BATCH_MAX else names:
+        for name in () if self._unsent and self._batch_size >= _LARGE else names:
             may_exist, data = (True, None) if name in wanted else peek(name)
             if may_exist and data is None:
                 break
@@ -249,6 +249,8 @@ class Fetcher:
                 self._keep_cell(name, data)
         if values is not None:
             self._fill(names, records)
+        if took_s > len(batch.names) * _SLOW_S and not all([name.startswith(prefix) for name in batch.names]):
+            self._note_waits(len(batch.waiters))
         for waiter in batch.waiters:
             waiter.batches -= 1
         return [partial(self._serve, waiter) for waiter in batch.waiters if not waiter.batches]
