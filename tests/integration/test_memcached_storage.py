@@ -9,7 +9,7 @@ from shutil import which
 import pytest
 
 from tests.clusters import whole_log
-from tests.integration.cluster import key_led_by, wait_missed
+from tests.integration.cluster import client, key_led_by, wait_missed
 from tests.integration.conftest import MakeCluster
 from tests.integration.storage_servers import kill_server, wait_replaced
 from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, wait_until
@@ -94,6 +94,7 @@ def test_emptied_cache_refills_from_peers_on_use(make_cluster: MakeCluster, tmp_
     wait_until(lambda: all(node.command("MGET", *keys) == values for node in cluster), "all have them")
     wait_replaced(second, kill_server(second))
     cluster.wait_stable()
+    assert [second.command("LCS", *keys[at : at + 2]) for at in range(20, 28, 2)] == [b"2"] * 4
     assert [second.command("GET", key) for key in keys] == values
     assert second.command("GET", "absent") is second.command("GET", "absent") is None
     assert [second.command("INCR", f"k:{number}") for number in range(50)] == list(range(1, 51))
@@ -127,6 +128,17 @@ def test_writes_wait_while_other_racks_are_asked_for_their_key(cluster: LocalClu
 
         with connection.makefile("rb") as replies:
             assert [replies.readline(), replies.readline()] == [b":101\r\n", b":111\r\n"]
+
+
+def test_forwarded_writes_keep_their_order_during_the_warm_up(cluster: LocalCluster) -> None:
+    first, second, _ = cluster
+    tag = key_led_by(cluster, first)
+    absent, key = f"{{{tag}}}absent", f"{{{tag}}}key"
+    assert [second.command("SET", key, "old"), first.command("GET", absent)] == [b"OK", None]
+    with client(second) as connected:
+        connected.pipeline(transaction=False).mset({absent: 1, key: "first"}).set(key, "second").execute()
+
+    assert second.command("GET", key) == b"second"
 
 
 def test_value_without_room_is_dropped_and_the_node_continues(

@@ -106,7 +106,7 @@ class DiskEngine(Engine):
         return self._is_sorting or (scripts is not None and scripts.is_running)
 
     def may_wait_for_disk(self, row: Row, args: list[bytes]) -> bool:
-        """As in `Router`. With several routes, `multi_key/gather.py` fetches the keys of SORT."""
+        """As in `Engine`. With several routes, `multi_key/gather.py` fetches the keys of SORT."""
         if row.has_one_key or not self._fetcher.careful:
             return False
         return is_script(row, args) if row.more_keys is None else len(self.table.routes) == 1

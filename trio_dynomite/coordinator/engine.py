@@ -343,8 +343,12 @@ class Engine:
         """As in `Router`."""
         return self.spanning.is_possible
 
-    def may_wait_for_disk(self, row: Row, args: list[bytes]) -> bool:
+    def may_wait_for_storage(self, row: Row, args: list[bytes]) -> bool:
         """As in `Router`."""
+        return self.may_wait_for_disk(row, args)
+
+    def may_wait_for_disk(self, row: Row, args: list[bytes]) -> bool:
+        """Whether a request may be held here for records or elements that its arguments do not name."""
         return False
 
     def are_free(self, keys: list[bytes]) -> bool:

@@ -12,7 +12,7 @@ from trio_dynomite.cluster.peers.acceptor import Answer
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import QUICK, find
 from trio_dynomite.coordinator.forwarding.parts import Here, Replies, keys_here, route_of, row_of, undone
-from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, SPAN
+from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.coordinator.routing.routes import UNREACHABLE
@@ -22,7 +22,6 @@ from trio_dynomite.protocol.replies import error
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
     from trio_dynomite.cluster.peers.roster import Roster
-    from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.forwarding.bundles import Bundles
     from trio_dynomite.coordinator.requests.router import Router
@@ -147,16 +146,9 @@ class Serving:
             may_wait = bool(keys) and (row.more_keys is not None or not router.are_free(keys))
             is_lent = may_wait and router.table.of_key(keys[0]).is_ready
             is_long = row.waits_if is not None and row.waits_if(args)
-            if is_lent or is_long or self._may_fetch(row, args) or router.may_wait_for_disk(row, args):
+            if is_lent or is_long or router.may_wait_for_storage(row, args):
                 answer.lanes = _lanes_of(answer.acceptor, answer.lane, stays=True)
         return answer.lanes
-
-    def _may_fetch(self, row: Row, args: list[bytes]) -> bool:
-        """Whether a write, or a request on several keys, may wait for storage and be overtaken."""
-        store = self.router.keyspace.store
-        if (row.has_one_key and not row.write) or not store.capabilities.is_remote or row is SPAN:
-            return False
-        return row.more_keys is not None or bool(store.missing(row.keys(args)))
 
     def run(
         self,

@@ -96,10 +96,11 @@ class Gather(Request):
         is_watching = self.lanes is not None and self.lanes.is_watching
         if self.read_level != Level.DC_ONE and not is_watching:
             return PROBE if route.serves else RECORDS
+        here = None if self.router.keyspace.store.capabilities.can_list else PROBE  # waits for a warm-up
         if self.route is None and not is_watching:
-            return None if route.serves else RECORDS
+            return here if route.serves else RECORDS
         # What is stored must know of its client's last writes: only a primary's copy surely does.
-        return None if route.is_ready else OWNED
+        return here if route.is_ready else OWNED
 
     def _ask(self, route: Route, row: Row, keys: list[bytes]) -> None:
         args = [row.name.encode(), *keys]

@@ -66,6 +66,11 @@ class CacheWarmup:
         """Whether any request may have to wait."""
         return self._cold is not None or bool(self._waiting)
 
+    def may_hold(self, keys: list[bytes]) -> bool:
+        """Whether any request on these cached keys may have to wait."""
+        is_unknown = self._cold is not None and any(map(self._cold.is_unknown, keys))
+        return is_unknown or not self._waiting.keys().isdisjoint(keys)
+
     def holds(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bool:
         """Whether a request whose keys are cached must wait for other replicas."""
         keys = row.keys(args)
@@ -87,10 +92,10 @@ class CacheWarmup:
                 self._waiting[key].append(then)
                 return
         assert store is not None
-        keys, links, waiting = self._unknown(route, held.row, keys, held), _links(route), [then]
+        asked, links, waiting = self._unknown(route, held.row, keys, held), _links(route), [then]
         left = len(links)
         store.pin(keys)
-        self._waiting.update(dict.fromkeys(keys, waiting))
+        self._waiting.update(dict.fromkeys(asked, waiting))
 
         def answered(answer: Any) -> None:
             nonlocal left
@@ -98,7 +103,7 @@ class CacheWarmup:
             if answer is not LOST:
                 store.learned += self.replica.merge_records(answer.effects)
             if not left:
-                for key in keys:
+                for key in asked:
                     store.was_asked_for(key)
                     del self._waiting[key]
                 for go_on in waiting:
@@ -106,7 +111,7 @@ class CacheWarmup:
                 store.unpin(keys)
 
         for link in links:
-            link.fetch(keys, answered)
+            link.fetch(asked, answered)
 
 
 def _links(route: Route) -> list[Link]:

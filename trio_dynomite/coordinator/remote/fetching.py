@@ -18,6 +18,7 @@ from trio_dynomite.coordinator.remote import modules
 from trio_dynomite.coordinator.remote.cache_warmup import CacheWarmup
 from trio_dynomite.coordinator.remote.eviction import ServerEviction
 from trio_dynomite.coordinator.remote.read_through import is_passable, read_through
+from trio_dynomite.coordinator.requests.internal_commands import SPAN
 from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import NodeState
@@ -83,6 +84,13 @@ class FetchingEngine(Engine):
         if fetches_itself and (refusal := self.store.refusal(row.keys(args))) is not None:
             return error(refusal)  # or the server would end the connection
         return Engine.submit(self, row, args, caller)
+
+    def may_wait_for_storage(self, row: Row, args: list[bytes]) -> bool:
+        """As in `Router`. A read of one key may be overtaken, except on that key."""
+        if (row.has_one_key and not row.write) or row is SPAN:
+            return False
+        keys = row.keys(args)
+        return row.more_keys is not None or bool(self.store.missing(keys)) or self.warmup.may_hold(keys)
 
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command to `route`, after fetching the records that are missing."""
@@ -158,7 +166,7 @@ class FetchingEngine(Engine):
     ) -> None:
         """Submit a request again when the records of these keys are here."""
         request = self._held(route, row, args, caller)
-        store.fetch(missing, lambda: self._go_on(request))
+        store.fetch([*row.keys(args), *missing], lambda: self._go_on(request))  # it keeps the others
 
     def _held(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> Forward:
         self.held += 1

@@ -30,8 +30,8 @@ class Router(Protocol):
     def may_borrow(self) -> bool:
         """Whether requests may use keys of several primaries: all members know loans."""
 
-    def may_wait_for_disk(self, row: Row, args: list[bytes]) -> bool:
-        """Whether a request may be held here for records or elements that its arguments do not name."""
+    def may_wait_for_storage(self, row: Row, args: list[bytes]) -> bool:
+        """Whether a request may be held here for its records, so that later ones could overtake it."""
 
     def are_free(self, keys: list[bytes]) -> bool:
         """Whether no loan keeps commands away from these keys on this node."""
