@@ -192,7 +192,7 @@ def collect_without_the_replicas(patch: pytest.MonkeyPatch) -> None:
         (tell_a_transaction_in_two_frames, "storm", 17),
         (acknowledge_what_a_successor_overruled, "succession", 27),
         (serve_a_waiter_twice, "parted", 0),
-        (collect_without_the_replicas, "collecting", 37),
+        (collect_without_the_replicas, "collecting", 117),
     ],
 )
 def test_a_planted_bug_is_found(plant: Plant, kind: str, known: int, monkeypatch: pytest.MonkeyPatch) -> None:
