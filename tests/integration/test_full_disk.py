@@ -130,6 +130,18 @@ def test_stop_fails_if_it_drops_writes_that_the_disk_has_refused(
     assert "Traceback" not in node.log_text()
 
 
+def test_stop_fails_if_redis_has_confirmed_a_write_that_it_cannot_store(
+    make_cluster: MakeCluster, small_disk: Path
+) -> None:
+    (node,) = make_cluster({"dc1": [1]}, settings(small_disk, 0, "redis"))
+    node.command("SET", "small", "x")
+    fill(small_disk, 0)
+    with suppress(OSError):  # it ends the connection if the server has noticed by another write
+        node.command("SET", "large", "x" * 100_000)
+
+    assert node.stop() == 1, node.log_text()[-3000:]
+
+
 def test_full_disk_is_reported_before_a_snapshot_fails(make_cluster: MakeCluster, small_disk: Path) -> None:
     (node,) = make_cluster({"dc1": [1]}, {"storage": {"path": str(small_disk), "snapshot_every": "1h"}})
 

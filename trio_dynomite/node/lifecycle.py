@@ -10,6 +10,7 @@ import trio
 from attrs import define
 
 from trio_dynomite.config import Settings, kinds
+from trio_dynomite.errors import UnsentError
 from trio_dynomite.logs import get_logger
 from trio_dynomite.network.hub.connecting import until_resolved
 from trio_dynomite.node import ports, store_factory
@@ -74,6 +75,8 @@ async def run(
             await unless_set(stop, partial(nursery.start, managed.run))  # it may load for long
         last = await _live_on(partial(begin, managed), stop, _FirstTime(task_status))
         nursery.cancel_scope.cancel()
+    if managed is not None and managed.has_unwritten:
+        raise UnsentError("the node has stopped with writes that its storage server could not put on disk")
     if managed is not None and managed.has_ended_in_order and last is not None:
         await last.note_stop()
 

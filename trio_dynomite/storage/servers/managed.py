@@ -59,6 +59,8 @@ class ManagedServer:
     """How it ended, with its last output."""
     has_ended_in_order: bool = False
     """Whether its last process was ready and has exited with 0, so that its files have every write."""
+    has_unwritten: bool = False
+    """Whether its last process was stopped while it could not write its file."""
     _was_ready: bool = False
     _backoff_s: float = field(default=BACKOFF_FIRST_S, init=False)
 
@@ -115,8 +117,10 @@ class ManagedServer:
                 await server.wait()
         finally:
             self.pid = None
+            with trio.CancelScope(shield=True):  # Redis exits with 0 even if it cannot write its file
+                self.has_unwritten = is_ready and (await self._asked()).startswith(b"-MISCONF")
             await server.stop(self.grace_s)
-            self.has_ended_in_order = is_ready and server.process.returncode == 0
+            self.has_ended_in_order = is_ready and server.process.returncode == 0 and not self.has_unwritten
         self._ended(server, trio.current_time() - started_s, log_size)
 
     async def _take_lock(self) -> int:
