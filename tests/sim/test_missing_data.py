@@ -8,6 +8,7 @@ from attrs import evolve
 from tests.sim.joining import a_node, nobody_yet, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.nodes import NodeSettings
+from trio_dynomite.config.settings import Repair
 from trio_dynomite.model import Level
 from trio_dynomite.storage.saving import OnSaved
 from trio_dynomite.testing.layouts import layout
@@ -283,7 +284,7 @@ def test_replica_that_may_lack_quorum_writes_waits_for_the_deleted_majority() ->
 
 def outvoted(level: Level, *, new_racks: int = 0) -> Simulation:
     """A has missed a quorum write. All are stopped, and the next list has only A and some new nodes."""
-    simulation = Simulation(layout([1] * (3 + new_racks)), seed=1)
+    simulation = Simulation(layout([1] * (3 + new_racks), repair=Repair(tombstone_grace=0.3)), seed=1)
     simulation.give_disks()
     nodes = simulation.settings.nodes
     for node in simulation.nodes.values():
@@ -308,6 +309,8 @@ def test_replica_that_serves_without_the_deleted_majority_reports_it() -> None:
     restart(simulation, A)
     assert values(simulation, A) == {VALUE}
     assert troubles(simulation, A)["replicas_deleted"] == f"{SECOND}, {THIRD}"
+    assert simulation.ask(A, Level.DC_ONE, b"SET", b"{late}other", b"v", b"PX", b"1") == OK
+    simulation.run_for(3.0)  # a cutoff in that slot would count against the write
 
     edit(simulation, simulation.settings.nodes)
     restart(simulation, A, SECOND, THIRD)

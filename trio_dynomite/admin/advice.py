@@ -52,14 +52,15 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{name} does not count for quorums",
             "{reason}",
-            f"Start or reconnect the other nodes. {_IF_LOST}",
+            f"Start or reconnect the other nodes, with the same [[nodes]]. {_IF_LOST}",
         ),
         "replicas_deleted": Advice(
             WARNING,
             "{name} may lack writes of nodes that were deleted",
             "Most replicas of its keys are no longer in [[nodes]] ({raw_reason}). Only they have the writes"
             " that it has missed, also those at a quorum level.",
-            "To get these, list the nodes again and start them. If none is needed, restart {name}.",
+            "To get these, list the nodes again and start them. Or restart {name} with its present list,"
+            " which gives them up for good.",
         ),
         "writes_in_doubt": Advice(
             CRITICAL,

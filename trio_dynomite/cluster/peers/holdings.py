@@ -65,6 +65,8 @@ class Holdings:
     """`ring` at the start."""
     former_ranges: set[FormerRange] = field(factory=set)
     """The ranges of former rings that peers or the data remember, until their replicas were read."""
+    unread: list[str] = field(factory=list)
+    """A majority of former replicas that was deleted from `[[nodes]]`, and that this run does without."""
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     is_guess: bool = False

@@ -196,6 +196,9 @@ class TombstoneCollection:
 
     def _begin(self) -> Round | None:
         roster, store, own = self.roster, self.roster.store, self.roster.replica.own_slots()
+        if roster.holdings.unread and roster.identity.is_durable:  # they may be listed again
+            self._log_held(roster.holdings.unread)
+            return None
         shared = {peer: roster.replica.slots_shared_with(peer) for peer in roster.peers.values()}
         others = [peer.name for peer, slots in shared.items() if slots]
         slowest_ms = roster.clocks.slowest_ms(others, roster.turn.now_ms, roster.turn.mono_s)

@@ -52,7 +52,6 @@ class Edits:
 
     roster: Roster
     table: RouteTable
-    _unread: list[str] = field(factory=list)
     _begun: set[FormerRange] = field(factory=set)
 
     @property
@@ -105,22 +104,17 @@ class Edits:
     def why_not_serve(self) -> str:
         """Why this node must not begin to serve, although it has copied its ranges; "" if it may.
 
-        The last answer before it serves decides `unread`."""
+        The last answer before it serves decides `Holdings.unread`."""
         roster = self.roster
         if roster.has_served:
             return ""
         deleted = self._deleted_majorities()
         if deleted and roster.settings.writes_quorums and roster.identity.is_durable:
             return f"nodes that may have its last writes are not in [[nodes]] ({', '.join(deleted)})"
-        if deleted and deleted != self._unread:
+        if deleted and deleted != roster.holdings.unread:
             roster.log("data.unread", peers=deleted)
-        self._unread = deleted
+        roster.holdings.unread = deleted
         return ""
-
-    @property
-    def unread(self) -> list[str]:
-        """The deleted nodes without whose last writes this node has begun to serve."""
-        return self._unread if self.roster.has_served else []
 
     def _deleted_majorities(self) -> list[str]:
         """Return the deleted nodes that may have the only copies of quorum writes.

@@ -134,8 +134,8 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("no_quorum", reason=f"a quorum {engine.own.no_quorum}")
     elif formers := ", ".join(engine.edits.awaited()):
         yield Trouble("no_quorum", reason=f"a quorum needs {formers} to serve with the same [[nodes]]")
-    if engine.edits.unread:
-        yield Trouble("replicas_deleted", reason=", ".join(engine.edits.unread))
+    if roster.has_served and roster.holdings.unread:
+        yield Trouble("replicas_deleted", reason=", ".join(roster.holdings.unread))
     if awaited := sorted({name for doubt in engine.doubts.open for name in doubt.waits_for}):
         yield Trouble("writes_in_doubt", reason=f"it needs {', '.join(awaited)} to keep or withdraw them")
     if roster.has_served and roster.members.may_lack_others:
