@@ -130,6 +130,23 @@ def test_writes_wait_while_other_racks_are_asked_for_their_key(cluster: LocalClu
             assert [replies.readline(), replies.readline()] == [b":101\r\n", b":111\r\n"]
 
 
+def test_other_racks_are_asked_for_a_key_of_which_only_the_expiry_came(
+    make_cluster: MakeCluster, tmp_path: Path
+) -> None:
+    cluster = make_cluster(sections={"storage": {"engine": "memcached", "path": str(tmp_path)}})
+    first, second, _ = cluster
+    key = key_led_by(cluster, first)
+    with client(first) as connected:  # or a hint would bring the value
+        assert connected.pipeline(transaction=False).set(key, "value").wait(2, 0).execute() == [True, 2]
+    wait_replaced(second, kill_server(second))
+    cluster.wait_stable()
+    fetched = second.info()["storage_fetched"]
+    assert first.command("EXPIRE", key, 1000) == 1
+    wait_until(lambda: second.info()["storage_fetched"] != fetched, "the effect has come")
+
+    assert second.command("GET", key) == b"value"
+
+
 def test_forwarded_writes_keep_their_order_during_the_warm_up(cluster: LocalCluster) -> None:
     first, second, _ = cluster
     tag = key_led_by(cluster, first)

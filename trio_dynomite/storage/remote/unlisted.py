@@ -12,7 +12,7 @@ from typing import ClassVar
 from attrs import define, field
 
 from trio_dynomite.data.digests import digests_of
-from trio_dynomite.data.record import VALUE, Record, newest
+from trio_dynomite.data.record import EXPIRY, VALUE, Record, newest
 from trio_dynomite.data.stamp import STAMP_BYTES, TICK, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS
@@ -109,9 +109,14 @@ class UnlistedStore(RemoteStore):
             self.ask(request, partial(self.driver.wrote, entry), lambda is_written: None, lambda why: None)
 
     def is_unknown(self, key: bytes) -> bool:
-        """Whether the server did not have this cached key, and other replicas were not asked."""
+        """Whether the server did not have this cached key's value, and other replicas were not asked."""
         entry = self.cache.find(key)
-        return entry is not None and entry.record is None and not (entry.is_sent or entry.was_asked_for)
+        if entry is None or entry.was_asked_for:
+            return False
+        if entry.record is None:
+            return not entry.is_sent
+        # The effect of EXPIRE or PERSIST has no value.
+        return entry.record[VALUE] is None and entry.record[EXPIRY] != 0
 
     def was_asked_for(self, key: bytes) -> None:
         """Note that the other replicas have sent what they have of a key."""
