@@ -28,7 +28,8 @@ async def plain(port: int, **options: Any) -> Any:
 
 
 def timed(options: dict[str, Any]) -> dict[str, Any]:
-    return {"request_timeout": 5000, **options}
+    """The limit covers a whole pipeline, in which each write waits for the quorum read before it."""
+    return {"request_timeout": 60_000, **options}
 
 
 async def strings(here: Any, there: Any, key: Key) -> None:
