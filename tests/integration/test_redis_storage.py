@@ -261,3 +261,19 @@ def _is_set(client: "redis.Redis", key: str) -> bool:
         return bool(client.set(key, "x"))
     except redis.ResponseError:
         return False
+
+
+def test_sort_finds_the_uncached_keys_of_its_patterns(tmp_path: Path) -> None:
+    sections = {"storage": {"engine": "redis", "path": str(tmp_path), "cache": "1mb"}}
+    with PatientCluster({"dc1": [1]}, sections) as cluster:
+        node, numbers = cluster["node1"], range(100)
+        node.command("RPUSH", "list", *numbers)
+        for number in numbers:  # they do not fit into the cache together
+            node.command("HSET", f"weight:{number}", "by", -number, "filler", "x" * 20_000)
+        script = "return {redis.call('INCR', 'runs'), redis.call('SORT', KEYS[1], 'BY', 'weight:*->by')}"
+        wanted = [b"%d" % number for number in reversed(numbers)]
+
+        assert node.command("SORT", "list", "BY", "weight:*->by") == wanted
+        node.stop()
+        cluster.start()
+        assert node.command("EVAL", script, 2, "list", "runs") == [1, wanted]

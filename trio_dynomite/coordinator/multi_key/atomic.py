@@ -86,6 +86,8 @@ def may_touch(router: Router, row: Row, args: list[bytes]) -> str | None:
         if is_local
         else _NOT_LOCAL
     )
+    if refusal is None and row.more_keys is not None and router.keyspace.store.capabilities.is_remote:
+        refusal = _why_not_here(router, row.all_keys(router.keyspace, args))
     if refusal is None and (
         (keys and not router.are_free(keys)) or leads_to_loan(router.keyspace, row, args)
     ):

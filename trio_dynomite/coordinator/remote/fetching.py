@@ -166,7 +166,10 @@ class FetchingEngine(Engine):
     ) -> None:
         """Submit a request again when the records of these keys are here."""
         request = self._held(route, row, args, caller)
-        store.fetch([*row.keys(args), *missing], lambda: self._go_on(request))  # it keeps the others
+        keys = row.keys(args)
+        if row.more_keys is not None and not store.missing(keys):
+            keys = row.all_keys(self.keyspace, args)
+        store.fetch([*keys, *missing], lambda: self._go_on(request))  # it keeps the others
 
     def _held(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> Forward:
         self.held += 1
