@@ -39,8 +39,6 @@ class DiskCells:
         self.size = size
         """The number of elements."""
         self._recent = area.disk.recent
-        self._drawn: list[Range] = []
-        """Draws that were made ahead, and have found a live element. Each is used once."""
 
     def __len__(self) -> int:
         return self.size
@@ -127,7 +125,8 @@ class DiskCells:
         The places are cut into equal stretches. A stretch is chosen, and a number below the most elements
         that one may have. If the stretch has no such element, both are chosen again."""
         for _ in range(_TRIES):
-            if (pair := self._last_in(self._drawn.pop() if self._drawn else self._draw(draw))) is not None:
+            drawn = self._area.disk.draws.take(self._prefix) or self._draw(draw)
+            if (pair := self._last_in(drawn)) is not None:
                 return pair[0][len(self._prefix) + _PLACE_BYTES :], decode_record(pair[1])
         everything = list(self.items())
         return everything[draw(len(everything))]
@@ -141,8 +140,7 @@ class DiskCells:
                 return
             yield (drawn := self._draw(draw))
             if (pair := self._last_in(drawn)) is not None and decode_record(pair[1])[VALUE] is not None:
-                self._drawn.append(drawn)
-                del self._drawn[:-_DRAWN_MAX]
+                self._area.disk.draws.keep(self._prefix, drawn)
                 number -= 1
         yield Range(self._prefix, self._area.upper, self.size)
 

@@ -21,6 +21,7 @@ from rocksdict import ReadOptions, WriteBatch
 from sortedcontainers import SortedList
 
 from trio_dynomite.errors import NoRoomError, UnreadableError
+from trio_dynomite.storage.rocksdb.draws import Draws
 from trio_dynomite.storage.rocksdb.opening import BLOCK_BYTES, Opened, Tuning, open_database
 from trio_dynomite.storage.rocksdb.recent import RecentCells
 
@@ -100,6 +101,7 @@ class Disk:
         self.at_hand: dict[bytes, bytes | None] = {}
         """Some committed values that this turn has fetched or passed, and is about to use."""
         self.recent = RecentCells(_RECENT_BYTES)
+        self.draws = Draws[Range]()
         self.may_be_slow: Callable[[], bool] = lambda: True
         """Whether reads have waited lately. If not, reading more of a file than one block only costs time."""
 
