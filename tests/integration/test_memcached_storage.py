@@ -130,6 +130,26 @@ def test_writes_wait_while_other_racks_are_asked_for_their_key(cluster: LocalClu
             assert [replies.readline(), replies.readline()] == [b":101\r\n", b":111\r\n"]
 
 
+def test_other_racks_are_asked_for_all_keys_of_a_pipeline_together(cluster: LocalCluster) -> None:
+    first, second, third = cluster
+    tag = key_led_by(cluster, second)
+    keys = [f"{{{tag}}}{number}" for number in range(20)]
+    with client(second) as connected:  # or hints would bring the values
+        writes = connected.pipeline(transaction=False).mset(dict.fromkeys(keys, 100))
+        assert writes.wait(2, 0).execute() == [True, 2]
+    wait_replaced(second, kill_server(second))
+    cluster.wait_stable()
+    assert second.command("INCR", f"{{{tag}}}other") == 1, "it is primary again"
+    with socket.create_connection((HOST, second.port), PATIENCE_S) as connection:
+        third.freeze()
+        connection.sendall(b"".join([b"INCR %b\r\n" % key.encode() for key in keys]))
+        wait_until(lambda: second.info()["memcached_learned"] == "20", f"{first.name} has sent all")
+        third.thaw()
+
+        with connection.makefile("rb") as replies:
+            assert [replies.readline() for _ in keys] == [b":101\r\n"] * 20
+
+
 def test_other_racks_are_asked_for_a_key_of_which_only_the_expiry_came(
     make_cluster: MakeCluster, tmp_path: Path
 ) -> None:

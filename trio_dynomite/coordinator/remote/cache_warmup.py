@@ -84,15 +84,25 @@ class CacheWarmup:
 
     def ask(self, route: Route, held: Forward, then: Callable[[], None]) -> None:
         """Call `then` when the other replicas have answered for a key that `holds` a request."""
-        store, keys = self._cold, held.row.keys(held.args)
+        keys = held.row.keys(held.args)
         for key in keys:
-            if (
-                key in self._waiting
-            ):  # also if one has sent it already, or it would overtake the first request
+            if key in self._waiting:  # even if a replica has sent it: the first request still waits
                 self._waiting[key].append(then)
                 return
+        self._ask(route, self._unknown(route, held.row, keys, held), keys, [then])
+
+    def ask_ahead(self, route: Route, row: Row, keys: list[bytes], caller: Caller) -> None:
+        """Ask for the keys of a request that waits for another. Otherwise, each would cost a round trip."""
+        asked = [key for key in self._unknown(route, row, keys, caller) if key not in self._waiting]
+        if asked:
+            self._ask(route, asked, asked, [])
+
+    def _ask(
+        self, route: Route, asked: list[bytes], keys: list[bytes], waiting: list[Callable[[], None]]
+    ) -> None:
+        """Ask for some of `keys`, which stay cached meanwhile."""
+        store, links = self._cold, _links(route)
         assert store is not None
-        asked, links, waiting = self._unknown(route, held.row, keys, held), _links(route), [then]
         left = len(links)
         store.pin(keys)
         self._waiting.update(dict.fromkeys(asked, waiting))

@@ -7,6 +7,7 @@ hash tag, and for a write of another node, which may have to go back undone.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, TypeGuard
 
 from attrs import define, field
@@ -106,7 +107,7 @@ class FetchingEngine(Engine):
         may_run = is_here and not is_held
         missing = self._missing(store, row, args) if may_run and not row.is_module else []
         if is_here and is_held and lanes and lanes.of(route).waits_here and not row.is_module:
-            _fetch_ahead(store, row, args, caller)
+            self._fetch_ahead(store, route, row, args, caller)
         if not (missing or row.is_module):
             if may_run and self.warmup.is_on and self.warmup.holds(route, row, args, caller):
                 request = self._held(route, row, args, caller)
@@ -118,6 +119,17 @@ class FetchingEngine(Engine):
         if row.is_module:
             return modules.submit_to(self, route, row, args, caller)
         return self._submit_cold(store, route, row, args, caller, missing)
+
+    def _fetch_ahead(
+        self, store: RemoteStore, route: Route, row: Row, args: list[bytes], caller: Caller
+    ) -> None:
+        """Fetch the keys of a request that waits for another. Otherwise, each would cost a round trip."""
+        keys = row.keys(args)
+        ask = partial(self.warmup.ask_ahead, route, row, keys, caller)
+        if not (missing := store.missing(keys)):
+            ask()
+        elif store.refusal(missing) is None and not _may_pass(store, row, args, caller):
+            store.fetch(missing, ask, is_ahead=True)
 
     def _submit_cold(
         self,
@@ -190,13 +202,6 @@ class FetchingEngine(Engine):
     def _go_on(self, request: Forward) -> None:
         if request.is_waiting:
             self.written_keys.run_late(request.waiter, request.resume)
-
-
-def _fetch_ahead(store: RemoteStore, row: Row, args: list[bytes], caller: Caller) -> None:
-    """Fetch the keys of a request that waits for another. Otherwise, each would cost a round trip."""
-    missing = store.missing(row.keys(args))
-    if missing and store.refusal(missing) is None and not _may_pass(store, row, args, caller):
-        store.fetch(missing, lambda: None, is_ahead=True)
 
 
 def _may_overwrite(store: RemoteStore, key: bytes) -> TypeGuard[ListedStore]:
