@@ -319,6 +319,26 @@ def test_replica_that_serves_without_the_deleted_majority_reports_it() -> None:
     assert not troubles(simulation, A)
 
 
+@pytest.mark.parametrize("collector", ["added rack", "memory limit"])
+def test_no_round_drops_the_writes_of_the_deleted_majority(collector: str) -> None:
+    simulation = outvoted(Level.DC_ONE, new_racks=int(collector == "added rack"))
+    restart(simulation, A)
+    if collector == "added rack":
+        restart(simulation, "d1r4n1")
+    else:
+        simulation.nodes[A].engine.eviction.configure(limit=100_000, policy="noeviction")
+    for number in range(300):
+        assert simulation.ask(A, Level.DC_ONE, b"SET", b"{late}%d" % number, b"v", b"PX", b"1") == OK
+    simulation.run_for(6.0)
+
+    stop_all(simulation)
+    edit(simulation, simulation.settings.nodes)
+    restart(simulation, *simulation.nodes)
+    simulation.run_for(3.0)
+
+    assert simulation.ask(A, Level.DC_QUORUM, b"GET", b"late") == VALUE
+
+
 @pytest.mark.parametrize("begins_alone", [False, True])
 def test_new_replica_does_not_stand_for_the_deleted_majority(begins_alone: bool) -> None:
     simulation, added = outvoted(Level.DC_QUORUM, new_racks=1), "d1r4n1"

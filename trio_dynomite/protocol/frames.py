@@ -84,6 +84,7 @@ class Ability(enum.IntEnum):
     UNSAVED = 1 << 14  # the node has copied slots that it has not stored yet (`peers/unsaved.py`)
     SENTINEL = 1 << 23  # the node answers SENTINEL; no frame depends on it
     ONLY_QUORUMS = 1 << 26  # the node has made no write at DC_ONE in this run or the last
+    KEEPS_TOMBSTONES = 1 << 27  # deleted replicas with writes that the node lacks may be listed again
 
 
 HANDICAPS = int(Ability.LOW_MEMORY | Ability.NO_WRITES | Ability.NO_ACKS)

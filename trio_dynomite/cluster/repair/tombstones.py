@@ -28,6 +28,7 @@ from attrs import define, field
 from trio_dynomite.data.stamp import cutoff_at, is_partial, pack, unpack
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import RaiseCutoff
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.tombstones import (
     Emptied,
     Left,
@@ -196,7 +197,7 @@ class TombstoneCollection:
 
     def _begin(self) -> Round | None:
         roster, store, own = self.roster, self.roster.store, self.roster.replica.own_slots()
-        if roster.holdings.unread and roster.identity.is_durable:  # they may be listed again
+        if roster.own.abilities & Ability.KEEPS_TOMBSTONES:
             self._log_held(roster.holdings.unread)
             return None
         shared = {peer: roster.replica.slots_shared_with(peer) for peer in roster.peers.values()}
@@ -211,7 +212,8 @@ class TombstoneCollection:
         absent: list[str] = []
         for peer, slots in shared.items():
             common = wanted.intersection(slots) | self._still_to_get(peer, wanted)
-            if common and peer.is_serving and peer.has_same_ring and peer.link is not None:
+            may_collect = peer.is_serving and not peer.abilities & Ability.KEEPS_TOMBSTONES
+            if common and may_collect and peer.has_same_ring and peer.link is not None:
                 lost = (peer.hints.refused, peer.hints.expired)
                 participants[peer.name] = Participant(peer, peer.link, common, lost)
             elif common:

@@ -195,6 +195,10 @@ class EarlyCollection:
     ) -> Question | None:
         """Decide which replicas must agree. Return None if one of them cannot be asked."""
         replicas, mixes = list(route.everywhere()), self.roster.replica.mixes_slots_with
+        abilities = [self.roster.own.abilities, *[peer.abilities for peer in replicas]]
+        are_kept = any([one & Ability.KEEPS_TOMBSTONES for one in abilities])
+        if are_kept and not (may_leave_out and self._must_evict_unseen_keys):  # as in a minority
+            return None
         links = {
             peer: peer.link
             for peer in replicas

@@ -18,6 +18,7 @@ from attrs import define, field
 
 from trio_dynomite.coordinator.routing.levels import quorum
 from trio_dynomite.coordinator.routing.transition import Former
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.topology.view import Placement
 
 if TYPE_CHECKING:
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
+
+_KEEPS_TOMBSTONES = int(Ability.KEEPS_TOMBSTONES)
 
 
 @define(eq=False)
@@ -114,6 +117,10 @@ class Edits:
         if deleted and deleted != roster.holdings.unread:
             roster.log("data.unread", peers=deleted)
         roster.holdings.unread = deleted
+        roster.own.abilities &= ~_KEEPS_TOMBSTONES
+        # The cutoff of any replica would drop their writes, and outlasts the next edit on any disk.
+        if deleted and (roster.identity.is_durable or roster.identity.durable_nodes):
+            roster.own.abilities |= _KEEPS_TOMBSTONES
         return ""
 
     def _deleted_majorities(self) -> list[str]:
