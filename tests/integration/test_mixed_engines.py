@@ -79,3 +79,26 @@ def test_an_engine_that_cannot_be_had_is_a_mistake_in_words(
     assert node.process is not None
     assert node.process.wait(PATIENCE_S) == exits.MISUSE
     assert "redis.server: '/opt/none' is not a program that can be run" in node.log_text()
+
+
+def test_nodes_in_memory_know_that_the_default_engine_keeps_data(make_cluster: MakeCluster) -> None:
+    sections = {"storage": {"engine": "rocksdb"}, "timeouts": {"warm_up": "1s"}}
+    cluster = make_cluster(None, {**sections, "consistency": {"read": QUORUM, "write": QUORUM}}, start=False)
+    first, second, third = cluster
+    for node in cluster:
+        for name in ("NODE1", "NODE2"):
+            node.variables[f"TRIO_DYNOMITE__NODES__{name}__STORAGE"] = "memory"
+    cluster.start()
+    assert third.command("SET", "key", "value") == b"OK"
+    identity = third.info()["cluster_id"]
+    for node in cluster:
+        node.kill()
+    first.start()
+    second.start()
+    first.wait_ready()
+    second.wait_ready()
+
+    cluster.start()
+
+    assert first.info()["cluster_id"] == identity
+    wait_until(lambda: first.command("GET", "key") == b"value", "the key is back")

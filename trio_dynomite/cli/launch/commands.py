@@ -85,6 +85,7 @@ def run_one(settings: Settings, options: argparse.Namespace) -> int:
         print(problem, file=sys.stderr)
         return exits.MISUSE
     import trio
+    from attrs import evolve
 
     from trio_dynomite import descriptors, logs, streams
     from trio_dynomite.cli.launch import foreground
@@ -104,10 +105,13 @@ def run_one(settings: Settings, options: argparse.Namespace) -> int:
     file = ConfigFile(options.file, os.environ, options.set, options.port)
     reload = Reload(options.node, own, file.load, file)
 
+    # With this node's engine as the default, it would misjudge which other nodes keep their data.
+    shared = evolve(own, storage=settings.storage, redis=settings.redis, memcached=settings.memcached)
+
     async def serve() -> int:
         return await foreground.run(
             partial(lifecycle.run, reload=reload, asks_for_share=options.ask_for_share),
-            own,
+            shared,
             options.node,
             ready_fd=options.ready_fd,
             parent_fd=options.parent_fd,

@@ -248,9 +248,8 @@ class TombstoneCollection:
         if absent != self.held_by:
             self.held_by = absent
             if absent:
-                self.roster.log(
-                    "collection.held", by=",".join(absent), why="they are down, and may have missed deletions"
-                )
+                why = "they are down or deleted, or report replicas_deleted"
+                self.roster.log("collection.held", by=",".join(absent), why=why)
 
     def _end(self, ended: Round) -> None:
         """Send the cutoff to the replicas, and apply it here."""
