@@ -32,7 +32,7 @@ _DRAWN_MAX = 1024
 class DiskCells:
     """Implements `shelf.CellMap` on disk."""
 
-    __slots__ = ("_area", "_drawn", "_prefix", "_recent", "size")
+    __slots__ = ("_area", "_prefix", "_recent", "size")
 
     def __init__(self, area: Area, size: int) -> None:
         self._area, self._prefix = area, area.prefix
@@ -125,7 +125,7 @@ class DiskCells:
         The places are cut into equal stretches. A stretch is chosen, and a number below the most elements
         that one may have. If the stretch has no such element, both are chosen again."""
         for _ in range(_TRIES):
-            drawn = self._area.disk.draws.take(self._prefix) or self._draw(draw)
+            drawn = self._area.disk.draws.take(self._prefix, self.size) or self._draw(draw)
             if (pair := self._last_in(drawn)) is not None:
                 return pair[0][len(self._prefix) + _PLACE_BYTES :], decode_record(pair[1])
         everything = list(self.items())
@@ -140,7 +140,7 @@ class DiskCells:
                 return
             yield (drawn := self._draw(draw))
             if (pair := self._last_in(drawn)) is not None and decode_record(pair[1])[VALUE] is not None:
-                self._area.disk.draws.keep(self._prefix, drawn)
+                self._area.disk.draws.keep(self._prefix, self.size, drawn)
                 number -= 1
         yield Range(self._prefix, self._area.upper, self.size)
 
