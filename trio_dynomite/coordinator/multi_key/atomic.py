@@ -8,8 +8,10 @@ WATCH and transactions.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from trio_dynomite.commands.keys.sort import lookups
 from trio_dynomite.commands.keys.sort_options import patterns
 from trio_dynomite.commands.row import Gather as How
 from trio_dynomite.commands.row import Row
@@ -87,7 +89,7 @@ def may_touch(router: Router, row: Row, args: list[bytes]) -> str | None:
         else _NOT_LOCAL
     )
     if refusal is None and row.more_keys is not None and router.keyspace.store.capabilities.is_remote:
-        refusal = _why_not_here(router, row.all_keys(router.keyspace, args))
+        refusal = _why_lookups_are_not_here(router, args)
     if refusal is None and (
         (keys and not router.are_free(keys)) or leads_to_loan(router.keyspace, row, args)
     ):
@@ -118,6 +120,15 @@ def _why_not_here(router: Router, keys: list[bytes]) -> str | None:
             store.get(store.slot_of(key), key)
     except CommandError as refusal:
         return str(refusal)
+    return None
+
+
+def _why_lookups_are_not_here(router: Router, args: list[bytes]) -> str | None:
+    """Like `_why_not_here`, for what SORT's patterns read. GET reads only for the elements within LIMIT."""
+    with suppress(CommandError):  # which the command will say, too
+        for word in (b"BY", b"GET"):
+            if (refusal := _why_not_here(router, lookups(router.keyspace, args, word)[0])) is not None:
+                return refusal
     return None
 
 

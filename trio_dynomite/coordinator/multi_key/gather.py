@@ -9,6 +9,7 @@ it reads from several primaries is each from its own moment.
 from __future__ import annotations
 
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -31,6 +32,9 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.storage.keyspace import StoreKeyspace
 
+_ROUNDS = 2
+"""The command's keys, and those that they lead to. More are needed only if others change its first key."""
+
 
 @define(eq=False)
 class Gather(Request):
@@ -45,6 +49,9 @@ class Gather(Request):
     """The keys that are here or requested."""
     missing: int = 0
     """Requests without a reply."""
+    rounds: int = 0
+    """How often keys were fetched."""
+    gives_up_s: float = inf
 
     @classmethod
     def start(cls, router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
@@ -68,11 +75,28 @@ class Gather(Request):
         while keys:
             self.missing += 1  # so that an answer at once does not go on by itself
             self._fetch(keys)
+            self.rounds += 1
+            if self.rounds > _ROUNDS:
+                self._stop_chasing()
             self.missing -= 1
             if self.missing or not self._is_here():
                 return False
             keys = self._led_to()
         return True
+
+    def _stop_chasing(self) -> None:
+        """Go on with a copy of the first key, or its new elements could lead to new keys forever.
+
+        If the command also writes that key, it needs the record itself, and tries for a limited time."""
+        router, key = self.router, self.args[1]
+        if key in self.guests:
+            return
+        if key not in self.row.keys(self.args)[1:]:
+            self._ask(router.table.of_key(key), RECORDS, [key])
+            return
+        self.gives_up_s = min(self.gives_up_s, router.turn.mono_s + router.deadlines.request_timeout_s)
+        if router.turn.mono_s >= self.gives_up_s:
+            self.failure = nothing_done("the key kept changing while the keys of its patterns were fetched")
 
     def _is_here(self) -> bool:
         """Whether our own records of the keys are in memory; if not, it goes on when they are."""

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Waiter
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.execute import Executor
+    from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.model import Level
@@ -25,6 +26,7 @@ class Router(Protocol):
     keyspace: StoreKeyspace
     executor: Executor
     turn: Turn
+    deadlines: Deadlines
 
     @property
     def may_borrow(self) -> bool:

@@ -1,0 +1,38 @@
+"""SORT with patterns, while each round trip for their keys brings new elements."""
+
+from itertools import count
+from typing import Any
+
+import pytest
+
+from tests.sim.spanning import ONE, QUORUM, started
+from trio_dynomite.model import Level
+
+
+def sorted_under_writes(command: str, level: Level, timeout_s: float = 2.0) -> Any:
+    cluster = started([2, 2, 2] if level else [3])
+    primary, numbers = cluster.primary(b"feed"), count(1)
+    client, writer = cluster.client(primary, level), cluster.client(primary, level)
+    writer("RPUSH feed " + " ".join([str(next(numbers)) for _ in range(20)]))
+    client.connection.node.engine.deadlines.request_timeout_s = timeout_s
+    replies = client.send(command)
+
+    def is_answered() -> bool:
+        pushed = " ".join([str(next(numbers)) for _ in range(10)])
+        writer.send(f"LPUSH feed {pushed}", "LTRIM feed 0 19")
+        return bool(replies)
+
+    cluster.run_until(is_answered, within_s=3.0)
+    return replies[0]
+
+
+@pytest.mark.parametrize("level", [ONE, QUORUM], ids=lambda level: level.name)
+def test_sort_ends_while_others_add_elements(level: Level) -> None:
+    assert sorted_under_writes("SORT feed BY weight* GET weight*", level) == [None] * 20
+    assert sorted_under_writes("SORT_RO feed BY weight* GET weight*", level) == [None] * 20
+    assert sorted_under_writes("SORT feed BY weight* STORE {feed}sorted", level) == 20
+
+
+def test_sort_into_its_source_gives_up() -> None:
+    """With a copy of its source, it would undo the writes since."""
+    assert "kept changing" in sorted_under_writes("SORT feed BY weight* STORE feed", ONE, 0.1)
