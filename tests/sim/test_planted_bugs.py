@@ -189,7 +189,7 @@ def collect_without_the_replicas(patch: pytest.MonkeyPatch) -> None:
         (tally_on_any_base, "parted", 210),
         (patch_any_parent, "parted", 0),
         (forget_an_elements_digest, "storm", 0),
-        (tell_a_transaction_in_two_frames, "storm", 17),
+        (tell_a_transaction_in_two_frames, "storm", 3),
         (acknowledge_what_a_successor_overruled, "succession", 27),
         (serve_a_waiter_twice, "parted", 0),
         (collect_without_the_replicas, "collecting", 117),
