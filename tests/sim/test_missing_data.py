@@ -308,6 +308,8 @@ def test_replica_that_serves_without_the_deleted_majority_reports_it() -> None:
     simulation = outvoted(Level.DC_ONE)
     restart(simulation, A)
     assert values(simulation, A) == {VALUE}
+    simulation.run_for(1.0)
+    restart(simulation, A)
     assert troubles(simulation, A)["replicas_deleted"] == f"{SECOND}, {THIRD}"
     assert simulation.ask(A, Level.DC_ONE, b"SET", b"{late}other", b"v", b"PX", b"1") == OK
     simulation.run_for(3.0)  # a cutoff in that slot would count against the write
@@ -316,6 +318,17 @@ def test_replica_that_serves_without_the_deleted_majority_reports_it() -> None:
     restart(simulation, A, SECOND, THIRD)
 
     assert simulation.ask(A, Level.DC_QUORUM, b"GET", b"late") == VALUE
+    assert not troubles(simulation, A)
+
+
+def test_accepted_loss_ends_the_report_of_a_deleted_majority() -> None:
+    simulation = outvoted(Level.DC_ONE)
+    restart(simulation, A)
+    settings = simulation.nodes[A].settings
+    accept_loss(simulation, A)
+    simulation.nodes[A].settings = settings
+    restart(simulation, A)
+
     assert not troubles(simulation, A)
 
 

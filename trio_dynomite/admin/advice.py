@@ -58,9 +58,9 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{name} may lack writes of nodes that were deleted",
             "Most replicas of its keys are no longer in [[nodes]] ({raw_reason}). Only they have the writes"
-            " that it has missed, also those at a quorum level.",
-            "To get these, list the nodes again and start them. Or restart {name} with its present list,"
-            " which gives them up for good.",
+            " that it has missed, also those at a quorum level. Until you decide, tombstones grow.",
+            "To get these, list the nodes again and start them. To give them up, restart {name} once with:",
+            "--set storage.accept_loss=true",
         ),
         "writes_in_doubt": Advice(
             CRITICAL,

@@ -66,7 +66,9 @@ class Holdings:
     former_ranges: set[FormerRange] = field(factory=set)
     """The ranges of former rings that peers or the data remember, until their replicas were read."""
     unread: list[str] = field(factory=list)
-    """A majority of former replicas that was deleted from `[[nodes]]`, and that this run does without."""
+    """A majority of former replicas that was deleted from `[[nodes]]`, and that this node does without."""
+    unread_before: frozenset[str] = frozenset()
+    """`unread` at the start."""
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     is_guess: bool = False
@@ -92,6 +94,8 @@ class Holdings:
         self.elders.update(stored.get("elders", ()) if stored else ())
         if stored:
             self.former_ranges |= msgspec.convert(stored.get("former_ranges", ()), set[FormerRange])
+            self.unread = list(stored.get("unread", ()))
+            self.unread_before = frozenset(self.unread)
         if store.is_superseded:
             return
         if stored and "ring" in stored:
@@ -111,7 +115,11 @@ class Holdings:
 
     def stored(self) -> dict[str, Any]:
         """The holdings in the form that `recall` reads."""
-        both = {"is_behind": self.is_behind, "former_ranges": sorted(self.former_ranges)}
+        both = {
+            "is_behind": self.is_behind,
+            "former_ranges": sorted(self.former_ranges),
+            "unread": self.unread,
+        }
         if self.ring is None:
             return both | {"elders": sorted(self.elders)}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]

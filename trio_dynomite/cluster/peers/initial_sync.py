@@ -32,6 +32,7 @@ def warm_up(roster: Roster, waited_s: float) -> None:
     if is_time and roster.settings.accepts_loss and not roster.has_served and not roster.identity.is_refused:
         if reason:
             roster.log("data.given_up", reason=reason)
+        roster.holdings.unread = []
         _finish(roster)
     elif not reason and (not unheard or _may_begin(roster, unheard)):
         _finish(roster)

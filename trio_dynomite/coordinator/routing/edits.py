@@ -6,7 +6,8 @@ stores the former ones (`Holdings.former_ranges`) until it has read enough of th
 * Those that have not restarted may still acknowledge writes. So the route has no quorum until a majority was
   read in the new ring (`Edited`).
 * A majority that was deleted from the list cannot be read. If writes use quorums, the node does not serve.
-  Otherwise, and in memory, it serves and reports the risk: single connections may have used quorums.
+  Otherwise, and in memory, it serves and reports the risk: single connections may have used quorums. That
+  lasts until they are listed again, or the loss is accepted.
 """
 
 from __future__ import annotations
@@ -114,6 +115,9 @@ class Edits:
         deleted = self._deleted_majorities()
         if deleted and roster.settings.writes_quorums and roster.identity.is_durable:
             return f"nodes that may have its last writes are not in [[nodes]] ({', '.join(deleted)})"
+        earlier = roster.holdings.unread_before - self.table.view.nodes.keys()
+        if self._is_guarded and len(earlier) > 1:  # a single node was no majority
+            deleted = sorted(earlier.union(deleted))
         if deleted and deleted != roster.holdings.unread:
             roster.log("data.unread", peers=deleted)
         roster.holdings.unread = deleted
