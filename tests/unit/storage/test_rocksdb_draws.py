@@ -7,16 +7,22 @@ def test_unused_draws_of_all_bodies_have_one_limit() -> None:
     draws = Draws[int]()
     for body in range(100):
         for number in range(300):
-            draws.keep(b"%d" % body, 600, number)
+            draws.keep(b"%d" % body, number)
 
     assert draws.count <= KEPT_MAX
-    assert draws.take(b"0", 600) is None
-    assert [draws.take(b"99", 600) for _ in range(301)] == [*reversed(range(300)), None]
+    assert draws.take(b"0") is None
+    assert [draws.take(b"99") for _ in range(301)] == [*reversed(range(300)), None]
 
 
-def test_draws_for_another_size_are_dropped() -> None:
+def test_draws_are_dropped_when_they_miss_new_elements() -> None:
     draws = Draws[str]()
-    draws.keep(b"set", 600, "first")
-    draws.keep(b"set", 600, "second")
+    for body in (b"unchanged", b"one more", b"many more") * 2:
+        draws.keep(body, "drawn")
+    draws.note_added(b"one more", 600)
+    for _ in range(100):
+        draws.note_added(b"many more", 600)
+    assert [draws.take(b"one more"), draws.take(b"many more")] == ["drawn", None]
 
-    assert [draws.take(b"set", 601), draws.take(b"set", 5000), draws.count] == ["second", None, 0]
+    draws.drop_outdated()
+
+    assert [draws.take(b"one more"), draws.take(b"unchanged"), draws.count] == [None, "drawn", 1]

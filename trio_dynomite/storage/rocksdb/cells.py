@@ -69,8 +69,10 @@ class DiskCells:
 
     def __setitem__(self, element: bytes, cell: Record) -> None:
         key = self._key(element)
-        if self._at(key) is None:
+        if (former := self._at(key)) is None:
             self.size += 1
+        if (former is None or former[VALUE] is None) and cell[VALUE] is not None:
+            self._area.disk.draws.note_added(self._prefix, self.size)
         self._area.put(key, encode_record(cell))
         self._recent.written(key, cell)
 
@@ -125,7 +127,7 @@ class DiskCells:
         The places are cut into equal stretches. A stretch is chosen, and a number below the most elements
         that one may have. If the stretch has no such element, both are chosen again."""
         for _ in range(_TRIES):
-            drawn = self._area.disk.draws.take(self._prefix, self.size) or self._draw(draw)
+            drawn = self._area.disk.draws.take(self._prefix) or self._draw(draw)
             if (pair := self._last_in(drawn)) is not None:
                 return pair[0][len(self._prefix) + _PLACE_BYTES :], decode_record(pair[1])
         everything = list(self.items())
@@ -140,7 +142,7 @@ class DiskCells:
                 return
             yield (drawn := self._draw(draw))
             if (pair := self._last_in(drawn)) is not None and decode_record(pair[1])[VALUE] is not None:
-                self._area.disk.draws.keep(self._prefix, self.size, drawn)
+                self._area.disk.draws.keep(self._prefix, drawn)
                 number -= 1
         yield Range(self._prefix, self._area.upper, self.size)
 

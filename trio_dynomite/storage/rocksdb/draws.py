@@ -1,6 +1,7 @@
 """Random draws from large bodies that were made ahead, so that threads could read what they find.
 
-A command may use fewer than were made for it. So all bodies share one limit.
+A command may use fewer than were made for it. So all bodies share one limit. Draws cannot name an element
+that was added later, so they are dropped then: when no command waits for any, or after many elements.
 """
 
 from typing import Generic, TypeVar
@@ -9,8 +10,8 @@ from attrs import define, field
 
 Drawn = TypeVar("Drawn")
 KEPT_MAX = 8192
-_DRIFT = 16
-"""Draws are dropped when the size of their body has changed by this fraction: they miss new elements."""
+_MANY = 16
+"""As a fraction of the body."""
 
 
 @define(eq=False)
@@ -18,25 +19,41 @@ class Draws(Generic[Drawn]):
     """The unused draws of one database."""
 
     count: int = 0
-    _by_body: dict[bytes, list[tuple[int, Drawn]]] = field(factory=dict)
+    _by_body: dict[bytes, list[Drawn]] = field(factory=dict)
     """By the prefix of the body's keys. The body with the latest draw comes last."""
+    _added: dict[bytes, int] = field(factory=dict)
+    """For some of these bodies, the number of elements that were added since."""
 
-    def keep(self, prefix: bytes, size: int, drawn: Drawn) -> None:
+    def keep(self, prefix: bytes, drawn: Drawn) -> None:
         """Add a draw. If there are too many, drop those of the body whose last draw is oldest."""
         self._by_body[prefix] = kept = self._by_body.pop(prefix, [])
-        kept.append((size, drawn))
+        kept.append(drawn)
         self.count += 1
         if self.count > KEPT_MAX:
-            self.count -= len(self._by_body.pop(next(iter(self._by_body))))
+            self._drop(next(iter(self._by_body)))
 
-    def take(self, prefix: bytes, size: int) -> Drawn | None:
+    def take(self, prefix: bytes) -> Drawn | None:
         """Remove and return a draw for a body, if there is one."""
         if (kept := self._by_body.get(prefix)) is None:
             return None
-        if abs(kept[-1][0] - size) * _DRIFT > size:
-            self.count -= len(self._by_body.pop(prefix))
-            return None
-        if len(kept) == 1:
-            del self._by_body[prefix]
+        drawn = kept.pop()
         self.count -= 1
-        return kept.pop()[1]
+        if not kept:
+            self._drop(prefix)
+        return drawn
+
+    def note_added(self, prefix: bytes, size: int) -> None:
+        """Note a new element of a body that has `size` cells."""
+        if prefix in self._by_body:
+            self._added[prefix] = added = self._added.get(prefix, 0) + 1
+            if added * _MANY > size:
+                self._drop(prefix)
+
+    def drop_outdated(self) -> None:
+        """Drop the draws of the bodies that have new elements."""
+        while self._added:
+            self._drop(next(iter(self._added)))
+
+    def _drop(self, prefix: bytes) -> None:
+        self.count -= len(self._by_body.pop(prefix))
+        self._added.pop(prefix, None)

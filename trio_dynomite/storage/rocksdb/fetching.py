@@ -215,6 +215,7 @@ class Fetcher:
                 self._read_s += waits * _STOP_S / _DOUBTS
                 self.careful = _CAREFUL if self._read_s >= _STOP_S else 0
         self._has_found = False
+        self.ranges.end_turn()
 
     def _note_waits(self, waits: int) -> None:
         self.wary = min(self.wary + waits * _WARY_A_WAIT, _WARY_MAX)

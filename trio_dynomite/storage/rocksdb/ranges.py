@@ -60,6 +60,11 @@ class Ranges:
         if queue:
             pace.resume()
 
+    def end_turn(self) -> None:
+        """Drop outdated draws, unless a user may have waited for them."""
+        if not self._queue:
+            self.disk.draws.drop_outdated()
+
     def stop(self) -> None:
         """Drop all users, because their iterators would keep the database open."""
         while self._queue:
