@@ -7,6 +7,7 @@ import pytest
 
 from tests.sim.spanning import ONE, QUORUM, started
 from trio_dynomite.model import Level
+from trio_dynomite.testing.simulation import Simulation
 
 
 def sorted_under_writes(command: str, level: Level, timeout_s: float = 2.0) -> Any:
@@ -31,6 +32,20 @@ def test_sort_ends_while_others_add_elements(level: Level) -> None:
     assert sorted_under_writes("SORT feed BY weight* GET weight*", level) == [None] * 20
     assert sorted_under_writes("SORT_RO feed BY weight* GET weight*", level) == [None] * 20
     assert sorted_under_writes("SORT feed BY weight* STORE {feed}sorted", level) == 20
+
+
+def test_sort_on_one_hash_tag_sees_whole_transactions() -> None:
+    cluster = started([3], prepare=Simulation.give_servers)
+    primary = cluster.primary(b"t")
+    client, writer = cluster.client(primary), cluster.client(primary)
+    writer(*[f"SET {{t}}object{number} x" for number in range(600)])  # too many for the cache
+    writer("RPUSH {t}ids " + " ".join(map(str, range(20))))
+    for old in range(200):
+        added, deleted = f"RPUSH {{t}}ids {old + 20}", f"DEL {{t}}object{old}"
+        writer.send("MULTI", added, "LPOP {t}ids", deleted, "EXEC")
+
+    for _ in range(10):
+        assert client("SORT {t}ids BY nosort GET {t}object*") == [b"x"] * 20
 
 
 def test_sort_into_its_source_gives_up() -> None:

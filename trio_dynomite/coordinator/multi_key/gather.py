@@ -87,11 +87,12 @@ class Gather(Request):
     def _stop_chasing(self) -> None:
         """Go on with a copy of the first key, or its new elements could lead to new keys forever.
 
-        If the command also writes that key, it needs the record itself, and tries for a limited time."""
+        It needs the record itself if it also writes that key, or if all keys have one primary and so must be
+        of one moment. Then it tries for a limited time."""
         router, key = self.router, self.args[1]
         if key in self.guests:
             return
-        if key not in self.row.keys(self.args)[1:]:
+        if key not in self.row.keys(self.args)[1:] and len(router.table.of_keys([*self.asked])) > 1:
             self._ask(router.table.of_key(key), RECORDS, [key])
             return
         self.gives_up_s = min(self.gives_up_s, router.turn.mono_s + router.deadlines.request_timeout_s)
@@ -100,6 +101,8 @@ class Gather(Request):
 
     def _is_here(self) -> bool:
         """Whether our own records of the keys are in memory; if not, it goes on when they are."""
+        if self.rounds > _ROUNDS and not self.router.keyspace.store.capabilities.is_remote:
+            return True  # the last few are read within the turn, since each wait could bring new ones
         own = [key for key in self.asked if key not in self.guests]
         return self.failure is not None or self.router.keyspace.store.when_here(own, self._go_on)
 
