@@ -277,6 +277,6 @@ def test_sort_finds_the_uncached_keys_of_its_patterns(tmp_path: Path) -> None:
         node.stop()
         cluster.start()
         page = "return redis.call('SORT', KEYS[1], 'BY', 'nosort', 'LIMIT', 0, 2, 'GET', 'weight:*->by')"
-        assert node.command("EVAL", page, 3, "list", "weight:0", "weight:1") == [b"0", b"-1"]
+        assert node.command("EVAL", page, 1, "list") == [b"0", b"-1"]
         assert int(node.info()["storage_fetched"]) < 50, "it has needed only the keys of that page"
         assert node.command("EVAL", script, 2, "list", "runs") == [1, wanted]

@@ -124,7 +124,9 @@ def weight_keys(ks: Keyspace, args: list[bytes]) -> list[bytes]:
     found = patterns(args)
     if not found or (kind := ks.kind(args[1])) not in ("list", "set", "zset"):
         return []
-    elements, parts = _elements(ks, args[1], kind), [_parts(args[1], pattern) for _, pattern in found]
+    options, parts = sort_options(args, may_store=True), [_parts(args[1], pattern) for _, pattern in found]
+    is_page = options.keeps_order and kind != "set"  # known without any other key
+    elements = _slice(ks, args[1], kind, options) if is_page else _elements(ks, args[1], kind)
     return [name_for(element) for name_for, _ in parts for element in elements]
 
 
