@@ -321,6 +321,18 @@ def test_replica_that_serves_without_the_deleted_majority_reports_it() -> None:
     assert not troubles(simulation, A)
 
 
+@pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM], ids=lambda level: level.name)
+def test_seeds_do_not_end_the_wait_for_a_deleted_majority(level: Level) -> None:
+    simulation = outvoted(level)
+    restart(simulation, A)
+    node = simulation.nodes[A]
+    node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=()))
+    restart(simulation, A)
+
+    assert set(node.engine.roster.peers) == {SECOND, THIRD}
+    assert b"NOREPLICAS" in simulation.ask(A, Level.DC_QUORUM, b"GET", b"late")
+
+
 def test_accepted_loss_ends_the_report_of_a_deleted_majority() -> None:
     simulation = outvoted(Level.DC_ONE)
     restart(simulation, A)

@@ -162,3 +162,4 @@ class Edits:
             self._begun.clear()
             roster.holdings.former_ranges.clear()
             roster.identity.keep()
+            roster.members.keep()
