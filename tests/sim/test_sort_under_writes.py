@@ -34,10 +34,12 @@ def test_sort_ends_while_others_add_elements(level: Level) -> None:
     assert sorted_under_writes("SORT feed BY weight* STORE {feed}sorted", level) == 20
 
 
-def test_sort_on_one_hash_tag_sees_whole_transactions() -> None:
+@pytest.mark.parametrize(("command", "is_at_primary"), [("SORT", True), ("SORT_RO", False)])
+def test_sort_on_one_hash_tag_sees_whole_transactions(command: str, is_at_primary: bool) -> None:
     cluster = started([3], prepare=Simulation.give_servers)
     primary = cluster.primary(b"t")
-    client, writer = cluster.client(primary), cluster.client(primary)
+    other = min(set(cluster.names) - {primary})
+    client, writer = cluster.client(primary if is_at_primary else other), cluster.client(primary)
     writer(*[f"SET {{t}}object{number} x" for number in range(600)])  # too many for the cache
     writer("RPUSH {t}ids " + " ".join(map(str, range(20))))
     for old in range(200):
@@ -45,7 +47,17 @@ def test_sort_on_one_hash_tag_sees_whole_transactions() -> None:
         writer.send("MULTI", added, "LPOP {t}ids", deleted, "EXEC")
 
     for _ in range(10):
-        assert client("SORT {t}ids BY nosort GET {t}object*") == [b"x"] * 20
+        assert client(f"{command} {{t}}ids BY nosort GET {{t}}object*") == [b"x"] * 20
+
+
+def test_transaction_gets_an_error_for_an_uncached_key_of_a_pattern() -> None:
+    client = started(prepare=Simulation.give_servers).client(level=QUORUM)
+    client("RPUSH {t}ids 0 1 2")
+
+    (reply,) = client("MULTI", "SORT {t}ids BY {t}weight*", "EXEC")
+
+    assert "must be among the declared keys" in str(reply)
+    assert client("LLEN {t}ids") == 3
 
 
 def test_sort_into_its_source_gives_up() -> None:

@@ -87,7 +87,7 @@ class Executor:
                 return self._follow(row, args, resp, route)
         try:
             if row.more_keys is not None and route is not None:
-                self.note_found(row.all_keys(keyspace, args))
+                self._note_led_to(row, args)
             if keyspace.wants_events and row.write and not (row.is_module or self._is_inner_script(row)):
                 for key in row.own_keys(args):
                     keyspace.expire_if_due(key, keyspace.now_ms)
@@ -103,6 +103,13 @@ class Executor:
     def _is_inner_script(self, row: Row) -> bool:
         """Whether the request around it has named its keys. In its own arguments, they have no database."""
         return self._is_nested and "scripting" in row.categories
+
+    def _note_led_to(self, row: Row, args: list[bytes]) -> None:
+        """Note the keys of SORT's patterns, except those that only a storage server has: the command cannot
+        have read these, and their digests cannot be computed."""
+        store, keys = self.keyspace.store, row.all_keys(self.keyspace, args)
+        missing = set(store.missing(keys) if store.capabilities.is_remote else ())
+        self.note_found([key for key in keys if key not in missing])
 
     def note_found(self, keys: list[bytes]) -> None:
         """Note keys that the running request uses, so that a comparison of replicas covers them."""

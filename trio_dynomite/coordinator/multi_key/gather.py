@@ -61,6 +61,9 @@ class Gather(Request):
         route = None if target is None else router.table.of_key(target)
         if route is not None and not route.is_ready:
             return router.elsewhere(route, row, args, caller, blocks=True)
+        if route is None and row.more_keys is not None and not (first := router.table.of_key(keys[0])).serves:
+            # Fetched one after the other, its source and keys of the same primary would be of two moments.
+            return router.elsewhere(first, row, args, caller, blocks=True)
         gather = cls.of(caller, row, args, NOBODY, router=router)
         gather.route = route
         if gather._is_complete(keys):
