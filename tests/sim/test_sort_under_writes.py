@@ -60,6 +60,13 @@ def test_transaction_gets_an_error_for_an_uncached_key_of_a_pattern() -> None:
     assert client("LLEN {t}ids") == 3
 
 
+def test_sort_after_watch_gets_the_keys_of_all_primaries() -> None:
+    client, numbers = started([3]).client(), range(8)
+    client(*[f"SET object{number} {number}" for number in numbers], "RPUSH $b 0 1 2 3 4 5 6 7")
+
+    assert client("WATCH $b", "SORT_RO $b BY nosort GET object*") == [b"%d" % number for number in numbers]
+
+
 def test_sort_into_its_source_gives_up() -> None:
     """With a copy of its source, it would undo the writes since."""
     assert "kept changing" in sorted_under_writes("SORT feed BY weight* STORE feed", ONE, 0.1)

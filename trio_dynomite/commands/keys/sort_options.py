@@ -1,5 +1,7 @@
 """Parse the options of SORT, in any order; of options that exclude each other the last one counts."""
 
+from collections.abc import Callable
+
 from attrs import define, field
 
 from trio_dynomite.commands.numeric import integer_argument
@@ -76,6 +78,14 @@ def patterns(args: list[bytes]) -> list[tuple[bytes, bytes]]:
         return []
     named = [(b"BY", options.by)] + [(b"GET", pattern) for pattern in options.gets]
     return [(word, pattern) for word, pattern in named if pattern is not None and b"*" in pattern]
+
+
+def straying_option(args: list[bytes], position_of: Callable[[bytes], int]) -> bytes | None:
+    """Return BY or GET if its pattern lacks the hash tag of the sorted key; None if all have it."""
+    for word, pattern in patterns(args):
+        if any([position_of(pattern.replace(b"*", x, 1)) != position_of(args[1]) for x in (b"0", b"1")]):
+            return word
+    return None
 
 
 def sort_keys(args: list[bytes]) -> list[bytes]:

@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.keys.sort import lookups
-from trio_dynomite.commands.keys.sort_options import patterns
+from trio_dynomite.commands.keys.sort_options import straying_option
 from trio_dynomite.commands.row import Gather as How
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.multi_key import scatter
@@ -137,15 +137,12 @@ def _why_patterns_are_refused(router: Router, row: Row, args: list[bytes]) -> st
     primary."""
     if not reads_more_keys(router, row, args):
         return None
-    position_of = router.table.view.partitioner.position
-    for word, pattern in patterns(args):
-        places = {position_of(key) for key in (args[1], *(pattern.replace(b"*", x, 1) for x in (b"0", b"1")))}
-        if len(places) > 1:
-            return (
-                f"ERR {word.decode()} option of SORT denied in cluster mode when keys formed by the pattern"
-                " may be in different slots."
-            )
-    return None
+    if (word := straying_option(args, router.table.view.partitioner.position)) is None:
+        return None
+    return (
+        f"ERR {word.decode()} option of SORT denied in cluster mode when keys formed by the pattern"
+        " may be in different slots."
+    )
 
 
 def versions(router: Router, keys: list[bytes], caller: Caller) -> bytes | None:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.commands.keys.sort_options import straying_option
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.internal_commands import OWNED, PROBE, RECORDS, unpack
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
@@ -61,7 +62,8 @@ class Gather(Request):
         route = None if target is None else router.table.of_key(target)
         if route is not None and not route.is_ready:
             return router.elsewhere(route, row, args, caller, blocks=True)
-        if route is None and row.more_keys is not None and not (first := router.table.of_key(keys[0])).serves:
+        first = router.table.of_key(keys[0])
+        if route is None and not first.serves and _may_move(router, row, args, caller):
             # Fetched one after the other, its source and keys of the same primary would be of two moments.
             return router.elsewhere(first, row, args, caller, blocks=True)
         gather = cls.of(caller, row, args, NOBODY, router=router)
@@ -69,7 +71,7 @@ class Gather(Request):
         if gather._is_complete(keys):
             return gather._run(caller)
         # What follows a write must find it: it waits until the write, which takes a while, is done.
-        gather.waiter = caller.wait(router.table.of_key(keys[0])) if route is None else caller.block()
+        gather.waiter = caller.wait(first) if route is None else caller.block()
         return None
 
     def _is_complete(self, keys: list[bytes]) -> bool:
@@ -180,6 +182,16 @@ class Gather(Request):
             if self.route is None:
                 return router.executor.execute(self.row, self.args, self.resp)
             return router.submit_to(self.route, self.row, self.args, caller)
+
+
+def _may_move(router: Router, row: Row, args: list[bytes], caller: Caller) -> bool:
+    """Whether a SORT_RO may run on another node: only if its patterns have the hash tag of its source.
+
+    That node's copies of other keys can lack the client's last writes. After WATCH, it would get the command
+    within `AS`, which fetches nothing."""
+    if row.more_keys is None or (caller.lanes is not None and caller.lanes.is_watching):
+        return False
+    return straying_option(args, router.table.view.partitioner.position) is None
 
 
 @define
