@@ -9,7 +9,7 @@ from attrs import evolve
 from tests.integration.cluster import QUORUM, client
 from tests.integration.conftest import MakeCluster
 from tests.servers import HoldPorts
-from trio_dynomite.testing.local import LocalNode, wait_until
+from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -43,3 +43,23 @@ def test_a_second_node_with_one_name_ends_and_the_others_go_on(
     (line,) = [line for line in second.log_text().splitlines() if "cannot go on" in line]
     assert f"another node 'node2' is connected, from 127.0.0.1 port {cluster['node2'].peer_port}" in line
     assert cluster["node2"].info("dynomite")["state"] == "NORMAL"
+
+
+def test_seeds_are_refused_while_a_deleted_majority_may_have_writes(make_cluster: MakeCluster) -> None:
+    sections: dict[str, dict[str, object]] = {"storage": {"engine": "rocksdb"}}
+    cluster = make_cluster(sections=sections)
+    node, *deleted = cluster
+    for each in (node, *deleted):
+        assert each.stop() == 0
+    for each in deleted:
+        del cluster.nodes[each.name]
+    cluster.configure(sections)
+    cluster.start()
+    assert node.stop() == 0
+    cluster.configure({**sections, "cluster": {"name": "local", "seeds": []}})
+
+    for _ in range(2):  # a refusal changes nothing
+        node.start()
+        assert node.process is not None
+        assert node.process.wait(PATIENCE_S) == 2
+    assert "may have data that this node lacks (node2, node3)" in node.log_text()

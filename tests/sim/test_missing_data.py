@@ -321,16 +321,24 @@ def test_replica_that_serves_without_the_deleted_majority_reports_it() -> None:
     assert not troubles(simulation, A)
 
 
-@pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM], ids=lambda level: level.name)
-def test_seeds_do_not_end_the_wait_for_a_deleted_majority(level: Level) -> None:
-    simulation = outvoted(level)
-    restart(simulation, A)
-    node = simulation.nodes[A]
-    node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=()))
-    restart(simulation, A)
+def test_new_majority_founds_no_cluster_while_the_older_nodes_start() -> None:
+    simulation = Simulation(layout([1] * 5), seed=1)
+    simulation.give_disks()
+    nodes, added = simulation.settings.nodes, sorted(set(simulation.nodes) - {A, SECOND})
+    edit(simulation, nodes[:2])
+    restart(simulation, A, SECOND)
+    for name in (A, SECOND):  # the simulator counts all disks, also of nodes that are not listed
+        simulation.nodes[name].engine.roster.identity.durable_nodes = (A, SECOND)
+    simulation.run_for(2.0)
+    fill(simulation, A)
+    stop_all(simulation)
+    edit(simulation, nodes)
+    start(simulation, *added)
+    simulation.run_for(2.0)
 
-    assert set(node.engine.roster.peers) == {SECOND, THIRD}
-    assert b"NOREPLICAS" in simulation.ask(A, Level.DC_QUORUM, b"GET", b"late")
+    restart(simulation, A, SECOND)
+
+    assert values(simulation, added[0], Level.DC_QUORUM) == {VALUE}
 
 
 def test_accepted_loss_ends_the_report_of_a_deleted_majority() -> None:

@@ -28,7 +28,14 @@ from trio_dynomite.cluster.hints.task import HintTask
 from trio_dynomite.cluster.peers.security import Security
 from trio_dynomite.config import Settings
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.errors import NoRoomError, TakenError, UnreadableError, UnsentError
+from trio_dynomite.errors import (
+    ConfigError,
+    ConfigProblem,
+    NoRoomError,
+    TakenError,
+    UnreadableError,
+    UnsentError,
+)
 from trio_dynomite.logs import get_logger
 from trio_dynomite.model import NodeState
 from trio_dynomite.network.calling import Caller
@@ -269,6 +276,8 @@ class NodeProcess:
             start_soon("certificates", self.certificates.run)
         if self.storage is not None:
             await start("storage connection", partial(self._keep_storage, self.storage))
+        if reason := self.engine.roster.identity.why_no_seeds():
+            raise ConfigError("the configuration", (ConfigProblem("cluster.seeds", reason),))
         await self.services.nursery.start(self._note_start)
         await start("pulse", self._pulse)
         if self.snapshots is not None:

@@ -138,6 +138,11 @@ class Holdings:
         for first, last, replicas in sorted(self.former_ranges):
             yield range(first, last + 1), frozenset(Placement(replicas).all)
 
+    def deleted(self, view: View) -> set[str]:
+        """The nodes that `view` lacks, and whose writes this node has not given up."""
+        formers = {name for _, names in self._former_holders() for name in names}
+        return formers.union(self.unread) - view.nodes.keys()
+
     def lost_for_others(self) -> set[int]:
         """The slots that this node had in a former ring, if it has started empty.
 

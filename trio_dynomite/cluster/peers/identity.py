@@ -86,6 +86,20 @@ class Identity:
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
         self.keep()
 
+    def why_no_seeds(self) -> str:
+        """Why seeds cannot be turned on yet; "" if they can. With them, deleted nodes count as forgotten.
+
+        Ask before the stored identity is replaced."""
+        roster, stored = self.roster, self.roster.store.identity
+        kept = _decode(stored) if stored and roster.members.is_open else {}
+        awaited = ", ".join(kept.get("awaited", ())) if kept.get("cluster") == self._cluster_name else ""
+        if not awaited or roster.settings.accepts_loss:
+            return ""
+        return (
+            f"nodes that were deleted from [[nodes]] may have data that this node lacks ({awaited}): start"
+            " without cluster.seeds until status shows no problem, or once with storage.accept_loss=true"
+        )
+
     def keep(self) -> None:
         """Store the identity, with the holdings, which describe the same data, and the times of starts."""
         store = self.roster.store
@@ -98,6 +112,8 @@ class Identity:
         }
         if store.capabilities.can_list:
             stored["holdings"] = self.roster.holdings.stored()
+            if not self.roster.members.is_open:
+                stored["awaited"] = sorted(self.roster.holdings.deleted(self.roster.own.view))
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
             stored |= self.roster.runs.stored(self.roster.peers)
         if self.run and (identity := _encode(stored)) != store.identity:
@@ -293,7 +309,8 @@ class Identity:
         now, roster = self.roster.turn.mono_s, self.roster
         self._met_s = now if self._met_s is None else self._met_s
         wait_s = 0.0 if self.data == min(voices) else LATER_S
-        if roster.members.is_open:  # nodes that are still unknown here may be connecting
+        # Nodes that are still unknown here may be connecting. One that starts late may have an older cluster.
+        if roster.members.is_open or len(voices) < len(self.durable_nodes):
             wait_s += roster.settings.warm_up_s
         if now - self._met_s >= wait_s:
             self.join(frozenset(voices))

@@ -330,9 +330,6 @@ class Members:
         roster = self.roster
         if self._lacks_members and len(self.known) == 1:
             return  # or the next start would be sure that there are no others
-        is_settled = roster.has_served and not (roster.holdings.former_ranges or roster.holdings.unread)
-        if not (self.is_open or is_settled) and roster.store.members:
-            return  # it may wait for deleted nodes, and must still know them if seeds are turned on
         if self._has_begun and roster.store.capabilities.can_list:
             members, plan = self.known.values(), self.plans.stored()
             roster.store.keep_members(encode_members(roster.settings.cluster, self.own.name, members, plan))

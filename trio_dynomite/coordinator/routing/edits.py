@@ -162,4 +162,3 @@ class Edits:
             self._begun.clear()
             roster.holdings.former_ranges.clear()
             roster.identity.keep()
-            roster.members.keep()
