@@ -90,6 +90,7 @@ def test_nodes_in_memory_know_that_the_default_engine_keeps_data(make_cluster: M
             node.variables[f"TRIO_DYNOMITE__NODES__{name}__STORAGE"] = "memory"
     cluster.start()
     assert third.command("SET", "key", "value") == b"OK"
+    wait_until(lambda: third.info()["cluster_id"], "the cluster has its id, which can take a second")
     identity = third.info()["cluster_id"]
     for node in cluster:
         node.kill()
