@@ -849,8 +849,7 @@ def test_a_request_waits_in_order_for_what_it_finds(
     store.fetcher.careful = 0
     monkeypatch.setattr(slow_disk, "_WAITS", 1)
     ask()
-    is_gathered = words.startswith("SORT") and not is_primary
-    assert bool(store.fetcher.careful) is not is_gathered, "one that waits in its turn warns the next ones"
+    assert store.fetcher.careful, "one that waits in its turn warns the next ones"
 
 
 def test_a_script_reads_in_its_turn_before_it_would_time_out(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -70,3 +70,44 @@ def test_sort_after_watch_gets_the_keys_of_all_primaries() -> None:
 def test_sort_into_its_source_gives_up() -> None:
     """With a copy of its source, it would undo the writes since."""
     assert "kept changing" in sorted_under_writes("SORT feed BY weight* STORE feed", ONE, 0.1)
+
+
+@pytest.mark.parametrize("pattern", ["*{t}", "*->{t}"])
+def test_tag_behind_the_star_does_not_keep_keys_on_one_primary(pattern: str) -> None:
+    client, tags = started([3]).client(), [f"{{{number}}}" for number in range(8)]
+    client(*[f"SET {tag}{{t}} v" for tag in tags], *[f"HSET {tag} {{t}} v" for tag in tags])
+    client("RPUSH {t}ids " + " ".join(tags))
+
+    assert client("MULTI", f"SORT_RO {{t}}ids BY nosort GET {pattern}", "EXEC") == [[b"v"] * 8]
+
+
+@pytest.mark.parametrize("is_at_primary", [True, False], ids=["here", "forwarded"])
+@pytest.mark.parametrize("command", ["SORT_RO", "SORT"])
+def test_sort_on_one_hash_tag_ends_while_its_keys_are_lent(command: str, is_at_primary: bool) -> None:
+    cluster = started([3])
+    tag = next(
+        tag for tag in map("{%d}".__mod__, count()) if cluster.primary(tag.encode()) != cluster.borrower
+    )
+    home = cluster.primary(tag.encode()) if is_at_primary else cluster.borrower
+    client, numbers = cluster.client(home), count(5)
+    writers = [cluster.client(cluster.borrower) for _ in range(50)]
+    client(*[f"SET {tag}object{number} x" for number in range(5)], f"RPUSH {tag}ids 0 1 2 3 4")
+
+    def write() -> None:
+        writer = writers[(new := next(numbers)) % len(writers)]
+        added = [f"RPUSH {tag}ids {new}", f"SET {tag}object{new} x", f"LPOP {tag}ids", "INCR $c"]
+        writer.send("MULTI", *added, "EXEC")
+
+    cluster.run_until(lambda: write() or cluster.count("spanning") > 20)
+    replies = client.send(f"{command} {tag}ids BY nosort GET {tag}object*", f"LTRIM {tag}ids 0 0")
+    cluster.run_until(lambda: write() or replies)
+
+    assert replies[0] == [b"x"] * 5
+
+
+def test_sort_after_watch_gets_uncached_keys_of_its_hash_tag() -> None:
+    cluster = started([3], prepare=Simulation.give_servers)
+    client = cluster.client(min(set(cluster.names) - {cluster.primary(b"t")}))
+    client(*[f"SET {{t}}object{number} x" for number in range(600)], "RPUSH {t}ids 0 1 2")
+
+    assert client("WATCH {t}ids", "SORT_RO {t}ids BY nosort GET {t}object*") == [b"x"] * 3

@@ -20,6 +20,7 @@ from attrs import define, field
 from trio_dynomite.commands.keys.sort import lookups
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.forwarding.forward import Forward
+from trio_dynomite.coordinator.multi_key.atomic import reads_more_keys
 from trio_dynomite.coordinator.requests.internal_commands import is_script, uses_of
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.data.uses import Guess, Uses
@@ -106,10 +107,12 @@ class DiskEngine(Engine):
         return self._is_sorting or (scripts is not None and scripts.is_running)
 
     def may_wait_for_disk(self, row: Row, args: list[bytes]) -> bool:
-        """As in `Engine`. With several routes, `multi_key/gather.py` fetches the keys of SORT."""
+        """As in `Engine`. If SORT needs several routes, `multi_key/gather.py` fetches its keys."""
         if row.has_one_key or not self._fetcher.careful:
             return False
-        return is_script(row, args) if row.more_keys is None else len(self.table.routes) == 1
+        if row.more_keys is None:
+            return is_script(row, args)
+        return len(self.table.of_keys(row.keys(args))) == 1 and not reads_more_keys(self, row, args)
 
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command to `route`, and hold it if it lacks something there."""

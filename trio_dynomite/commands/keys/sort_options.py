@@ -80,10 +80,16 @@ def patterns(args: list[bytes]) -> list[tuple[bytes, bytes]]:
     return [(word, pattern) for word, pattern in named if pattern is not None and b"*" in pattern]
 
 
-def straying_option(args: list[bytes], position_of: Callable[[bytes], int]) -> bytes | None:
-    """Return BY or GET if its pattern lacks the hash tag of the sorted key; None if all have it."""
+def straying_option(
+    args: list[bytes], position_of: Callable[[bytes], int], *, is_strict: bool = True
+) -> bytes | None:
+    """Return BY or GET if its pattern lacks the hash tag of the sorted key; None if all have it.
+
+    `is_strict`: only a tag before the star counts, since an element can bring its own."""
     for word, pattern in patterns(args):
-        if any([position_of(pattern.replace(b"*", x, 1)) != position_of(args[1]) for x in (b"0", b"1")]):
+        before, _, after = pattern.partition(b"*")
+        names = [before + element + (b"" if is_strict else after) for element in (b"0", b"1")]
+        if any([position_of(name) != position_of(args[1]) for name in names]):
             return word
     return None
 

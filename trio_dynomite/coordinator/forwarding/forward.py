@@ -20,7 +20,7 @@ from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun, Unknown, final_reply
 from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, row_of
 from trio_dynomite.coordinator.requests import primary_reads
-from trio_dynomite.coordinator.requests.internal_commands import AS, may_change, only_reads
+from trio_dynomite.coordinator.requests.internal_commands import for_primary, may_change, only_reads
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
 from trio_dynomite.coordinator.requests.request import Inner, Request, over_limit, run_late
 from trio_dynomite.protocol.replies import error
@@ -285,7 +285,7 @@ class Forwarder:
             if primary_reads.compares_first(self.router, row, args, caller):
                 primary_reads.submit(self.router, row, args, caller, partial(self.router.submit, row, args))
                 return None
-            return self.router.submit_to(route, AS, [AS.name.encode(), b"", *args], caller)
+            return self.router.submit_to(route, *for_primary(row, args), caller)
         if (
             caller.lanes is not None
             and not may_wait(route)
@@ -330,6 +330,7 @@ class Forwarder:
     def _request_of(
         self, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool
     ) -> Forward:
+        blocks |= row.more_keys is not None  # it may go on to the borrower, where no lane keeps its place
         waiter = caller.block() if blocks else caller.wait(None if row.write else route)
         request = Forward.of(caller, row, args, waiter, route=route, forwarder=self)
         request.deadline_s = self.deadlines.within(request.until_ms, self.turn, request.deadline_s)

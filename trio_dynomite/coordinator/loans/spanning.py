@@ -24,6 +24,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import is_unknown, nothing_done
 from trio_dynomite.commands.row import Gather, Row, Spread
+from trio_dynomite.coordinator.forwarding.forward import Forward
 from trio_dynomite.coordinator.loans.borrower import NOT_BORROWED
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.replication.doubt import RACKS
@@ -40,6 +41,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     TOO_EARLY,
     TRY,
     TRY_READING,
+    leads_to_loan,
     near,
     only_reads,
     scripts_of,
@@ -282,7 +284,7 @@ class Spanning:
     def _submit(
         self, row: Row, args: list[bytes], caller: Caller, script: bytes, client: Lanes | None
     ) -> bytes | None:
-        if self.is_for_borrower(row, args, caller, script):
+        if self.is_for_borrower(row, args, caller, script) or self._chases_loans(row, args, caller):
             lanes = Lanes() if client is None else client
             joint = Joint.of(caller, row, args, NOBODY, spanning=self, client=lanes)
             return self._start(joint, caller, is_script=bool(script))
@@ -295,6 +297,12 @@ class Spanning:
         if self._scripts.get(name, 0) <= self.router.turn.mono_s:
             joint.script = name
         return self._start(joint, caller, is_script=True)
+
+    def _chases_loans(self, row: Row, args: list[bytes], caller: Caller) -> bool:
+        """Whether a SORT has waited, and finds lent keys. Each recall of its source could bring new ones."""
+        if not isinstance(caller, Forward) or caller.read_level is Level.DC_EACH_SAFE_QUORUM:
+            return False
+        return leads_to_loan(self.router.keyspace, row, args) and self.is_possible
 
     def may_follow(self, client: Lanes, row: Row | None) -> bool:
         """Whether a client may submit a command while it has `joints`."""

@@ -63,7 +63,7 @@ def reads_more_keys(router: Router, row: Row, args: list[bytes]) -> bool:
     """Whether the command may read further keys, not yet known, that may have other primaries."""
     if row.more_keys is None or len(router.table.routes) == 1:
         return False
-    return any([b"*" in word for word in args[2:]])
+    return straying_option(args, router.table.view.partitioner.position) is not None
 
 
 def routes_of(router: Router, keys: list[bytes]) -> list[Route]:
@@ -137,7 +137,9 @@ def _why_patterns_are_refused(router: Router, row: Row, args: list[bytes]) -> st
     primary."""
     if not reads_more_keys(router, row, args):
         return None
-    if (word := straying_option(args, router.table.view.partitioner.position)) is None:
+    # Older versions accept a tag behind the star. Beside them, there is no borrower to run that.
+    position_of = router.table.view.partitioner.position
+    if (word := straying_option(args, position_of, is_strict=router.may_borrow)) is None:
         return None
     return (
         f"ERR {word.decode()} option of SORT denied in cluster mode when keys formed by the pattern"

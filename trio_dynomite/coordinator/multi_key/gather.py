@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import nothing_done
-from trio_dynomite.commands.keys.sort_options import straying_option
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.internal_commands import OWNED, PROBE, RECORDS, unpack
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
@@ -62,16 +61,12 @@ class Gather(Request):
         route = None if target is None else router.table.of_key(target)
         if route is not None and not route.is_ready:
             return router.elsewhere(route, row, args, caller, blocks=True)
-        first = router.table.of_key(keys[0])
-        if route is None and not first.serves and _may_move(router, row, args, caller):
-            # Fetched one after the other, its source and keys of the same primary would be of two moments.
-            return router.elsewhere(first, row, args, caller, blocks=True)
         gather = cls.of(caller, row, args, NOBODY, router=router)
         gather.route = route
         if gather._is_complete(keys):
             return gather._run(caller)
         # What follows a write must find it: it waits until the write, which takes a while, is done.
-        gather.waiter = caller.wait(first) if route is None else caller.block()
+        gather.waiter = caller.wait(router.table.of_key(keys[0])) if route is None else caller.block()
         return None
 
     def _is_complete(self, keys: list[bytes]) -> bool:
@@ -92,12 +87,11 @@ class Gather(Request):
     def _stop_chasing(self) -> None:
         """Go on with a copy of the first key, or its new elements could lead to new keys forever.
 
-        It needs the record itself if it also writes that key, or if all keys have one primary and so must be
-        of one moment. Then it tries for a limited time."""
+        If it also writes that key, it needs the record itself. Then it tries for a limited time."""
         router, key = self.router, self.args[1]
         if key in self.guests:
             return
-        if key not in self.row.keys(self.args)[1:] and len(router.table.of_keys([*self.asked])) > 1:
+        if key not in self.row.keys(self.args)[1:]:
             self._ask(router.table.of_key(key), RECORDS, [key])
             return
         self.gives_up_s = min(self.gives_up_s, router.turn.mono_s + router.deadlines.request_timeout_s)
@@ -182,16 +176,6 @@ class Gather(Request):
             if self.route is None:
                 return router.executor.execute(self.row, self.args, self.resp)
             return router.submit_to(self.route, self.row, self.args, caller)
-
-
-def _may_move(router: Router, row: Row, args: list[bytes], caller: Caller) -> bool:
-    """Whether a SORT_RO may run on another node: only if its patterns have the hash tag of its source.
-
-    That node's copies of other keys can lack the client's last writes. After WATCH, it would get the command
-    within `AS`, which fetches nothing."""
-    if row.more_keys is None or (caller.lanes is not None and caller.lanes.is_watching):
-        return False
-    return straying_option(args, router.table.view.partitioner.position) is None
 
 
 @define

@@ -13,7 +13,7 @@ import msgspec
 from attrs import define, field
 
 from trio_dynomite.commands.databases import MOVE
-from trio_dynomite.commands.keys.sort_options import patterns
+from trio_dynomite.commands.keys.sort_options import patterns, sort_keys
 from trio_dynomite.commands.keyspace import BLOCKED
 from trio_dynomite.commands.memcached.rows import MEMCACHED_ROWS
 from trio_dynomite.commands.numeric import parse_int64
@@ -199,6 +199,13 @@ def note_passed(ks: Any, attempt: bytes) -> None:
     if len(ks.passed) >= _PASSED_MAX:
         ks.passed.clear()
     ks.passed.add(attempt)
+
+
+def for_primary(row: Row, args: list[bytes]) -> tuple[Row, list[bytes]]:
+    """Return a read as a request that only its primary serves."""
+    if row.more_keys is not None and patterns(args) and len(sort_keys(args)) == 1:
+        return TABLE[b"SORT"], [b"SORT", *args[1:]]  # in a wrapper, nothing would fetch its patterns' keys
+    return AS, [AS.name.encode(), b"", *args]
 
 
 def near(key: bytes, args: list[bytes]) -> list[bytes]:
