@@ -3,7 +3,7 @@
     prefix, place (6 bytes), element → cell
 
 A write changes one key, whatever the size of the collection. A page of a scan is a range of keys. The latest
-cells stay decoded (`recent.py`).
+cells stay decoded (`recent.py`), and so do the live ones among many tombstones (`sparse.py`).
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -12,12 +12,13 @@ from itertools import islice
 from xxhash import xxh3_64_digest
 
 from trio_dynomite.data.buckets import PLACE_MASK, Page
-from trio_dynomite.data.compact_cells import CompactCell, compact
+from trio_dynomite.data.compact_cells import CompactCell, compact, full_cell
 from trio_dynomite.data.record import VALUE, Record
-from trio_dynomite.data.uses import Places
+from trio_dynomite.data.uses import ALL, Places
 from trio_dynomite.storage.codec import PLAIN, decode_record, encode_record
 from trio_dynomite.storage.rocksdb.disk import FIRST_CHUNK, Area, Pair, Range
 from trio_dynomite.storage.rocksdb.recent import UNKNOWN
+from trio_dynomite.storage.rocksdb.sparse import SIZE_MIN, SPARSE
 
 _PLACE_BYTES = 6
 _STRETCH = 8
@@ -32,13 +33,13 @@ _DRAWN_MAX = 1024
 class DiskCells:
     """Implements `shelf.CellMap` on disk."""
 
-    __slots__ = ("_area", "_prefix", "_recent", "size")
+    __slots__ = ("_area", "_prefix", "_recent", "_sparse", "size")
 
     def __init__(self, area: Area, size: int) -> None:
         self._area, self._prefix = area, area.prefix
         self.size = size
         """The number of elements."""
-        self._recent = area.disk.recent
+        self._recent, self._sparse = area.disk.recent, area.disk.sparse
 
     def __len__(self) -> int:
         return self.size
@@ -51,7 +52,9 @@ class DiskCells:
         return self._written().unchanged(self._recent.missing(map(self._key, elements)))
 
     def ranges_of(self, use: Places) -> list[Range]:
-        """Return what `page` would read."""
+        """Return what `page` would read, or a listing."""
+        if use.number == ALL and self._sparse.get(self._prefix) is not None:
+            return []
         return [Range(self._edge(use.cursor), self._area.upper, min(use.number + 2, self.size))]
 
     def get(self, element: bytes) -> Record | None:
@@ -75,6 +78,7 @@ class DiskCells:
             self._area.disk.draws.note_added(self._prefix, self.size)
         self._area.put(key, encode_record(cell))
         self._recent.written(key, cell)
+        self._sparse.written(self._prefix, key, cell, self.size)
 
     def __delitem__(self, element: bytes) -> None:
         key = self._key(element)
@@ -83,6 +87,7 @@ class DiskCells:
         self.size -= 1
         self._area.put(key, None)
         self._recent.written(key, None)
+        self._sparse.written(self._prefix, key, None, self.size)
 
     def items(self) -> Iterator[tuple[bytes, Record]]:
         """Iterate over all elements and cells, in the order of places."""
@@ -92,12 +97,35 @@ class DiskCells:
 
     def portions(self, *, living: bool = False) -> Iterable[Iterable[tuple[bytes, CompactCell]]]:
         """Like `items`, with cells in the form that is kept in memory."""
+        if not living or self.size < SIZE_MIN:
+            return self._portions()
+        if (live := self._sparse.get(self._prefix)) is None:
+            return self._find_live()
         at = len(self._prefix) + _PLACE_BYTES
-        for pairs in self._area.chunks(first=self._first_chunk()):
+        return [[(key[at:], live[key]) for key in sorted(live)]]
+
+    def _portions(self) -> Iterator[list[tuple[bytes, CompactCell]]]:
+        at = len(self._prefix) + _PLACE_BYTES
+        for pairs in self._written().chunks(first=self._first_chunk()):
             yield [
                 (key[at:], b"\0" + data[1:] if data[0] == PLAIN else compact(decode_record(data)))
                 for key, data in pairs
             ]
+
+    def _find_live(self) -> Iterator[list[tuple[bytes, CompactCell]]]:
+        """Like `_portions`, and keep the live cells if they are few."""
+        live, portions, seen = self._sparse.begin(self._prefix), self._portions(), 0
+        for portion in portions:
+            seen += len(portion)
+            found = [pair for pair in portion if type(pair[1]) is bytes or pair[1][VALUE] is not None]
+            if (len(live) + len(found)) * SPARSE > seen + SIZE_MIN // 2:  # the first ones are a fair sample
+                self._sparse.drop(self._prefix)
+                yield found
+                yield from portions
+                return
+            live.update([(self._key(element), cell) for element, cell in found])
+            yield found
+        self._sparse.keep(self._prefix, live)
 
     def _first_chunk(self) -> int:
         """Return a limit with which one read finds the end of a short body, and asks the disk for no more."""
@@ -126,6 +154,9 @@ class DiskCells:
 
         The places are cut into equal stretches. A stretch is chosen, and a number below the most elements
         that one may have. If the stretch has no such element, both are chosen again."""
+        if live := self._sparse.get(self._prefix):
+            key = next(islice(live, draw(len(live)), None))
+            return key[len(self._prefix) + _PLACE_BYTES :], full_cell(live[key])
         for _ in range(_TRIES):
             drawn = self._area.disk.draws.take(self._prefix) or self._draw(draw)
             if (pair := self._last_in(drawn)) is not None:
@@ -137,6 +168,8 @@ class DiskCells:
         """Draw for the next samples, and iterate over what they read. Each depends on the one before.
 
         If the draws are many or find too few live elements, the last range has all cells."""
+        if self._sparse.get(self._prefix) is not None:
+            return
         for _ in range(_TRIES + 2 * _STRETCH * number if number <= _DRAWN_MAX else 0):
             if not number:
                 return
@@ -162,4 +195,5 @@ class DiskCells:
 
     def drop(self) -> None:
         """Delete all cells; the map must not be used any more."""
+        self._sparse.drop(self._prefix)
         self._area.drop(self.size)

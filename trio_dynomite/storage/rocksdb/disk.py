@@ -24,6 +24,7 @@ from trio_dynomite.errors import NoRoomError, UnreadableError
 from trio_dynomite.storage.rocksdb.draws import Draws
 from trio_dynomite.storage.rocksdb.opening import BLOCK_BYTES, Opened, Tuning, open_database
 from trio_dynomite.storage.rocksdb.recent import RecentCells
+from trio_dynomite.storage.rocksdb.sparse import SparseBodies
 
 Pair = tuple[bytes, bytes]
 
@@ -101,9 +102,15 @@ class Disk:
         self.at_hand: dict[bytes, bytes | None] = {}
         """Some committed values that this turn has fetched or passed, and is about to use."""
         self.recent = RecentCells(_RECENT_BYTES)
+        self.sparse = SparseBodies()
         self.draws = Draws[Range]()
         self.may_be_slow: Callable[[], bool] = lambda: True
         """Whether reads have waited lately. If not, reading more of a file than one block only costs time."""
+
+    @property
+    def cells_bytes(self) -> int:
+        """The estimated memory of the cells that are kept."""
+        return self.recent.used + self.sparse.used
 
     def area(self, prefix: bytes) -> "Area":
         """Return the area with this prefix. While it has pending changes, there is only one."""

@@ -88,7 +88,7 @@ class Book:
         """Of records in the cache: their time in the calendar and their body on a shelf, if they have any."""
         self.cache = make_cache(self, cache_bytes)
         self.fetcher = Fetcher(disk, self.headers, self.cache, disk.recent.wanted)
-        disk.recent.bytes_max = cache_bytes // _CELLS_SHARE
+        disk.recent.bytes_max = disk.sparse.bytes_max = cache_bytes // _CELLS_SHARE
         self.replaced: dict[int, Any] | None = None
         """The bodies that `drop` has kept, by their `id`; None: it keeps none."""
         self.writes = 0
@@ -297,13 +297,14 @@ class Book:
         if (self.journal.touched or self._disk.is_pending) and self._disk.commit(self.journal.put_into):
             self.journal.committed()
         self._disk.recent.trim()
-        self.cache.trim(self._disk.recent.used)
+        self.cache.trim(self._disk.cells_bytes)
 
     def forget(self) -> None:
         """Clear the memory."""
         self.commit()
         self.cache.clear()
         self._disk.recent.clear()
+        self._disk.sparse.clear()
         self.fetcher.wanted.clear()
 
 

@@ -417,7 +417,7 @@ class RocksStore(Store):
     def figures(self) -> dict[str, object]:
         """As in `Store`."""
         own = {
-            "rocksdb_records_bytes": self._book.cache.used + self.disk.recent.used,
+            "rocksdb_records_bytes": self._book.cache.used + self.disk.cells_bytes,
             "rocksdb_records_fetched": self.fetcher.fetched,
         }
         return {**self.syncs.figures(self.disk.commits), **figures(self.disk), **own}
