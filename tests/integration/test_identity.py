@@ -45,6 +45,22 @@ def test_a_second_node_with_one_name_ends_and_the_others_go_on(
     assert cluster["node2"].info("dynomite")["state"] == "NORMAL"
 
 
+def test_seeds_are_refused_in_an_edit_that_replaces_a_node(make_cluster: MakeCluster) -> None:
+    sections: dict[str, dict[str, object]] = {"storage": {"engine": "rocksdb"}}
+    cluster = make_cluster(sections=sections)
+    node = cluster["node1"]
+    assert node.stop() == 0
+    cluster.configure({**sections, "cluster": {"name": "local", "seeds": []}})
+    file = cluster.directory / "cluster.toml"
+    file.write_text(file.read_text().replace('"node2"', '"heir"'))
+
+    node.start()
+
+    assert node.process is not None
+    assert node.process.wait(PATIENCE_S) == 2
+    assert "may have data that this node lacks (node2)" in node.log_text()
+
+
 def test_seeds_are_refused_while_a_deleted_majority_may_have_writes(make_cluster: MakeCluster) -> None:
     sections: dict[str, dict[str, object]] = {"storage": {"engine": "rocksdb"}}
     cluster = make_cluster(sections=sections)

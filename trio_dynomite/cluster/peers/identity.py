@@ -92,8 +92,10 @@ class Identity:
         Ask before the stored identity is replaced."""
         roster, stored = self.roster, self.roster.store.identity
         kept = _decode(stored) if stored and roster.members.is_open else {}
-        awaited = ", ".join(kept.get("awaited", ())) if kept.get("cluster") == self._cluster_name else ""
-        if not awaited or roster.settings.accepts_loss:
+        had_no_seeds = "awaited" in kept and kept["cluster"] == self._cluster_name
+        if not had_no_seeds or roster.settings.accepts_loss:
+            return ""
+        if not (awaited := ", ".join(kept["awaited"] or roster.members.replaced())):
             return ""
         return (
             f"nodes that were deleted from [[nodes]] may have data that this node lacks ({awaited}): start"

@@ -275,6 +275,15 @@ class Members:
         view, nodes = self.roster.own.view, self.roster.settings.without_seeds
         return View.of(nodes, view.partitioner) if nodes and self._lacks_members else view
 
+    def replaced(self) -> list[str]:
+        """The stored members that the file lacks, if it has new nodes instead. Ask before `begin`."""
+        if not (data := self.roster.store.members):
+            return []
+        owner, stored, _ = decode_members(data, self.roster.settings.cluster)
+        names = {one.name for one in stored}
+        has_new = owner == self.own.name and not names.issuperset(self.known)
+        return sorted(names - self.known.keys()) if has_new else []
+
     def _recall(self, owner: str, stored: list[Member], plan: bytes) -> None:
         self.plans.recall(plan, is_own=owner == self.own.name)
         self._digest = None
