@@ -111,3 +111,30 @@ def test_sort_after_watch_gets_uncached_keys_of_its_hash_tag() -> None:
     client(*[f"SET {{t}}object{number} x" for number in range(600)], "RPUSH {t}ids 0 1 2")
 
     assert client("WATCH {t}ids", "SORT_RO {t}ids BY nosort GET {t}object*") == [b"x"] * 3
+
+
+@pytest.mark.parametrize("is_at_primary", [True, False], ids=["here", "forwarded"])
+def test_sort_after_watch_needs_no_free_memory(is_at_primary: bool) -> None:
+    cluster = started([3])
+    primary = cluster.primary(b"t")
+    client = cluster.client(primary if is_at_primary else min(set(cluster.names) - {primary}))
+    client("RPUSH {t}ids 0", "SET {t}object0 x")
+    cluster.client(primary)("CONFIG SET maxmemory 1")
+
+    assert client("WATCH {t}ids", "SORT_RO {t}ids GET {t}object*") == [b"x"]
+    assert client("SORT {t}ids GET {t}object* STORE {t}sorted").startswith("OOM")
+
+
+def test_sort_after_watch_is_repeated_if_its_primary_dies() -> None:
+    cluster = started()
+    primary = cluster.primary(b"t")
+    client = cluster.client(min(set(cluster.names) - {primary}), QUORUM)
+    client("RPUSH {t}ids 0", "SET {t}object0 x", "WATCH {t}ids")
+    cluster.simulation.nodes[primary].pause()
+    replies = client.send("SORT_RO {t}ids GET {t}object*")
+    cluster.simulation.run_for(0.05)
+
+    cluster.simulation.crash(primary)
+    cluster.run_until(lambda: replies)
+
+    assert replies == [[b"x"]]

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.commands.row import Row
-from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, may_grow
+from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, needs_memory
 from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.data.record import is_live
 from trio_dynomite.protocol.calls import KeysRead
@@ -58,9 +58,9 @@ _SURCHARGE = 220
 
 def refusal_when_full(row: Row, args: list[bytes]) -> bytes | None:
     """Return the error for a write that needs memory."""
-    if row is TRANSACTION:
-        return _ABORTED if may_grow(args) else None
-    return _REFUSED if "denyoom" in row.flags else None
+    if not needs_memory(row, args):
+        return None
+    return _ABORTED if row is TRANSACTION else _REFUSED
 
 
 @define(eq=False)

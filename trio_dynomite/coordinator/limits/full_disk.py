@@ -25,7 +25,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     TRY,
     VERSIONS,
     inner_of,
-    may_grow,
+    needs_memory,
 )
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
@@ -184,7 +184,7 @@ class FullDisk:
         return error(f"MISCONF {self.roster.node.name} cannot write{why}; nothing was done")
 
     def _too_large(self, row: Row, args: list[bytes], shortage: str) -> bytes | None:
-        if not (may_grow(args) if row is TRANSACTION else "denyoom" in row.flags):
+        if not needs_memory(row, args):
             return None
         self.refused += 1
         text = f"OOM command not allowed: {self.roster.node.name}: {shortage}"

@@ -203,9 +203,14 @@ def note_passed(ks: Any, attempt: bytes) -> None:
 
 def for_primary(row: Row, args: list[bytes]) -> tuple[Row, list[bytes]]:
     """Return a read as a request that only its primary serves."""
-    if row.more_keys is not None and patterns(args) and len(sort_keys(args)) == 1:
+    if _stores_nothing(row, args):
         return TABLE[b"SORT"], [b"SORT", *args[1:]]  # in a wrapper, nothing would fetch its patterns' keys
     return AS, [AS.name.encode(), b"", *args]
+
+
+def _stores_nothing(row: Row, args: list[bytes]) -> bool:
+    """Whether a request is a SORT with patterns and without STORE, which may stand for a SORT_RO."""
+    return row.more_keys is not None and bool(patterns(args)) and len(sort_keys(args)) == 1
 
 
 def near(key: bytes, args: list[bytes]) -> list[bytes]:
@@ -251,6 +256,13 @@ def uses_of(requests: Iterable[list[bytes]], database: int = 0) -> Iterator[tupl
                 yield from [
                     (name_of(database, key) if database else key, use) for key, use in USES[row.name](args)
                 ]
+
+
+def needs_memory(row: Row, args: list[bytes]) -> bool:
+    """Whether a full node refuses this request."""
+    if row is TRANSACTION:
+        return may_grow(args)
+    return "denyoom" in row.flags and not _stores_nothing(row, args)
 
 
 def may_grow(args: list[bytes]) -> bool:
@@ -326,7 +338,7 @@ def only_reads(row: Row, args: list[bytes]) -> bool:
     while row is AS or row is IN:
         row, args = inner_of(args[1:])
     if row is not TRANSACTION:
-        return not row.write
+        return not row.write or _stores_nothing(row, args)
     commands = [entry for entry in _decode(args[1])[1] if isinstance(entry, list)]
     rows = [(INTERNAL.get(entry[0]) or find(entry), entry) for entry in commands]
     return all(one is None or only_reads(one, entry) for one, entry in rows)
