@@ -321,6 +321,38 @@ def test_replica_that_serves_without_the_deleted_majority_reports_it() -> None:
     assert not troubles(simulation, A)
 
 
+@pytest.mark.parametrize("is_seeded_later", [False, True])
+def test_added_racks_make_no_quorum_without_the_former_one_also_with_seeds(is_seeded_later: bool) -> None:
+    simulation = outvoted(Level.DC_QUORUM, new_racks=2)
+    edit(simulation, simulation.settings.nodes)
+    first = sorted(set(simulation.nodes) - {SECOND, THIRD})
+    if is_seeded_later:
+        start(simulation, *first)
+        simulation.run_for(5.0)
+        stop_all(simulation)
+    for node in simulation.nodes.values():
+        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=()))
+
+    start(simulation, *first)
+    simulation.run_for(5.0)
+
+    for name in first:
+        assert simulation.ask(name, Level.DC_QUORUM, b"GET", b"late").startswith(b"-")
+    start(simulation, SECOND, THIRD)
+    simulation.run_for(5.0)
+    assert {simulation.ask(name, Level.DC_QUORUM, b"GET", b"late") for name in first} == {VALUE}
+
+
+def test_accepted_loss_does_not_bring_deleted_nodes_back_with_seeds() -> None:
+    simulation = outvoted(Level.DC_QUORUM, new_racks=2)
+    node = simulation.nodes[A]
+    node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=()))
+
+    accept_loss(simulation, A)
+
+    assert not {SECOND, THIRD} & node.engine.roster.peers.keys()
+
+
 def test_new_majority_founds_no_cluster_while_the_older_nodes_start() -> None:
     simulation = Simulation(layout([1] * 5), seed=1)
     simulation.give_disks()

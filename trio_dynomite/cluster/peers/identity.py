@@ -80,7 +80,7 @@ class Identity:
             self.data = kept["data"] if is_own else self.run
         self._is_upgraded = kept.get("is_upgraded", store.is_restored)
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
-        roster.members.begin()
+        roster.members.begin(had_no_seeds="awaited" in kept)
         if self.run:
             roster.runs.begin({} if is_copy else kept, roster.turn.now_ms, is_own=is_own)
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
@@ -167,8 +167,10 @@ class Identity:
         """Accept the identity of a caller, and return the one for the answer."""
         self.join(claim.founders)
         self._note_history(peer, claim.history)
-        # With seeds, members stay in the ring until they are forgotten, which accepts a loss.
-        needs_ranges = not (report.has_all_data or self.roster.members.is_open)
+        # With seeds, members stay in the ring until they are forgotten, which accepts a loss. But a file can
+        # add replicas, which must wait for the former ones as this node does.
+        is_edited = not self.roster.members.is_open or bool(self.roster.holdings.former_ranges)
+        needs_ranges = is_edited and not report.has_all_data
         return self.claim(peer.node, report.ring if needs_ranges else None)
 
     def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refuse | None:

@@ -253,7 +253,7 @@ class Members:
 
     # Across restarts
 
-    def begin(self) -> None:
+    def begin(self, *, had_no_seeds: bool) -> None:
         """Read the members from the open store. Without seeds, the configuration replaces them."""
         is_first, self._has_begun = not self._has_begun, True
         store = self.roster.store
@@ -261,6 +261,9 @@ class Members:
         self._lacks_members = self.is_open and has_run and not store.members
         if self.is_open and store.members:
             owner, stored, plan = decode_members(store.members, self.roster.settings.cluster)
+            if had_no_seeds and self.roster.settings.accepts_loss:
+                # Nobody has noted the deleted ones as forgotten, so they would return to the ring.
+                stored = [one for one in stored if one.name in self.known]
             if is_first:
                 self._withhold_tokens(stored)
             self._recall(owner, stored, plan)

@@ -4,7 +4,8 @@ Any majority of a key's former replicas in one datacenter may have writes that n
 stores the former ones (`Holdings.former_ranges`) until it has read enough of them.
 
 * Those that have not restarted may still acknowledge writes. So the route has no quorum until a majority was
-  read in the new ring (`Edited`).
+  read in the new ring (`Edited`). That also holds with seeds, since a file can add nodes until the ring has a
+  plan.
 * A majority that was deleted from the list cannot be read. If writes use quorums, the node does not serve.
   Otherwise, and in memory, it serves and reports the risk: single connections may have used quorums. That
   lasts until they are listed again, or the loss is accepted.
@@ -67,14 +68,15 @@ class Edits:
 
     def begin(self) -> None:
         """Give the routes the former replicas that have become known."""
-        if not self._is_guarded:
-            return
         roster, holdings = self.roster, self.roster.holdings
+        has_plan = roster.members.plans.plan is not None
+        if has_plan or roster.settings.accepts_loss or not roster.store.capabilities.can_list:
+            return
         for former in sorted(holdings.former_ranges - self._begun):
             self._begun.add(former)
             for route, names in self._groups(former):
                 self._add(route, names)
-        if not (roster.has_served or holdings.former_ranges or holdings.former_ring):
+        if self._is_guarded and not (roster.has_served or holdings.former_ranges or holdings.former_ring):
             for peer in filter(self._has_other_list, roster.peers.values()):  # it may have had any key
                 for route in self.table.routes:
                     if route.is_replica and peer.node.datacenter == route.local:
