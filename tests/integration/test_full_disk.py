@@ -2,6 +2,7 @@
 
 import os
 import resource
+import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import suppress
@@ -38,13 +39,10 @@ def small_disk(tmp_path: Path) -> Iterator[Path]:
 def fill(place: Path, leave: int) -> Path:
     """Take all room but so many bytes."""
     filler = place / "filler"
-    stat = subprocess.run(
-        ["df", "--output=avail", "-B1", str(place)], capture_output=True, text=True, check=True
-    )
-    with filler.open("wb") as file:
-        left = int(stat.stdout.split()[1]) - leave
-        while left > 0:
-            left -= file.write(b"x" * min(left, 1 << 20))
+    with filler.open("wb", buffering=0) as file:
+        while (left := shutil.disk_usage(place).free - leave) > 0:
+            with suppress(OSError):  # the node has just taken some of it
+                file.write(b"x" * min(left, 1 << 20))
     return filler
 
 
