@@ -119,6 +119,23 @@ def test_both_protocols_and_a_pipeline(whole: LocalCluster, path: Path) -> None:
             assert all(reply is True for reply in replies[::3])
 
 
+def test_a_pipeline_mixes_own_and_forwarded_commands(whole: LocalCluster) -> None:
+    first, second, _ = whole
+    own, other = (f"{{{key_led_by(whole, node)}}}mixed" for node in (first, second))
+    with client(first) as connected:
+        pipeline = connected.pipeline(transaction=False).set(own, "a").set(other, "b").get(own).get(other)
+        assert pipeline.execute() == [True, True, b"a", b"b"]
+
+
+def test_sort_stores_nothing_from_keys_that_a_replica_may_lack(whole: LocalCluster) -> None:
+    node = whole["node1"]
+    assert node.command("RPUSH", "{sort}l", "a") == 1
+    assert node.command("SET", "{sort}:a", "1") == b"OK"
+    request = ("SORT", "{sort}l", "BY", "nosort", "GET", "{sort}:*")
+    assert node.command(*request) == [b"1"]
+    assert "CROSSSLOT" in str(node.command(*request, "STORE", "{sort}out"))
+
+
 def test_refused_commands_get_a_reason(whole: LocalCluster, path: Path) -> None:
     node = whole["node1"]
     for request, refusal in {

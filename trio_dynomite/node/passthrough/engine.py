@@ -16,6 +16,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import Waiter, nothing_done, outcome_unknown
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
+from trio_dynomite.commands.keys.sort_options import patterns
 from trio_dynomite.commands.memcached.rows import NAMES
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.all_keys import keyspace_commands
@@ -146,6 +147,9 @@ class PassthroughEngine(Engine):
             return _SCRIPTS
         if row.blocking is not None and (row.name not in _MAY_WAIT or b"BLOCK" in map(bytes.upper, args)):
             return _BLOCKS
+        stores_sorted = row.more_keys is not None and len(row.keys(args)) > 1
+        if stores_sorted and patterns(args) and len(self.table.routes) > 1:
+            return CROSS_SLOT  # a replica that lacks a pattern's key would store another list
         return CROSS_SLOT if reads_more_keys(self, row, args) else None
 
     def _are_here(self, row: Row, routes: list[Route], caller: Caller) -> bool:

@@ -77,11 +77,12 @@ class Group(Place):
         replicated: Sequence[Replicated],
         requests: int,
     ) -> None:
-        # Written out because it runs for every request: only the fields that a group needs.
+        # Written out because it runs for every request. The queue may read any field of a place.
         self.client, self.engine, self.size, self.replicated = client, engine, size, replicated
         self.flushes = engine.passthrough.flushes
-        self.reply = self.batch = None
-        self.is_blocked = self.is_unheard = False
+        self.reply = self.batch = self.reading = self.then = self.messages = None
+        self.is_blocked = self.is_unheard = self.writes = False
+        self.session, self.need, self.failure, self.rows = client, 0, b"", ()
         self.promised, self.requests, self.asked_s = _NONE, requests, engine.turn.mono_s
 
     def replied_one(self, reply: Any) -> None:

@@ -1,12 +1,15 @@
 """Outcomes: what other servers run is what came of a write, and not what chance made of it."""
 
 from collections.abc import Sequence
+from unittest.mock import Mock
 
 import hiredis
 import pytest
+from attrs import fields
 
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.node.passthrough.outcomes import builds, outcome, probe
+from trio_dynomite.node.passthrough.session import Group
 
 
 def told(
@@ -86,3 +89,10 @@ def test_a_write_that_builds_is_run_where_the_same_keys_are() -> None:
 def test_a_sort_that_stores_nothing_is_not_replicated() -> None:
     assert told("SORT k", b"*0\r\n", [b"k"], [b":0\r\n"]) is None
     assert told("SORT k STORE d", b":0\r\n") == [b"SORT", b"k", b"STORE", b"d"]
+
+
+def test_a_group_has_all_fields_of_a_place() -> None:
+    """Its constructor is written by hand."""
+    group = Group(Mock(), Mock(), 0, (), 1)
+
+    assert [one.name for one in fields(Group) if not hasattr(group, one.name)] == []
