@@ -343,6 +343,30 @@ def test_added_racks_make_no_quorum_without_the_former_one_also_with_seeds(is_se
     assert {simulation.ask(name, Level.DC_QUORUM, b"GET", b"late") for name in first} == {VALUE}
 
 
+@pytest.mark.parametrize("when", ["together", "later", "before a restart"])
+def test_racks_that_only_their_own_file_adds_wait_for_the_former_quorum(when: str) -> None:
+    simulation = outvoted(Level.DC_QUORUM, new_racks=2)
+    nodes, added = simulation.settings.nodes, sorted(set(simulation.nodes) - {A, SECOND, THIRD})
+    for name, node in simulation.nodes.items():
+        cluster = evolve(node.settings.cluster, seeds=())
+        node.settings = evolve(node.settings, cluster=cluster, nodes=nodes if name in added else nodes[:3])
+    start(simulation, A)
+    simulation.run_for(0.0 if when == "together" else 5.0)
+
+    start(simulation, *added)
+    simulation.run_for(8.0)
+    if when == "before a restart":
+        simulation.crash(A)
+        start(simulation, A)
+        simulation.run_for(8.0)
+
+    for name in (A, *added):
+        assert simulation.ask(name, Level.DC_QUORUM, b"GET", b"late").startswith(b"-")
+    start(simulation, SECOND, THIRD)
+    simulation.run_for(5.0)
+    assert {simulation.ask(name, Level.DC_QUORUM, b"GET", b"late") for name in (A, *added)} == {VALUE}
+
+
 def test_accepted_loss_does_not_bring_deleted_nodes_back_with_seeds() -> None:
     simulation = outvoted(Level.DC_QUORUM, new_racks=2)
     node = simulation.nodes[A]

@@ -599,6 +599,7 @@ class Engine:
                 roster.peers[node.name].node = node
         roster.neighbours.members_changed()
         view = self._view(nodes, self.table.view.epoch + 1)
+        self.edits.before_ring(view)
         self._set_table(make_routes(view, self.node, roster.peers, self.keyspace, self._before(nodes)))
         changes = {"joined": [peer.name for peer in joined], "left": [peer.name for peer in left]}
         self.log("ring.adopted", epoch=view.epoch, members=len(nodes), ring=f"{view.ring:x}", **changes)

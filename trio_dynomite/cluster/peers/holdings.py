@@ -62,7 +62,7 @@ class Holdings:
     unlisted: dict[str, set[str]] = field(factory=dict)
     """For some of them, their primaries that are not in this node's `[[nodes]]`."""
     former_ring: View | None = None
-    """`ring` at the start."""
+    """`ring` at the start; with seeds, before owners were last added."""
     former_ranges: set[FormerRange] = field(factory=set)
     """The ranges of former rings that peers or the data remember, until their replicas were read."""
     unread: list[str] = field(factory=list)

@@ -21,7 +21,7 @@ from attrs import define, field
 from trio_dynomite.coordinator.routing.levels import quorum
 from trio_dynomite.coordinator.routing.transition import Former
 from trio_dynomite.protocol.frames import Ability
-from trio_dynomite.topology.view import Placement
+from trio_dynomite.topology.view import Placement, View
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.holdings import FormerRange
@@ -66,11 +66,29 @@ class Edits:
             roster.members.is_open or roster.settings.accepts_loss
         )
 
+    @property
+    def _waits_for_formers(self) -> bool:
+        roster = self.roster
+        has_plan = roster.members.plans.plan is not None
+        return roster.store.capabilities.can_list and not (has_plan or roster.settings.accepts_loss)
+
+    def before_ring(self, view: View) -> None:
+        """Store the former ranges if `view` adds owners. With seeds, another node's file can do that."""
+        roster, holdings = self.roster, self.roster.holdings
+        if not roster.has_served:
+            self._begun.clear()  # its new routes inherit nothing
+        if holdings.ring is None or not self._waits_for_formers or not roster.identity.is_durable:
+            return
+        before = {name for part in holdings.ring.ranges for name in part.placement.all}
+        if not all(before.issuperset(part.placement.all) for part in view.ranges):
+            holdings.former_ring = holdings.ring
+            holdings.former_ranges.update(holdings.ranges_before(view.ring))
+            roster.identity.keep()
+
     def begin(self) -> None:
         """Give the routes the former replicas that have become known."""
         roster, holdings = self.roster, self.roster.holdings
-        has_plan = roster.members.plans.plan is not None
-        if has_plan or roster.settings.accepts_loss or not roster.store.capabilities.can_list:
+        if not self._waits_for_formers:
             return
         for former in sorted(holdings.former_ranges - self._begun):
             self._begun.add(former)
@@ -96,9 +114,8 @@ class Edits:
         return (peer.is_open and not peer.has_same_ring) or self.roster.members.is_unknown_to(peer)
 
     def _add(self, route: Route, names: tuple[str, ...]) -> None:
-        placement = Placement(((route.local, names),))
-        is_known = any([former.placement == placement for former in route.formers])
-        if set(names) != set(route.local_names) and not is_known:
+        if set(names) not in [set(route.local_names), *[set(former.names) for former in route.formers]]:
+            placement = Placement(((route.local, names),))
             route.formers += (Edited(placement, route.local, self.roster.node.name, self.roster.peers),)
 
     def awaited(self) -> list[str]:
