@@ -11,7 +11,7 @@ import pytest
 
 from tests.engines import MAKERS, MakeStore
 from tests.search import TIMES
-from tests.servers import HoldPorts
+from tests.servers import SHARED, HoldPorts
 from trio_dynomite.testing.local import held_ports
 from trio_dynomite.testing.storms.small_ring import small_ring
 
@@ -72,6 +72,12 @@ def pytest_collection_finish() -> None:
     gc.freeze()
     gc.set_threshold(200_000, 4, 4)
     gc.enable()
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_sessionfinish() -> None:
+    """A worker that is slow to exit is killed, and its servers would stay."""
+    SHARED.close()
 
 
 @pytest.fixture

@@ -67,13 +67,16 @@ def started(kind: str, folder: Path, *options: str) -> Iterator[str]:
             server.terminate()
 
 
+SHARED = ExitStack()
+"""Ends the shared servers."""
+atexit.register(SHARED.close)
+
+
 @cache
 def shared(kind: str) -> str:
     """The socket of a server that ends with this process."""
-    ends = ExitStack()
-    atexit.register(ends.close)
-    folder = ends.enter_context(tempfile.TemporaryDirectory(prefix="trio-dynomite-"))
-    return ends.enter_context(started(kind, Path(folder)))
+    folder = SHARED.enter_context(tempfile.TemporaryDirectory(prefix="trio-dynomite-"))
+    return SHARED.enter_context(started(kind, Path(folder)))
 
 
 def connected(path: str) -> socket.socket:
