@@ -127,6 +127,21 @@ def test_a_pipeline_mixes_own_and_forwarded_commands(whole: LocalCluster) -> Non
         assert pipeline.execute() == [True, True, b"a", b"b"]
 
 
+def test_requests_that_arrive_apart_during_a_pause_all_run(make_cluster: MakeCluster, tmp_path: Path) -> None:
+    cluster = plain(make_cluster, tmp_path)
+    node = cluster["node1"]
+    key = key_led_by(cluster, node)
+    with client(node) as other:
+        connection = other.connection_pool.get_connection()
+        assert other.client_pause(600_000, all=False)
+        connection.send_command("SET", key, "a")
+        wait_until(lambda: other.info("clients")["blocked_clients"] == 1, "the write waits")
+        connection.send_command("GET", key)
+        assert other.ping()  # a turn passes, in which the node reads that
+        assert other.client_unpause()
+        assert [connection.read_response(), connection.read_response()] == [b"OK", b"a"]
+
+
 def test_sort_stores_nothing_from_keys_that_a_replica_may_lack(whole: LocalCluster) -> None:
     node = whole["node1"]
     assert node.command("RPUSH", "{sort}l", "a") == 1
@@ -134,6 +149,26 @@ def test_sort_stores_nothing_from_keys_that_a_replica_may_lack(whole: LocalClust
     request = ("SORT", "{sort}l", "BY", "nosort", "GET", "{sort}:*")
     assert node.command(*request) == [b"1"]
     assert "CROSSSLOT" in str(node.command(*request, "STORE", "{sort}out"))
+
+
+def test_a_write_of_many_elements_reaches_every_server(whole: LocalCluster, path: Path) -> None:
+    numbers = [str(number) for number in range(20_000)]
+    assert whole["node1"].command("RPUSH", "many:l", *numbers) == 20_000
+    assert whole["node1"].command("ZADD", "many:z", "NX", *numbers) == 10_000
+
+    def sizes() -> set[tuple[int, int]]:
+        return {
+            (server_says(node, path, "LLEN", "many:l"), server_says(node, path, "ZCARD", "many:z"))
+            for node in whole
+        }
+
+    wait_until(lambda: sizes() == {(20_000, 10_000)}, "every server has all elements")
+
+
+def test_a_stream_may_be_named_block(whole: LocalCluster) -> None:
+    node = whole["node1"]
+    assert node.command("XREAD", "STREAMS", "block", "0") is None
+    assert "do not work" in str(node.command("XREAD", "BLOCK", "0", "STREAMS", "block", "0"))
 
 
 def test_refused_commands_get_a_reason(whole: LocalCluster, path: Path) -> None:

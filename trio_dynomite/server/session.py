@@ -187,7 +187,7 @@ class Session(Paced):
         if mistake is not None and not self.is_closing:
             if isinstance(mistake, TooMuchInputError):
                 self.server.statistics.too_much_input += 1
-                self.reader = RequestReader(self.reader.limits)
+                self.reader = type(self).new_reader(self.reader.limits)
             else:
                 self.server.statistics.protocol_errors += 1
             if isinstance(mistake, ForeignProtocolError):

@@ -27,8 +27,9 @@ from trio_dynomite.coordinator.requests.request import made
 from trio_dynomite.coordinator.routing.routes import VERIFIED
 from trio_dynomite.data.effect import REQUEST
 from trio_dynomite.data.stamp import NODE_BITS
+from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
-from trio_dynomite.node.passthrough.outcomes import builds, outcome, probe
+from trio_dynomite.node.passthrough.outcomes import builds, outcome, pieces, probe
 from trio_dynomite.node.passthrough.store import ERRORS, PassthroughStore
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.contract import SLOTS
@@ -69,6 +70,7 @@ pack = hiredis.pack_command
 _NO_LEVEL = error("ERR a plain cache (redis.stamps) reads at DC_ONE, and writes at DC_ONE or DC_QUORUM")
 _MAY_WAIT = ("xread", "xreadgroup")
 """Commands that wait only if an argument says so."""
+_EXISTS = (b":1\r\n",)
 _NO_KEYS = error("ERR syntax error")
 _BLOCKS = error("ERR commands that wait for a key do not work in a plain cache (redis.stamps)")
 _NO_MEMCACHED = error("ERR memcached's clients do not work with a plain cache (redis.stamps)")
@@ -145,8 +147,11 @@ class PassthroughEngine(Engine):
     def _refusal(self, row: Row, args: list[bytes]) -> bytes | None:
         if row.name.startswith(("eval", "fcall")):
             return _SCRIPTS
-        if row.blocking is not None and (row.name not in _MAY_WAIT or b"BLOCK" in map(bytes.upper, args)):
-            return _BLOCKS
+        try:
+            if row.blocking is not None and (row.name not in _MAY_WAIT or row.blocking(args) >= 0):
+                return _BLOCKS
+        except CommandError as mistake:
+            return error(str(mistake))
         stores_sorted = row.more_keys is not None and len(row.keys(args)) > 1
         if stores_sorted and patterns(args) and len(self.table.routes) > 1:
             return CROSS_SLOT  # a replica that lacks a pattern's key would store another list
@@ -227,16 +232,18 @@ class PassthroughEngine(Engine):
         found: Sequence[bytes],
     ) -> None:
         """Send the other replicas what our server has run, if it had any effect."""
-        request = outcome(row, args, reply, keys, found)
-        if request is None:
-            return
-        route = self._now(route, row, args)
-        effects = route.batch.effects
-        if not effects:
-            self.sender.dirty.append(route)
-        key = args[row.first] if row.first else row.keys(args)[0]
-        clock = self.keyspace.clock.next() >> NODE_BITS
-        effects += (REQUEST, self.passthrough.slot_of(key), key, clock, request, 0)
+        for piece in pieces(row, args):
+            request = outcome(row, piece, reply, keys, found)
+            if request is None:
+                return
+            route = self._now(route, row, args)
+            effects = route.batch.effects
+            if not effects:
+                self.sender.dirty.append(route)
+            key = args[row.first] if row.first else row.keys(args)[0]
+            clock = self.keyspace.clock.next() >> NODE_BITS
+            effects += (REQUEST, self.passthrough.slot_of(key), key, clock, request, 0)
+            found = _EXISTS  # the next piece builds on this one
 
     def _now(self, route: Route, row: Row, args: list[bytes]) -> Route:
         """Return the current route, in case the ring has changed since the request was sent."""

@@ -31,8 +31,18 @@ _AS_IT_IS = frozenset(
 """Commands that make no key, or replace it completely."""
 _SET_OPTIONS = frozenset([b"EX", b"PX", b"EXAT", b"PXAT", b"GET"])
 _MAY_STORE, _STORES = ("sort", "georadius", "georadiusbymember"), (b"STORE", b"STOREDIST")
-_NO_ID, _NULL = b"*", (b"$-1\r\n", b"_\r\n", b"*-1\r\n")
-_ID_AT_LEAST = 2
+_NULL = (b"$-1\r\n", b"_\r\n", b"*-1\r\n")
+_OPTIONS_AT = 2
+_XADD_OPTIONS = {
+    **dict.fromkeys([b"NOMKSTREAM", b"KEEPREF", b"DELREF", b"ACKED"], 1),
+    **dict.fromkeys([b"MAXLEN", b"MINID", b"LIMIT", b"IDMPAUTO"], 2),
+    b"IDMP": 3,
+}
+"""How many words each takes. The first other word is the id, which has many spellings."""
+_ADDS = ("lpush", "rpush", "sadd", "pfadd", "hset", "hmset", "zadd", "geoadd")
+_ADD_OPTIONS = (b"NX", b"XX", b"GT", b"LT", b"CH")
+_LUA_WORDS = 7_800
+"""Below the 8000 of Lua's `unpack`, and a whole number of pairs and triples."""
 _VALUE_AT = 3
 _ABSENT = b":0\r\n"
 pack = hiredis.pack_command
@@ -43,6 +53,16 @@ def builds(row: Row, args: list[bytes]) -> bool:
     if row.name == "set":
         return not all([word.upper() in _SET_OPTIONS or word.isdigit() for word in args[_VALUE_AT:]])
     return row.name not in _AS_IT_IS
+
+
+def pieces(row: Row, args: list[bytes]) -> list[list[bytes]]:
+    """Return a write as several if it adds more elements than Lua can pass to one command on a replica."""
+    if len(args) <= _LUA_WORDS or row.name not in _ADDS:
+        return [args]
+    at = _OPTIONS_AT
+    while row.name in ("zadd", "geoadd") and args[at].upper() in _ADD_OPTIONS:
+        at += 1
+    return [args[:at] + args[start : start + _LUA_WORDS] for start in range(at, len(args), _LUA_WORDS)]
 
 
 def probe(keys: Sequence[bytes]) -> bytes:
@@ -87,19 +107,10 @@ def _after_spop(key: bytes, reply: bytes) -> Sequence[bytes] | None:
 def _after_xadd(args: list[bytes], reply: bytes) -> Sequence[bytes] | None:
     if reply in _NULL:  # NOMKSTREAM
         return None
-    at = next(at for at in range(_ID_AT_LEAST, len(args)) if _chooses_id(args[at]) or _is_id(args, at))
+    at = _OPTIONS_AT
+    while words := _XADD_OPTIONS.get(args[at].partition(b"\0")[0].upper()):  # Redis compares up to a NUL
+        at += words + (words > 1 and args[at + 1].partition(b"\0")[0] in (b"~", b"="))
     return (*args[:at], _value(reply), *args[at + 1 :])
-
-
-def _chooses_id(word: bytes) -> bool:
-    return word == _NO_ID or (word.endswith(b"-*") and word[:-2].isdigit())
-
-
-def _is_id(args: list[bytes], at: int) -> bool:
-    """Whether this is the id that the client chose. Earlier numbers belong to MAXLEN, MINID and LIMIT."""
-    before = args[at - 1].upper()
-    is_threshold = before in (b"MAXLEN", b"MINID", b"LIMIT", b"~", b"=")
-    return args[at][:1].isdigit() and not (is_threshold and at > _ID_AT_LEAST)
 
 
 def _value(reply: bytes) -> Any:

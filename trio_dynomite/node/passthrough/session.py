@@ -183,18 +183,17 @@ class PassthroughSession(Session):
         self.commands += 1
         server.statistics.commands += 1
         server.statistics.tallies.of(row.name).calls += 1
-        whole = self.reader.take_whole()  # type: ignore[attr-defined]
+        whole = self.reader.take_whole([args])  # type: ignore[attr-defined]
         self._pass_on(whole or bytes(pack(tuple(args))), 1, replicated)  # type: ignore[arg-type]
         return True
 
     def _run(self, commands: list[list[bytes]]) -> None:
         reader = self.reader
         assert isinstance(reader, WholeReader)
+        whole = reader.take_whole(commands)
         if not self._may_pass:
-            reader.whole = b""
             Session._run(self, commands)
             return
-        whole = reader.take_whole()
         replicated: list[Replicated] = []
         count = self._count_ours(commands, replicated)
         if count:

@@ -21,6 +21,8 @@ class WholeReader(RequestReader):
 
     whole: bytes = b""
     """The bytes of the last read, if they are complete requests that may be sent unchanged."""
+    _requests: list[list[bytes]] | None = None
+    """Those in `whole`."""
 
     def feed(self, data: bytes) -> list[list[bytes]]:
         """Return the requests in `data`, as `RequestReader` does."""
@@ -29,13 +31,17 @@ class WholeReader(RequestReader):
             return RequestReader.feed(self, data)
         self._wanted = self._announced = 0
         self.whole = data
-        return self._quick(data, [])
+        self._requests = requests = self._quick(data, [])
+        return requests
 
     def _careful(self, data: bytes, start: int, commands: list[list[bytes]]) -> list[list[bytes]]:
         self.whole = b""
         return RequestReader._careful(self, data, start, commands)
 
-    def take_whole(self) -> bytes:
-        """Return the bytes of the last read once, if they may be sent unchanged."""
-        whole, self.whole = self.whole, b""
+    def take_whole(self, requests: list[list[bytes]]) -> bytes:
+        """Return the bytes of the last read once, if they are just these requests and may be sent unchanged.
+
+        Requests that were delayed can be of several reads."""
+        whole = self.whole if requests == self._requests else b""
+        self.whole, self._requests = b"", None
         return b"" if find_odd(whole) is not None else whole

@@ -36,7 +36,7 @@ def test_deterministic_command_is_replicated_unchanged(request_: str) -> None:
 @pytest.mark.parametrize(
     "options", ["", "NOMKSTREAM ", "MAXLEN 10 ", "MINID = 5-0 ", "MAXLEN ~ 10 LIMIT 100 "]
 )
-@pytest.mark.parametrize("id_", ["*", "9-*"])
+@pytest.mark.parametrize("id_", ["*", "9-*", "+9-*", "+9-4"])
 def test_a_stream_entry_gets_the_id_that_was_chosen(options: str, id_: str) -> None:
     wanted = f"XADD s {options}9-4 f *".encode().split()
     assert told(f"XADD s {options}{id_} f *", b"$3\r\n9-4\r\n") == wanted

@@ -14,16 +14,21 @@ SET = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n"
 
 def taken(*pieces: bytes) -> bytes:
     reader = WholeReader(Limits())
-    for piece in pieces:
-        reader.feed(piece)
-    return reader.take_whole()
+    requests = [reader.feed(piece) for piece in pieces]
+    return reader.take_whole(requests[-1])
 
 
 def test_whole_requests_pass_once() -> None:
     reader = WholeReader(Limits())
-    assert reader.feed(SET * 3) == [[b"SET", b"k", b"v"]] * 3
-    assert reader.take_whole() == SET * 3
-    assert reader.take_whole() == b""
+    requests = reader.feed(SET * 3)
+    assert requests == [[b"SET", b"k", b"v"]] * 3
+    assert reader.take_whole(requests) == SET * 3
+    assert reader.take_whole(requests) == b""
+
+
+def test_the_last_read_does_not_stand_for_requests_of_several() -> None:
+    reader = WholeReader(Limits())
+    assert reader.take_whole(reader.feed(SET) + reader.feed(SET)) == b""
 
 
 def test_parts_of_requests_do_not() -> None:
@@ -62,4 +67,4 @@ def test_passed_bytes_equal_the_parsed_requests(commands: list[list[bytes]]) -> 
     )
     reader = WholeReader(Limits())
     assert reader.feed(data) == RequestReader(Limits()).feed(data) == commands
-    assert reader.take_whole() in (data, b"")
+    assert reader.take_whole(commands) in (data, b"")
