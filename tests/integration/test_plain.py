@@ -174,6 +174,7 @@ def test_a_stream_may_be_named_block(whole: LocalCluster) -> None:
 def test_refused_commands_get_a_reason(whole: LocalCluster, path: Path) -> None:
     node = whole["node1"]
     for request, refusal in {
+        ("DEBUG", "OBJECT", "a"): "needs a transaction",
         ("MULTI",): "MULTI does not work in a plain cache",
         ("WATCH", "k"): "WATCH does not work in a plain cache",
         ("EVAL", "return 1", "0"): "scripts do not work in a plain cache",

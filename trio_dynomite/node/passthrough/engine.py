@@ -74,6 +74,7 @@ _EXISTS = (b":1\r\n",)
 _NO_KEYS = error("ERR syntax error")
 _BLOCKS = error("ERR commands that wait for a key do not work in a plain cache (redis.stamps)")
 _NO_MEMCACHED = error("ERR memcached's clients do not work with a plain cache (redis.stamps)")
+_NO_TRANSACTIONS = error("ERR this needs a transaction, which does not work in a plain cache (redis.stamps)")
 _SCRIPTS = error("ERR scripts do not work in a plain cache (redis.stamps)")
 
 
@@ -143,6 +144,10 @@ class PassthroughEngine(Engine):
         if len(routes) == 1 or self._are_here(row, routes, caller):
             return self.submit_to(routes[0], row, args, caller)
         return CROSS_SLOT if row.spread is Spread.KEY else scatter.submit(self, row, args, caller)
+
+    def submit_joint(self, row: Row, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
+        """Refuse what the node would run as a transaction, such as DEBUG OBJECT."""
+        return _NO_TRANSACTIONS
 
     def _refusal(self, row: Row, args: list[bytes]) -> bytes | None:
         if row.name.startswith(("eval", "fcall")):
