@@ -4,7 +4,6 @@ from functools import partial
 
 from tests.fuzz.spoiling import fuzz
 from tests.fuzz.streams import find_the_same
-from trio_dynomite.node.passthrough.whole_requests import WholeReader
 from trio_dynomite.protocol import memcached
 from trio_dynomite.protocol.requests import Limits, RequestReader
 
@@ -34,7 +33,7 @@ def careful_reader() -> RequestReader:
 
 
 def test_requests_of_redis() -> None:
-    makers = (careful_reader, partial(RequestReader, Limits()), partial(WholeReader, Limits()))
+    makers = (careful_reader, partial(RequestReader, Limits()))
     fuzz(lambda data: find_the_same(data, *makers), [ARRAYS, OTHER_STRINGS, INLINE])
 
 

@@ -1,5 +1,6 @@
 """A plain cache: what passes through, what is refused, and what is lost, as the docs promise."""
 
+import socket
 from collections.abc import Iterator
 from pathlib import Path
 from shutil import which
@@ -14,7 +15,7 @@ from tests.integration.conftest import MakeCluster
 from tests.integration.storage_servers import facts, kill_server, wait_replaced
 from trio_dynomite.cli.launch import exits
 from trio_dynomite.node.passthrough.store import MARK
-from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, Sections, wait_until
+from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, LocalNode, Sections, wait_until
 
 pytestmark = [
     pytest.mark.integration,
@@ -163,6 +164,24 @@ def test_a_write_of_many_elements_reaches_every_server(whole: LocalCluster, path
         }
 
     wait_until(lambda: sizes() == {(20_000, 10_000)}, "every server has all elements")
+
+
+def test_a_key_may_look_like_one_of_another_database(whole: LocalCluster) -> None:
+    key = b"\xff{db1}a"
+    for node in whole:
+        with client(node) as connected:
+            assert connected.set(key, node.name)
+            assert [connected.get(key)] == connected.mget(key) == [node.name.encode()]
+
+
+def test_a_malformed_request_does_not_reach_the_server(whole: LocalCluster) -> None:
+    node = whole["node1"]
+    key = key_led_by(whole, node)
+    assert node.command("SET", key, "kept") == b"OK"
+    with socket.create_connection((HOST, node.port)) as wire:
+        wire.sendall(b"*2\r\n$3\r\nGET\r\n$1\r\na\n\n")
+        assert wire.recv(100)
+    assert node.command("GET", key) == b"kept"
 
 
 def test_a_stream_may_be_named_block(whole: LocalCluster) -> None:

@@ -16,7 +16,6 @@ PURE_PARTS = {
 PURE_MODULES = {
     *("cli.launch.backoff", "cli.launch.exits", "cli.launch.welcome", "engine_factory"),
     *("node.passthrough.engine", "node.passthrough.outcomes", "node.passthrough.store"),
-    "node.passthrough.whole_requests",
 }
 NOT_PURE = {
     "cluster.hints.folder": "the files of hints",

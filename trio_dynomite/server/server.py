@@ -18,7 +18,7 @@ from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.pipe import Pipe
-from trio_dynomite.protocol.requests import Limits
+from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server import permission
 from trio_dynomite.server.answers.answer import is_cluster
 from trio_dynomite.server.answers.cluster.shards import alive, replicas_of
@@ -194,7 +194,7 @@ class Server:
             self.new_id(),
             address,
             local_address,
-            self.session_kind.new_reader(self.limits),
+            RequestReader(self.limits),
             self.read_level,
             self.write_level,
         )

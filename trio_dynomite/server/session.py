@@ -10,7 +10,7 @@ import re
 from collections import Counter
 from collections.abc import Callable
 from time import perf_counter
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
@@ -95,9 +95,6 @@ class Session(Paced):
     """It is connected with TLS."""
     skipping: Skipping | None = field(default=None, init=False)
     """Set in the mode SKIPPING."""
-
-    new_reader: ClassVar[Callable[[Limits], RequestReader]] = RequestReader
-    """Makes what reads its requests."""
 
     def select(self, database: int) -> None:
         """From now on its commands run in `database`."""
@@ -187,7 +184,7 @@ class Session(Paced):
         if mistake is not None and not self.is_closing:
             if isinstance(mistake, TooMuchInputError):
                 self.server.statistics.too_much_input += 1
-                self.reader = type(self).new_reader(self.reader.limits)
+                self.reader = RequestReader(self.reader.limits)
             else:
                 self.server.statistics.protocol_errors += 1
             if isinstance(mistake, ForeignProtocolError):

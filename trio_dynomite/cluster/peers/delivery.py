@@ -8,7 +8,7 @@ is compared by anti-entropy first.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from attrs import define
@@ -90,6 +90,15 @@ class Delivery:
             self.deliver(peer)
 
         self.roster.coordinator.hold_keys(keys, send, again)
+
+    def send_ahead(self, keys: Sequence[bytes]) -> None:
+        """Send the hints for these keys now, before a request that reads them. They stay in their queues."""
+        roster = self.roster
+        for peer in roster.peers.values():
+            if peer.hints and peer.is_open and (missed := [key for key in keys if key in peer.hints]):
+                assert peer.link is not None
+                effects = as_partial(roster.replica.records_of(missed))
+                self._send(peer.link, roster.node.id, effects, Batch(is_hinted=True))
 
     def pass_on(self, sender: Peer, key: bytes) -> None:
         """Offer a record to this datacenter's other replicas, if its delta came from another datacenter.

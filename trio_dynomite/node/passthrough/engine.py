@@ -33,6 +33,7 @@ from trio_dynomite.node.passthrough.outcomes import builds, outcome, pieces, pro
 from trio_dynomite.node.passthrough.store import ERRORS, PassthroughStore
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.servers.handshake import packed
 from trio_dynomite.storage.servers.pipe import LOST
 
 if TYPE_CHECKING:
@@ -71,6 +72,7 @@ _NO_LEVEL = error("ERR a plain cache (redis.stamps) reads at DC_ONE, and writes 
 _MAY_WAIT = ("xread", "xreadgroup")
 """Commands that wait only if an argument says so."""
 _EXISTS = (b":1\r\n",)
+_NOTHING = packed("EXISTS", "")
 _NO_KEYS = error("ERR syntax error")
 _BLOCKS = error("ERR commands that wait for a key do not work in a plain cache (redis.stamps)")
 _NO_MEMCACHED = error("ERR memcached's clients do not work with a plain cache (redis.stamps)")
@@ -237,6 +239,8 @@ class PassthroughEngine(Engine):
         found: Sequence[bytes],
     ) -> None:
         """Send the other replicas what our server has run, if it had any effect."""
+        if len(keys) > 1:  # else a replica could copy an old value to a key that has no hint
+            self.roster.delivery.send_ahead(keys)
         for piece in pieces(row, args):
             request = outcome(row, piece, reply, keys, found)
             if request is None:
@@ -245,9 +249,11 @@ class PassthroughEngine(Engine):
             effects = route.batch.effects
             if not effects:
                 self.sender.dirty.append(route)
-            key = args[row.first] if row.first else row.keys(args)[0]
-            clock = self.keyspace.clock.next() >> NODE_BITS
-            effects += (REQUEST, self.passthrough.slot_of(key), key, clock, request, 0)
+            # A hint has only the key of its effect, so each further key gets an effect that does nothing.
+            for key in (args[row.first],) if row.has_one_key else row.keys(args):
+                clock = self.keyspace.clock.next() >> NODE_BITS
+                effects += (REQUEST, self.passthrough.slot_of(key), key, clock, request, 0)
+                request = _NOTHING
             found = _EXISTS  # the next piece builds on this one
 
     def _now(self, route: Route, row: Row, args: list[bytes]) -> Route:

@@ -1,25 +1,24 @@
 """A client's session in the mode without timestamps: requests that arrive together go to the server together.
 
-If this node's server may run all commands of one read, their bytes are sent unchanged, and the replies are
-returned in one piece. Other commands are handled as in any session.
+If this node's server may run all commands of one read, they are sent in one piece, and so are the
+replies. Other commands are handled as in any session.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
 
 import hiredis
 from attrs import define, field
 
 from trio_dynomite.commands.row import OTHER_WRITE, Row
 from trio_dynomite.commands.table import QUICK
+from trio_dynomite.data.databases import MARK
 from trio_dynomite.node.passthrough.engine import PassthroughEngine
 from trio_dynomite.node.passthrough.outcomes import builds, probe
 from trio_dynomite.node.passthrough.store import ERRORS
-from trio_dynomite.node.passthrough.whole_requests import WholeReader
 from trio_dynomite.protocol.replies import error
-from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server.outbox import Place
 from trio_dynomite.server.paced import QUEUE_MAX
 from trio_dynomite.server.session import Session
@@ -144,8 +143,6 @@ class Group(Place):
 class PassthroughSession(Session):
     """A client's session in this mode."""
 
-    new_reader: ClassVar[Callable[[Limits], RequestReader]] = WholeReader
-
     def execute(self, row: Row, args: list[bytes]) -> bytes | None:
         """Run a command, unless this mode does not support it."""
         if row.name in _REFUSED:
@@ -169,6 +166,8 @@ class PassthroughSession(Session):
         row, server = QUICK.get(args[0]), self.server
         if row is None or not ((size := len(args)) == row.fixed_arity or size >= row.least_arity):
             return False
+        if args[row.first] >= MARK:  # the key may need another name
+            return False
         route = server.engine.table.locate(args[row.first])
         replicated: Sequence[Replicated] = ()
         if row.write:
@@ -183,23 +182,17 @@ class PassthroughSession(Session):
         self.commands += 1
         server.statistics.commands += 1
         server.statistics.tallies.of(row.name).calls += 1
-        whole = self.reader.take_whole([args])  # type: ignore[attr-defined]
-        self._pass_on(whole or bytes(pack(tuple(args))), 1, replicated)  # type: ignore[arg-type]
+        self._pass_on(pack(tuple(args)), 1, replicated)  # type: ignore[arg-type]
         return True
 
     def _run(self, commands: list[list[bytes]]) -> None:
-        reader = self.reader
-        assert isinstance(reader, WholeReader)
-        whole = reader.take_whole(commands)
         if not self._may_pass:
             Session._run(self, commands)
             return
         replicated: list[Replicated] = []
         count = self._count_ours(commands, replicated)
         if count:
-            if not whole or count < len(commands) or any([each.keys for each in replicated]):
-                whole = _encoded(commands[:count], replicated)
-            self._pass_on(whole, count, replicated)
+            self._pass_on(_encoded(commands[:count], replicated), count, replicated)
         if count < len(commands):
             Session._run(self, commands[count:])
         elif len(self._queue) > QUEUE_MAX or self.server.engine.load.is_high:
@@ -223,6 +216,8 @@ class PassthroughSession(Session):
         for at, args in enumerate(commands):
             row = row_of(args[0])
             if row is None or not ((size := len(args)) == row.fixed_arity or size >= row.least_arity):
+                break
+            if args[row.first] >= MARK:
                 break
             route = locate(args[row.first])
             if row.write:
@@ -265,8 +260,10 @@ class PassthroughSession(Session):
 
 
 def _encoded(commands: list[list[bytes]], replicated: list[Replicated]) -> bytes:
-    """Encode commands for the server, with key checks before writes that build. Updates `replicated`."""
-    data = [bytes(pack(tuple(args))) for args in commands]  # type: ignore[arg-type]
+    """Encode commands for the server, with key checks before writes that build. Updates `replicated`.
+
+    A client's own bytes are never sent: one mistake in them would close the connection that all share."""
+    data = [*map(pack, map(tuple, commands))]  # type: ignore[arg-type]
     moved = 0
     for each in replicated:
         if each.keys:

@@ -119,6 +119,42 @@ def test_a_node_that_is_cut_off_has_nothing_wrong_afterwards(seed: int) -> None:
     assert_alike(simulation)
 
 
+def test_a_node_that_is_cut_off_deletes_every_key_of_a_missed_write() -> None:
+    simulation, keys = cluster(5), [b"{t}1", b"{t}2"]
+    primary, away = sorted(
+        NAMES, key=lambda name: not simulation.nodes[name].engine.table.of_key(keys[0]).is_primary
+    )[:2]
+    for key in keys:
+        simulation.ask(primary, Level.DC_ONE, b"SET", key, b"old")
+    simulation.run_for(0.1)
+    simulation.isolate([away])
+    simulation.run_for(3)
+    assert simulation.ask(primary, Level.DC_ONE, b"DEL", *keys) == b":2\r\n"
+    simulation.network.heal()
+    simulation.run_for(4.0)
+    assert held(simulation, away) == {}
+
+
+def test_an_old_value_does_not_move_to_another_key_before_its_hint_arrives() -> None:
+    simulation, source, target = cluster(5), b"{t}1", b"{t}2"
+    primary, away = sorted(
+        NAMES, key=lambda name: not simulation.nodes[name].engine.table.of_key(source).is_primary
+    )[:2]
+    delivery = simulation.nodes[primary].engine.roster.delivery
+    simulation.ask(primary, Level.DC_ONE, b"SET", source, b"old")
+    simulation.run_for(0.1)
+    simulation.isolate([away])
+    simulation.run_for(3)
+    simulation.ask(primary, Level.DC_ONE, b"SET", source, b"new")
+    delivery.is_on = False
+    simulation.network.heal()
+    simulation.run_for(4.0)
+    assert simulation.ask(primary, Level.DC_ONE, b"RENAME", source, target) == b"+OK\r\n"
+    delivery.is_on = True
+    simulation.run_for(1.0)
+    assert held(simulation, away) == {}
+
+
 def test_a_node_with_incomplete_hints_flushes_its_cache() -> None:
     simulation = cluster(5)
     for key in KEYS:

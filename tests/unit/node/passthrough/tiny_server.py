@@ -90,6 +90,8 @@ class TinyServer:
         elif name == b"INCR":
             self.held[words[0]] = b"%d" % (int(self.held.get(words[0], b"0")) + 1)
             return integer(int(self.held[words[0]]))
+        elif name == b"RENAME":
+            self.held[words[1]] = self.held.pop(words[0])
         elif name == b"EXISTS":
             return integer(int(words[0] in self.held))
         elif name == b"FCALL":
