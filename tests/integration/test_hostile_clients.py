@@ -11,12 +11,21 @@ import pytest
 from tests.integration.cluster import QUORUM, client, key_led_by
 from tests.integration.conftest import MakeCluster
 from tests.integration.hostile import MB, Bystander, Peak, command, connect, resident, send_and_never_read
-from trio_dynomite.testing.local import wait_until
+from trio_dynomite.testing.local import LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
 GROWTH_MAX = 200 * MB
 CONNECTIONS = 10_000
+
+
+def wait_forgotten(node: LocalNode) -> None:
+    """Wait until the node has no other clients. A failure shows who they are."""
+    try:
+        wait_until(lambda: int(node.info("clients")["connected_clients"]) == 1, "the clients are forgotten")
+    except TimeoutError as error:
+        error.add_note(f"{node.command('CLIENT', 'LIST')[:5000]!r}\n{node.info('stats')}\n{node.log_text()}")
+        raise
 
 
 @pytest.mark.parametrize("size", [10, 10_000, MB])
@@ -59,7 +68,7 @@ def test_announced_bytes_cost_nothing_until_they_come(make_cluster: MakeCluster)
         assert node.command("PING") == b"PONG"
         assert resident(node) - before < 30 * MB
         assert int(node.info("clients")["connected_clients"]) >= 200
-    wait_until(lambda: int(node.info("clients")["connected_clients"]) == 1, "the half-open are forgotten")
+    wait_forgotten(node)
 
 
 def test_clients_that_hang_up_in_the_middle_leave_nothing_behind(make_cluster: MakeCluster) -> None:
@@ -71,7 +80,7 @@ def test_clients_that_hang_up_in_the_middle_leave_nothing_behind(make_cluster: M
         wire.sendall(request[: len(request) - number])
         wire.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
         wire.close()
-    wait_until(lambda: int(node.info("clients")["connected_clients"]) == 1, "they are forgotten")
+    wait_forgotten(node)
     wait_until(lambda: int(node.info("stats")["requests_in_flight"]) == 0, "nothing is in flight")
     assert [int(each.info("stats")["internal_errors"]) for each in cluster] == [0, 0, 0]
     with client(node, QUORUM) as connected:
@@ -120,7 +129,7 @@ def test_thousands_of_connections(make_cluster: MakeCluster) -> None:
                 one_too_many.sendall(b"PING\r\n")
                 assert one_too_many.recv(7) == b"+PONG\r\n"
         bystander.assert_kept_its_pace()
-    wait_until(lambda: int(node.info("clients")["connected_clients"]) == 1, "all are forgotten")
+    wait_forgotten(node)
 
 
 def node_clients(wire: socket.socket) -> str:
