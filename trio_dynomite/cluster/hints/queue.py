@@ -95,9 +95,6 @@ class HintQueue:
         # Asked for each peer after every turn.
         return bool(self._keys or self._flushes or self._first or self._taken or self._flushes_taken)
 
-    def __contains__(self, key: bytes) -> bool:
-        return key in self._keys or key in self._first or key in self._taken
-
     @property
     def _old(self) -> int:
         return len(self._first) + len(self._taken)

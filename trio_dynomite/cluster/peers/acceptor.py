@@ -244,7 +244,8 @@ class Acceptor:
 
     def _on_sync(self, asked: SyncSlots) -> None:
         self._parts = parts_asked(self.roster.store, asked, self._parts)
-        self._make_page(asked, self._parts)
+        assert self.peer is not None
+        self.roster.delivery.before_sync(self.peer, partial(self._make_page, asked, self._parts))
 
     def _read_late(self, step: Callable[[], None]) -> None:
         with self.roster.store.beside_damage(lambda: self.pipe.close("a slot cannot be read from the disk")):

@@ -8,10 +8,10 @@ is compared by anti-entropy first.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import Batch
 from trio_dynomite.cluster.peers.link import Link
@@ -43,6 +43,8 @@ class Delivery:
     """How often hints have waited for live traffic."""
     _next_s: float = 0.0
     """When the rate allows more."""
+    _waiting: list[tuple[Peer, Callable[[], None]]] = field(factory=list)
+    """The answers to syncs that follow the hints."""
 
     def tick(self, peers: Iterable[Peer]) -> None:
         """Deliver what is due, and drop expired hints."""
@@ -55,6 +57,27 @@ class Delivery:
                 hints.left()
             elif not hints.is_over and (count := hints.expire()):
                 self.roster.log("hints.expired", peer=peer.name, hints=count)
+        self._release()
+
+    def before_sync(self, peer: Peer, answer: Callable[[], None]) -> None:
+        """Call `answer` when a peer's sync may be answered.
+
+        In a plain cache, a sync brings nothing. Without its hints, the peer would use old values."""
+        if self._is_behind(peer):
+            self._waiting.append((peer, answer))
+        else:
+            answer()
+
+    def _is_behind(self, peer: Peer) -> bool:
+        roster = self.roster
+        if roster.store.capabilities.has_stamps:
+            return False
+        return bool(peer.hints) and peer.is_open and self.is_on and roster.own.state is NodeState.NORMAL
+
+    def _release(self) -> None:
+        waiting, self._waiting = self._waiting, []
+        for peer, answer in waiting:
+            self.before_sync(peer, answer)
 
     def peer_back(self, peer: Peer) -> None:
         """Begin delivery to a peer whose link has opened."""
@@ -90,15 +113,6 @@ class Delivery:
             self.deliver(peer)
 
         self.roster.coordinator.hold_keys(keys, send, again)
-
-    def send_ahead(self, keys: Sequence[bytes]) -> None:
-        """Send the hints for these keys now, before a request that reads them. They stay in their queues."""
-        roster = self.roster
-        for peer in roster.peers.values():
-            if peer.hints and peer.is_open and (missed := [key for key in keys if key in peer.hints]):
-                assert peer.link is not None
-                effects = as_partial(roster.replica.records_of(missed))
-                self._send(peer.link, roster.node.id, effects, Batch(is_hinted=True))
 
     def pass_on(self, sender: Peer, key: bytes) -> None:
         """Offer a record to this datacenter's other replicas, if its delta came from another datacenter.
@@ -153,3 +167,5 @@ class Delivery:
             peer.hints.acknowledged()
             if peer.hints:
                 self.roster.turn.soon(lambda: self.deliver(peer))
+            else:
+                self._release()

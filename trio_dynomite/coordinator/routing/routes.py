@@ -104,6 +104,8 @@ class Route:
     """The positions of its keys."""
     local_names: tuple[str, ...] = ()
     """The names of the replicas in `order`."""
+    has_stamps: bool = True
+    """If not, only the replica that took a write can tell of it, by a hint before its answer to a sync."""
     is_guarded: bool = False
     """Whether quorum writes are guarded (`replication/unsettled.py`). All replicas must support that."""
     others_needed: int = 0
@@ -221,6 +223,8 @@ class Route:
         agreeing = sum([(peer.agrees if has_majority else peer.accepts)(self.number) for peer in reachable])
         enough = min(len(reachable), quorum(self.racks[self.local]) - 1) if self.is_primary else 0
         before, self.is_ready = self.is_ready, self.is_primary and agreeing >= enough
+        if not (before or self.has_stamps) and any([peer.needs_sync for peer in self.copies]):
+            self.is_ready = False
         if self.formers and self.is_ready:
             self.is_ready = all([former.agrees(self.number) for former in self.formers])
         if (self.is_in_doubt or self.has_unconfirmed) and may_reach_quorum:

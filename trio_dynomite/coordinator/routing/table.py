@@ -171,6 +171,7 @@ def make_routes(
         if route is None:
             route = _make_route(placement, node, peers)
             route.clock, route.spans = keyspace.clock, tuple(stretches)
+            route.has_stamps = keyspace.store.capabilities.has_stamps
             if past is not None:
                 route.formers, route.primary_since = past.of(placement), past.primary_since(placement)
             route.unsynced = unsynced(placement, route.formers)

@@ -130,6 +130,12 @@ class PassthroughEngine(Engine):
         assert isinstance(self.store, PassthroughStore)
         self.passthrough = self.store
         self.repair = NoRepair(self.roster)
+        self.passthrough.may_lack_hints = self._may_lack_hints
+
+    def _may_lack_hints(self) -> bool:
+        """Whether a peer that may be running has not answered a sync, which it does after its hints."""
+        peers = self.roster.peers.values()
+        return any([peer.is_neighbour and not (peer.synced or peer.was_refused) for peer in peers])
 
     def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command."""
@@ -239,8 +245,6 @@ class PassthroughEngine(Engine):
         found: Sequence[bytes],
     ) -> None:
         """Send the other replicas what our server has run, if it had any effect."""
-        if len(keys) > 1:  # else a replica could copy an old value to a key that has no hint
-            self.roster.delivery.send_ahead(keys)
         for piece in pieces(row, args):
             request = outcome(row, piece, reply, keys, found)
             if request is None:

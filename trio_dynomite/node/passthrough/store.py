@@ -77,6 +77,8 @@ class PassthroughStore(Store):
     gone."""
     dropped: int = 0
     """How often keys were deleted because a write was missed or refused."""
+    may_lack_hints: Callable[[], bool] = lambda: False
+    """Whether a peer may still have hints for this node."""
     _resp: int = 2
     """The protocol version of the server's replies now."""
     _mark_s: float = 0.0
@@ -145,9 +147,10 @@ class PassthroughStore(Store):
     def apply(self, origin: int, effects: list[Any]) -> list[bytes]:
         """Run what a peer has sent on the server. The keys of refused writes are deleted."""
         requests: list[bytes] = []
+        is_behind = self.may_lack_hints()
         for kind, key, payload in zip(effects[::FIELDS], effects[2::FIELDS], effects[4::FIELDS], strict=True):
             if kind == REQUEST:
-                requests.append(payload)
+                requests.append(_without_copying(payload) if is_behind else payload)
             elif kind == RECORD:  # a hint: something of it was missed
                 self.dropped += 1
                 requests.append(packed("UNLINK", key))
@@ -203,6 +206,16 @@ class PassthroughStore(Store):
     def scan(self, slot: int) -> Iterator[tuple[bytes, Record]]:
         """Return nothing."""
         return iter(())
+
+
+def _without_copying(request: bytes) -> bytes:
+    """Delete the keys of a write that builds on several: it could copy an old value to one without a hint."""
+    reader = hiredis.Reader()
+    reader.feed(request)
+    name, *args = reader.gets()
+    if name != b"FCALL" or (count := int(args[1])) == 1:
+        return request
+    return packed("UNLINK", *args[2 : 2 + count])
 
 
 def _is_of_earlier_node(library: bytes, databases: bytes) -> bool:

@@ -5,6 +5,7 @@ import random
 import pytest
 
 from tests.unit.node.passthrough.tiny_server import TinyServer
+from trio_dynomite.cluster.peers.delivery import HINTS_A_FRAME
 from trio_dynomite.coordinator.all_keys.survey import perform
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Flush
@@ -135,24 +136,54 @@ def test_a_node_that_is_cut_off_deletes_every_key_of_a_missed_write() -> None:
     assert held(simulation, away) == {}
 
 
-def test_an_old_value_does_not_move_to_another_key_before_its_hint_arrives() -> None:
-    simulation, source, target = cluster(5), b"{t}1", b"{t}2"
-    primary, away = sorted(
-        NAMES, key=lambda name: not simulation.nodes[name].engine.table.of_key(source).is_primary
+def test_a_returning_primary_serves_no_old_value_while_its_hints_arrive() -> None:
+    simulation, key = cluster(5), b"{t}n"
+    away, other = sorted(
+        NAMES, key=lambda name: not simulation.nodes[name].engine.table.of_key(key).is_primary
     )[:2]
-    delivery = simulation.nodes[primary].engine.roster.delivery
-    simulation.ask(primary, Level.DC_ONE, b"SET", source, b"old")
+    simulation.ask(other, Level.DC_ONE, b"SET", key, b"5")
     simulation.run_for(0.1)
     simulation.isolate([away])
+    simulation.run_for(4)
+    for number in range(3 * HINTS_A_FRAME):
+        simulation.call(other, Level.DC_ONE, [b"SET", b"{t}%d" % number + b"x" * 2000, b"1"], lambda _: None)
     simulation.run_for(3)
-    simulation.ask(primary, Level.DC_ONE, b"SET", source, b"new")
-    delivery.is_on = False
+    assert simulation.ask(other, Level.DC_ONE, b"SET", key, b"1000") == b"+OK\r\n"
     simulation.network.heal()
-    simulation.run_for(4.0)
-    assert simulation.ask(primary, Level.DC_ONE, b"RENAME", source, target) == b"+OK\r\n"
-    delivery.is_on = True
-    simulation.run_for(1.0)
-    assert held(simulation, away) == {}
+    replies: list[bytes] = []
+    for _ in range(300):
+        simulation.call(other, Level.DC_ONE, [b"INCR", key], replies.append)
+        simulation.run_for(0.02)
+    assert simulation.nodes[away].engine.table.of_key(key).is_ready
+    assert b":6\r\n" not in replies[: replies.index(b":1\r\n")]
+
+
+@pytest.mark.parametrize(
+    ("racks", "away"), [([[1, 1, 1]], "d1r2n1"), ([[1], [1, 1]], "d2r2n1")], ids=["primary", "gateway"]
+)
+def test_an_old_value_does_not_move_before_its_hint_arrives(racks: list[list[int]], away: str) -> None:
+    simulation = Simulation(layout(*racks), 5)
+    for node in simulation.nodes.values():
+        node.server = server_of(simulation, node.name)  # type: ignore[assignment]
+    simulation.start()
+    sources = [b"{%d}source" % number for number in range(300)]
+
+    def set_all(keys: list[bytes], value: bytes) -> None:
+        for key in keys:
+            simulation.call("d1r1n1", Level.DC_ONE, [b"SET", key, value], lambda _: None)
+        simulation.run_for(3)
+
+    set_all(sources, b"old")
+    simulation.isolate([away])
+    simulation.run_for(4)
+    set_all([b"%d" % number + b"x" * 2000 for number in range(3 * HINTS_A_FRAME)], b"1")
+    set_all(sources, b"new")
+    simulation.network.heal()
+    for key in sources:
+        simulation.call("d1r1n1", Level.DC_ONE, [b"RENAME", key, key + b"2"], lambda _: None)
+        simulation.run_for(0.02)
+    simulation.run_for(3)
+    assert b"old" not in set(held(simulation, away).values())
 
 
 def test_a_node_with_incomplete_hints_flushes_its_cache() -> None:

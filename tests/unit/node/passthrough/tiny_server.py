@@ -91,6 +91,8 @@ class TinyServer:
             self.held[words[0]] = b"%d" % (int(self.held.get(words[0], b"0")) + 1)
             return integer(int(self.held[words[0]]))
         elif name == b"RENAME":
+            if words[0] not in self.held:
+                return error("ERR no such key")
             self.held[words[1]] = self.held.pop(words[0])
         elif name == b"EXISTS":
             return integer(int(words[0] in self.held))
