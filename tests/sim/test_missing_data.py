@@ -9,8 +9,11 @@ from tests.sim.joining import a_node, nobody_yet, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Repair
+from trio_dynomite.coordinator.moves.proposals import Proposal
+from trio_dynomite.coordinator.routing.edits import awaited_formers
 from trio_dynomite.model import Level
 from trio_dynomite.storage.saving import OnSaved
+from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -367,6 +370,67 @@ def test_racks_that_only_their_own_file_adds_wait_for_the_former_quorum(when: st
     assert {simulation.ask(name, Level.DC_QUORUM, b"GET", b"late") for name in (A, *added)} == {VALUE}
 
 
+def waiting_with_added_racks(new_racks: int) -> Simulation:
+    simulation = outvoted(Level.DC_QUORUM, new_racks=new_racks)
+    edit(simulation, simulation.settings.nodes)
+    for node in simulation.nodes.values():
+        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=()))
+    start(simulation, *sorted(set(simulation.nodes) - {SECOND, THIRD}))
+    simulation.run_for(8.0)
+    return simulation
+
+
+@pytest.mark.parametrize("new_racks", [1, 2])
+def test_added_racks_do_not_let_the_former_quorum_be_forgotten(new_racks: int) -> None:
+    simulation, replies = waiting_with_added_racks(new_racks), list[object]()
+
+    for name in sorted(set(simulation.nodes) - {SECOND, THIRD}):
+        connection = Connection.open(simulation.nodes[name], Level.DC_ONE)
+        connection.send([[b"CLUSTER", b"FORGET", SECOND.encode()]], [replies.append])
+        simulation.run_for(0.5)
+        assert f"start {SECOND} or {THIRD}" in str(replies.pop())
+
+
+def test_first_plan_waits_for_the_former_quorum_that_it_removes() -> None:
+    simulation, reasons = waiting_with_added_racks(2), list[str]()
+    node = simulation.nodes[A]
+
+    proposal = Proposal(lambda plan: plan, reasons.append, leavers=[SECOND, THIRD])
+    node.turn(lambda: node.engine.moves.proposals.add(proposal))
+    simulation.run_for(15.0)
+
+    assert reasons == [f"the first plan needs all owners: start or upgrade {SECOND}, {THIRD}"]
+
+
+@pytest.mark.parametrize("seeds", [None, ()])
+def test_replica_that_lost_writes_does_not_speak_for_the_former_quorum(seeds: tuple[()] | None) -> None:
+    simulation = Simulation(layout([1] * 5), seed=1)
+    simulation.give_disks()
+    nodes = simulation.settings.nodes
+    for node in simulation.nodes.values():
+        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=seeds))
+    edit(simulation, nodes[:3])
+    restart(simulation, A, SECOND, THIRD)
+    fill(simulation, A)
+    simulation.crash(THIRD)
+    simulation.run_for(1.0)
+    assert simulation.ask(SECOND, Level.DC_QUORUM, b"SET", b"late", b"v") == OK
+    stop_all(simulation)
+    simulation.nodes[A].disk = None
+    simulation.give_disks()
+    edit(simulation, nodes)
+    first = sorted(set(simulation.nodes) - {SECOND})
+
+    start(simulation, *first)
+    simulation.run_for(15.0)
+
+    for name in first:
+        assert simulation.ask(name, Level.DC_QUORUM, b"GET", b"late").startswith(b"-")
+    start(simulation, SECOND)
+    simulation.run_for(5.0)
+    assert {simulation.ask(name, Level.DC_QUORUM, b"GET", b"late") for name in first} == {VALUE}
+
+
 def test_accepted_loss_does_not_bring_deleted_nodes_back_with_seeds() -> None:
     simulation = outvoted(Level.DC_QUORUM, new_racks=2)
     node = simulation.nodes[A]
@@ -510,7 +574,7 @@ def test_two_rings_have_no_quorum_together_while_nodes_restart_in_turn(way: str)
     }
     assert granted[SECOND]
     assert not set(granted[SECOND]) & set(granted[B])
-    assert simulation.nodes[B].engine.edits.awaited() == [SECOND, THIRD]
+    assert awaited_formers(simulation.nodes[B].engine.table) == [SECOND, THIRD]
     restart(simulation, SECOND, THIRD)
 
     assert {simulation.ask(B, Level.DC_QUORUM, b"GET", key) for key in granted[SECOND]} == {VALUE}

@@ -63,7 +63,7 @@ from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
 from trio_dynomite.coordinator.requests.internal_commands import script_of, uses_of
 from trio_dynomite.coordinator.requests.request import over_limit
-from trio_dynomite.coordinator.routing.edits import Edits
+from trio_dynomite.coordinator.routing.edits import Edits, awaited_formers
 from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
 from trio_dynomite.data.effect import FIELDS, last_clock, newest_clock
@@ -536,7 +536,7 @@ class Engine:
 
     def synced(self) -> None:
         """Check which routes are ready, after a sync with a peer or a change of its agreement."""
-        if self.edits.awaited():  # it may have been the last former replica to read
+        if awaited_formers(self.table):  # it may have been the last former replica to read
             self.turn.soon(self.routes_changed)
         for route in self.table.routes:
             if route.is_replica:

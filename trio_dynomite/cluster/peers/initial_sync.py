@@ -96,15 +96,22 @@ def _may_have_lost_writes(roster: Roster, read: set[str]) -> str:
     if roster.settings.accepts_loss or not roster.store.capabilities.can_list:
         return ""
     awaited: set[str] = set()
-    for part in roster.own.view.ranges:
-        names = part.placement.in_datacenter(roster.node.datacenter)
-        others = [roster.peers[name] for name in names if name != roster.node.name]
+    for names in _quorum_groups(roster):
+        others = [roster.peers[name] for name in names if name in roster.peers]
         unread = [peer for peer in others if peer.name not in read]
         if roster.node.name in names and 2 * (len(unread) + 1) > len(names):
             are_most_behind = 2 * (len(roster.runs.were_behind.intersection(names)) + 1) > len(names)
             is_awaited = _is_silent if are_most_behind else _may_have_data
             awaited.update([peer.name for peer in unread if is_awaited(roster, peer)])
     return ", ".join(sorted(awaited))
+
+
+def _quorum_groups(roster: Roster) -> set[tuple[str, ...]]:
+    """The local replicas of each range; also those before an edit that has only added replicas to them."""
+    local = roster.node.datacenter
+    groups = {part.placement.in_datacenter(local) for part in roster.own.view.ranges}
+    formers = {dict(replicas).get(local, ()) for _, _, replicas in roster.holdings.former_ranges}
+    return groups | {names for names in formers if any(set(names) < set(group) for group in groups)}
 
 
 def _may_have_data(roster: Roster, peer: Peer) -> bool:

@@ -61,7 +61,11 @@ def _last_writers(roster: Roster, route: Route, name: str, sure: set[str]) -> se
     """The replicas of the datacenter of `name` that may have the only copies of quorum writes.
 
     Other datacenters do not count, because a quorum does not wait for them. Even a node that stops in order
-    may leave hints for them."""
-    names = set(route.placement.in_datacenter(roster.peers[name].node.datacenter))
-    unsure = names - sure
-    return unsure if name in names and 2 * len(unsure) > len(names) else set()
+    may leave hints for them. Former replicas count until they were read: added ones know nothing of their
+    quorums."""
+    members, datacenter = {roster.node.name, *roster.peers}, roster.peers[name].node.datacenter
+    for placement in [route.placement, *[one.placement for one in route.formers if not one.is_left]]:
+        names = members.intersection(placement.in_datacenter(datacenter))
+        if name in names and 2 * len(names - sure) > len(names):
+            return names - sure
+    return set()

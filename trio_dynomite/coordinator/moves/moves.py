@@ -20,6 +20,7 @@ from trio_dynomite.coordinator.moves.learning import GATHER_S, Learning
 from trio_dynomite.coordinator.moves.pending import IS_DRAINED, Pending
 from trio_dynomite.coordinator.moves.proposals import Proposal, Proposals, why_no_majority
 from trio_dynomite.coordinator.moves.voting import Voting
+from trio_dynomite.coordinator.routing.edits import awaited_formers
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import AskProgress, Progress
 from trio_dynomite.protocol.frames import Ability
@@ -70,7 +71,7 @@ class Moves:
     def __attrs_post_init__(self) -> None:
         roster = self.roster
         self.learning, self.voting = Learning(roster, self.table), Voting(roster)
-        self.proposals = Proposals(roster, self.voting, self.progress)
+        self.proposals = Proposals(roster, self.voting, self.progress, partial(awaited_formers, self.table))
         self.pending = Pending(roster, self.learning, self.proposals, self.follow)
         roster.broadcasts.listen(AskProgress, lambda call: self.progress())
         roster.own.abilities |= int(Ability.PLANS)

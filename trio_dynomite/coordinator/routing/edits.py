@@ -43,12 +43,21 @@ class Edited(Former):
         return min(quorum(len(self.names)) - (self.me in self.names), len(self.others))
 
     def has_moved(self, peer: Peer) -> bool:
-        """As in `Former`, once it was read there: the initial sync may have ended before its last writes."""
-        return super().has_moved(peer) and peer.synced
+        """As in `Former`, once it was read there: the initial sync may have ended before its last writes.
+
+        One that has lost writes does not speak for the former quorums."""
+        return super().has_moved(peer) and peer.synced and peer.counts_for_quorums
 
     def agrees(self, number: int) -> bool:
         """As in `Former`. If all have stopped before they moved, they may return to the former ring."""
         return bool(self.moved or self.me in self.names or not self.others) and super().agrees(number)
+
+
+def awaited_formers(table: RouteTable) -> list[str]:
+    """Return the former replicas for lack of which a route has no quorum."""
+    formers = [one for route in table.routes for one in route.formers if isinstance(one, Edited)]
+    waiting = [one for one in formers if not one.is_left]
+    return sorted({peer.name for one in waiting for peer in one.others if peer.name not in one.moved})
 
 
 @define(eq=False)
@@ -118,12 +127,6 @@ class Edits:
             placement = Placement(((route.local, names),))
             route.formers += (Edited(placement, route.local, self.roster.node.name, self.roster.peers),)
 
-    def awaited(self) -> list[str]:
-        """Return the former replicas for lack of which a route has no quorum."""
-        formers = [one for route in self.table.routes for one in route.formers if isinstance(one, Edited)]
-        waiting = [one for one in formers if not one.is_left]
-        return sorted({peer.name for one in waiting for peer in one.others if peer.name not in one.moved})
-
     def why_not_serve(self) -> str:
         """Why this node must not begin to serve, although it has copied its ranges; "" if it may.
 
@@ -177,7 +180,8 @@ class Edits:
     def end(self) -> None:
         """Forget the former ranges once no route waits for their replicas."""
         roster = self.roster
-        if roster.holdings.former_ranges and roster.own.has_all_data and not self.table.is_changing:
+        has_all_writes = roster.own.has_all_data and not roster.holdings.is_behind
+        if roster.holdings.former_ranges and has_all_writes and not self.table.is_changing:
             self._begun.clear()
             roster.holdings.former_ranges.clear()
             roster.identity.keep()

@@ -13,6 +13,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.config.security import CERTIFICATE_DAYS
+from trio_dynomite.coordinator.routing.edits import awaited_formers
 from trio_dynomite.model import NodeState
 from trio_dynomite.storage.usage import NO_EVICTION
 
@@ -132,7 +133,7 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("data_missing", reason=roster.holdings.waits_for)
     if engine.own.no_quorum:
         yield Trouble("no_quorum", reason=f"a quorum {engine.own.no_quorum}")
-    elif formers := ", ".join(engine.edits.awaited()):
+    elif formers := ", ".join(awaited_formers(engine.table)):
         yield Trouble("no_quorum", reason=f"a quorum needs {formers} to serve with the same [[nodes]]")
     if roster.has_served and roster.holdings.unread:
         yield Trouble("replicas_deleted", reason=", ".join(roster.holdings.unread))
