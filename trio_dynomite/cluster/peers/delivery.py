@@ -50,6 +50,9 @@ class Delivery:
         """Deliver what is due, and drop expired hints."""
         self.roster.hints.now_ms = self.roster.turn.now_ms
         for peer in peers:
+            if 0 < peer.expected_until_s <= self.roster.turn.mono_s:
+                peer.expected_until_s = 0.0
+                self.roster.coordinator.synced()
             hints = peer.hints
             if peer.is_open:
                 self.deliver(peer)
@@ -58,6 +61,18 @@ class Delivery:
             elif not hints.is_over and (count := hints.expire()):
                 self.roster.log("hints.expired", peer=peer.name, hints=count)
         self._release()
+
+    def expect(self, peers: Iterable[Peer]) -> None:
+        """In a plain cache, call these peers now, and wait a moment for their links.
+
+        After a cut, links open one by one, and the hints may need the last one."""
+        roster = self.roster
+        if roster.store.capabilities.has_stamps:
+            return
+        for peer in peers:
+            if not (peer.is_open or peer.expected_until_s):
+                peer.expected_until_s = roster.turn.mono_s + roster.settings.request_s / 2
+                roster.on_called(peer)
 
     def before_sync(self, peer: Peer, answer: Callable[[], None]) -> None:
         """Call `answer` when a peer's sync may be answered.
@@ -72,7 +87,8 @@ class Delivery:
         roster = self.roster
         if roster.store.capabilities.has_stamps:
             return False
-        return bool(peer.hints) and peer.is_open and self.is_on and roster.own.state is NodeState.NORMAL
+        is_in_reach = peer.is_open or peer.expected_until_s > 0
+        return bool(peer.hints) and is_in_reach and self.is_on and roster.own.state is NodeState.NORMAL
 
     def _release(self) -> None:
         waiting, self._waiting = self._waiting, []

@@ -83,6 +83,8 @@ class Peer(Contact):
     """The numbers of the routes for which it also takes this node for the primary."""
     is_read_in_part: bool = False
     """Whether the last sync with it has left out keys that are in doubt there."""
+    expected_until_s: float = 0.0
+    """In a plain cache: the monotonic time until which this node waits for a link to it; 0: it does not."""
     is_delivering: bool = False
     """Hints are being delivered to it."""
     hints_sent_bytes: int = 0

@@ -243,7 +243,10 @@ class Roster:
 
     def link_opened(self, peer: Peer) -> None:
         """Mark the peer as up, and exchange what both have missed."""
+        if peer.liveness is Liveness.DOWN and not peer.was_refused:  # this node may have been cut off
+            self.delivery.expect([other for other in self.awake if not other.was_refused])
         peer.was_refused = peer.is_unnamed = False
+        peer.expected_until_s = 0.0
         self._become(peer, Liveness.UP, "connected")
         self.conflicts.met(peer.node.id)
         peer.synced, peer.agreed = False, frozenset()
@@ -351,6 +354,7 @@ class Roster:
     def peer_called(self, peer: Peer) -> None:
         """Have this node connect to a peer that has just connected to it."""
         self.on_called(peer)
+        self.delivery.expect([peer])
 
     # Peers that are not needed
 

@@ -28,7 +28,7 @@ from trio_dynomite.coordinator.routing.routes import VERIFIED
 from trio_dynomite.data.effect import REQUEST
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.errors import CommandError
-from trio_dynomite.model import Level
+from trio_dynomite.model import Level, NodeState
 from trio_dynomite.node.passthrough.outcomes import builds, outcome, pieces, probe
 from trio_dynomite.node.passthrough.store import ERRORS, PassthroughStore
 from trio_dynomite.protocol.replies import error
@@ -133,8 +133,10 @@ class PassthroughEngine(Engine):
         self.passthrough.may_lack_hints = self._may_lack_hints
 
     def _may_lack_hints(self) -> bool:
-        """Whether a peer that may be running has not answered a sync, which it does after its hints."""
-        peers = self.roster.peers.values()
+        """Whether a peer that may be running has not answered a sync, which it does after its hints.
+
+        A drained peer is never asked."""
+        peers = [peer for peer in self.roster.peers.values() if peer.state is not NodeState.STANDBY]
         return any([peer.is_neighbour and not (peer.synced or peer.was_refused) for peer in peers])
 
     def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:

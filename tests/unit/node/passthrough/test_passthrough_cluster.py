@@ -7,7 +7,7 @@ import pytest
 from tests.unit.node.passthrough.tiny_server import TinyServer
 from trio_dynomite.cluster.peers.delivery import HINTS_A_FRAME
 from trio_dynomite.coordinator.all_keys.survey import perform
-from trio_dynomite.model import Level
+from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.calls import Flush
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -186,6 +186,37 @@ def test_an_old_value_does_not_move_before_its_hint_arrives(racks: list[list[int
     assert b"old" not in set(held(simulation, away).values())
 
 
+@pytest.mark.parametrize("late", ["to it", "from it", "both", "never"])
+def test_a_returning_primary_waits_a_moment_for_the_link_that_brings_its_hints(late: str) -> None:
+    simulation, key = cluster(1), b"{t}n"
+
+    def primary_first(names: list[str]) -> list[str]:
+        return sorted(names, key=lambda name: not simulation.nodes[name].engine.table.of_key(key).is_primary)
+
+    away, *others = primary_first([*NAMES])
+    simulation.ask(away, Level.DC_ONE, b"SET", key, b"5")
+    simulation.run_for(0.1)
+    simulation.isolate([away])
+    simulation.run_for(5)
+    holder, third = primary_first(others)
+    assert simulation.ask(third, Level.DC_ONE, b"SET", key, b"1000") == b"+OK\r\n"
+    simulation.network.heal()
+    if late != "from it":
+        simulation.network.cut(holder, away)
+    if late != "to it":
+        simulation.network.cut(away, holder)
+    while not simulation.nodes[away].engine.roster.peers[third].is_open:
+        simulation.run_for(0.01)
+    replies: list[bytes] = []
+    for number in range(200):
+        if number == 5 and late != "never":
+            simulation.network.heal()
+        simulation.call(third, Level.DC_ONE, [b"INCR", key], replies.append)
+        simulation.run_for(0.02)
+    assert simulation.nodes[away].engine.table.of_key(key).is_ready
+    assert late == "never" or b":6\r\n" not in replies[: replies.index(b":1\r\n")]
+
+
 def test_a_node_with_incomplete_hints_flushes_its_cache() -> None:
     simulation = cluster(5)
     for key in KEYS:
@@ -199,6 +230,17 @@ def test_a_node_with_incomplete_hints_flushes_its_cache() -> None:
     simulation.network.heal()
     simulation.run_for(4.0)
     assert held(simulation, NAMES[2]) == {}
+
+
+def test_replicas_run_a_write_of_several_keys_while_a_peer_is_drained() -> None:
+    simulation = cluster(5)
+    drained = simulation.nodes[NAMES[2]]
+    drained.turn(lambda: drained.engine.set_state(NodeState.STANDBY))
+    simulation.run_for(3)
+    simulation.ask(NAMES[0], Level.DC_ONE, b"SET", b"{t}1", b"v")
+    assert simulation.ask(NAMES[0], Level.DC_QUORUM, b"RENAME", b"{t}1", b"{t}2") == b"+OK\r\n"
+    simulation.run_for(0.1)
+    assert [held(simulation, name) for name in NAMES[:2]] == [{b"{t}2": b"v"}] * 2
 
 
 def test_a_flush_takes_what_was_under_way_before_it_everywhere() -> None:
