@@ -431,6 +431,27 @@ def test_replica_that_lost_writes_does_not_speak_for_the_former_quorum(seeds: tu
     assert {simulation.ask(name, Level.DC_QUORUM, b"GET", b"late") for name in first} == {VALUE}
 
 
+@pytest.mark.parametrize("seeds", [None, ()])
+def test_added_rack_writes_at_dc_one_beside_a_replica_that_lost_writes(seeds: tuple[()] | None) -> None:
+    simulation = Simulation(layout([1] * 3), seed=1)
+    simulation.give_disks()
+    nodes = simulation.settings.nodes
+    for node in simulation.nodes.values():
+        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=seeds))
+    edit(simulation, nodes[:2])
+    restart(simulation, A, SECOND)
+    simulation.nodes[A].engine.roster.holdings.is_behind = True
+    simulation.nodes[A].engine.roster.identity.keep()
+    stop_all(simulation)
+    edit(simulation, nodes)
+
+    start(simulation, A, THIRD)
+    simulation.run_for(simulation.settings.timeouts.warm_up + 5.0)
+
+    assert {simulation.ask(A, Level.DC_ONE, b"SET", b"%d" % key, b"v") for key in range(20)} == {OK}
+    assert simulation.ask(THIRD, Level.DC_QUORUM, b"GET", b"0").startswith(b"-NOREPLICAS")
+
+
 def test_accepted_loss_does_not_bring_deleted_nodes_back_with_seeds() -> None:
     simulation = outvoted(Level.DC_QUORUM, new_racks=2)
     node = simulation.nodes[A]

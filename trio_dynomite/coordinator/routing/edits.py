@@ -37,10 +37,18 @@ _KEEPS_TOMBSTONES = int(Ability.KEEPS_TOMBSTONES)
 class Edited(Former):
     """The replicas that a part of the ring had before an edit."""
 
+    has_read_one: bool = False
+    """Whether one of them was read in the new ring, also one that has lost writes."""
+
     @property
     def need(self) -> int:
         """As in `Former`. Deleted replicas may still run, so they do not make the majority smaller."""
         return min(quorum(len(self.names)) - (self.me in self.names), len(self.others))
+
+    def look(self) -> None:
+        """As in `Former`."""
+        super().look()
+        self.has_read_one |= any([Former.has_moved(self, peer) and peer.synced for peer in self.others])
 
     def has_moved(self, peer: Peer) -> bool:
         """As in `Former`, once it was read there: the initial sync may have ended before its last writes.
@@ -50,7 +58,7 @@ class Edited(Former):
 
     def agrees(self, number: int) -> bool:
         """As in `Former`. If all have stopped before they moved, they may return to the former ring."""
-        return bool(self.moved or self.me in self.names or not self.others) and super().agrees(number)
+        return (self.has_read_one or self.me in self.names or not self.others) and super().agrees(number)
 
 
 def awaited_formers(table: RouteTable) -> list[str]:
