@@ -1,6 +1,7 @@
 """A node copies the ranges that its data lacks before it serves them, or says why it cannot."""
 
 from functools import partial
+from itertools import product
 
 import pytest
 from attrs import evolve
@@ -450,6 +451,31 @@ def test_added_rack_writes_at_dc_one_beside_a_replica_that_lost_writes(seeds: tu
 
     assert {simulation.ask(A, Level.DC_ONE, b"SET", b"%d" % key, b"v") for key in range(20)} == {OK}
     assert simulation.ask(THIRD, Level.DC_QUORUM, b"GET", b"0").startswith(b"-NOREPLICAS")
+
+
+@pytest.mark.parametrize("seeds", [None, ()])
+def test_two_primaries_end_their_doubts_after_a_rack_was_added(seeds: tuple[()] | None) -> None:
+    simulation = Simulation(layout([1] * 3), seed=1)
+    simulation.give_disks()
+    nodes = simulation.settings.nodes
+    for node in simulation.nodes.values():
+        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=seeds))
+    edit(simulation, nodes[:2])
+    restart(simulation, A, SECOND)
+    fill(simulation, A)
+    simulation.isolate([A])
+    for name, key in product((A, SECOND), KEYS):
+        simulation.call(name, Level.DC_QUORUM, [b"SET", key, b"v"], lambda reply: None)
+    simulation.run_for(0.05)
+    stop_all(simulation)
+    simulation.network.heal()
+    edit(simulation, nodes)
+
+    start(simulation)
+    simulation.run_for(8.0)
+
+    assert values(simulation, THIRD, Level.DC_QUORUM) == {VALUE}
+    assert not any(node.engine.doubts.open for node in simulation.nodes.values())
 
 
 def test_accepted_loss_does_not_bring_deleted_nodes_back_with_seeds() -> None:

@@ -12,6 +12,7 @@ from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.protocol.calls import AskVerdict, KeepWrites, Verdict
+from trio_dynomite.topology.spans import common
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
@@ -84,10 +85,12 @@ class Verdicts:
             return
         routes, peer, doubts = self.table.of_keys(keys), acceptor.peer, self.doubts
         author = call.author or (peer.node.id if peer else 0)
+        # After a change of the ring, a route can have doubts of another range, with its own primary.
         earlier = [
             doubt
             for doubt in doubts.on(routes)
-            if not (doubt.is_copy and (doubts.is_of(doubt, author) or doubt.keys.keys().isdisjoint(keys)))
+            if common(doubt.spans, call.spans)
+            and not (doubt.is_copy and (doubts.is_of(doubt, author) or doubt.keys.keys().isdisjoint(keys)))
         ]
         if (
             peer is None
