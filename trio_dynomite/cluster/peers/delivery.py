@@ -88,7 +88,8 @@ class Delivery:
         if roster.store.capabilities.has_stamps:
             return False
         is_in_reach = peer.is_open or peer.expected_until_s > 0
-        return bool(peer.hints) and is_in_reach and self.is_on and roster.own.state is NodeState.NORMAL
+        delivers = self.is_on and roster.own.state in (NodeState.NORMAL, NodeState.STANDBY)
+        return bool(peer.hints) and is_in_reach and delivers
 
     def _release(self) -> None:
         waiting, self._waiting = self._waiting, []

@@ -224,7 +224,9 @@ class Route:
         enough = min(len(reachable), quorum(self.racks[self.local]) - 1) if self.is_primary else 0
         before, self.is_ready = self.is_ready, self.is_primary and agreeing >= enough
         if self.is_ready and not (before or self.has_stamps):
-            self.is_ready = not any([peer.needs_sync or peer.expected_until_s for peer in self.copies])
+            self.is_ready = not any(
+                [one.needs_sync or one.is_drained_and_unread or one.expected_until_s for one in self.copies]
+            )
         if self.formers and self.is_ready:
             self.is_ready = all([former.agrees(self.number) for former in self.formers])
         if (self.is_in_doubt or self.has_unconfirmed) and may_reach_quorum:

@@ -132,10 +132,14 @@ class PassthroughEngine(Engine):
         self.repair = NoRepair(self.roster)
         self.passthrough.may_lack_hints = self._may_lack_hints
 
+    def needs_agreement_of(self, peer: Peer) -> bool:
+        """Return True: a drained peer may have hints, which come before its answer."""
+        return True
+
     def _may_lack_hints(self) -> bool:
         """Whether a peer that may be running has not answered a sync, which it does after its hints.
 
-        A drained peer is never asked."""
+        A drained peer does not count, since it may be about to end."""
         peers = [peer for peer in self.roster.peers.values() if peer.state is not NodeState.STANDBY]
         return any([peer.is_neighbour and not (peer.synced or peer.was_refused) for peer in peers])
 

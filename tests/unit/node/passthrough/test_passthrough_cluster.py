@@ -217,6 +217,34 @@ def test_a_returning_primary_waits_a_moment_for_the_link_that_brings_its_hints(l
     assert late == "never" or b":6\r\n" not in replies[: replies.index(b":1\r\n")]
 
 
+def test_a_returning_primary_waits_for_the_hints_of_a_drained_peer() -> None:
+    simulation, keys = cluster(1), [b"{t}%d" % number for number in range(20 * HINTS_A_FRAME)]
+
+    def primary_first(names: list[str]) -> list[str]:
+        nodes = simulation.nodes
+        return sorted(names, key=lambda name: not nodes[name].engine.table.of_key(keys[0]).is_primary)
+
+    away, *others = primary_first([*NAMES])
+    for name in NAMES:
+        held(simulation, name).update(dict.fromkeys(keys, b"5"))
+    simulation.isolate([away])
+    simulation.run_for(5)
+    holder, third = primary_first(others)
+    for key in keys:
+        simulation.call(holder, Level.DC_ONE, [b"SET", key, b"1000"], lambda reply: None)
+    simulation.run_for(1)
+    drained = simulation.nodes[holder]
+    drained.turn(lambda: drained.engine.set_state(NodeState.STANDBY))
+    simulation.run_for(1)
+    simulation.network.heal()
+    replies: list[bytes] = []
+    for key in keys[:-1500:-1]:
+        simulation.call(third, Level.DC_ONE, [b"INCR", key], replies.append)
+        simulation.run_for(0.002)
+    assert b":1\r\n" in replies
+    assert b":6\r\n" not in replies
+
+
 def test_a_node_with_incomplete_hints_flushes_its_cache() -> None:
     simulation = cluster(5)
     for key in KEYS:
