@@ -403,8 +403,8 @@ def test_first_plan_waits_for_the_former_quorum_that_it_removes() -> None:
     assert reasons == [f"the first plan needs all owners: start or upgrade {SECOND}, {THIRD}"]
 
 
-@pytest.mark.parametrize("seeds", [None, ()])
-def test_replica_that_lost_writes_does_not_speak_for_the_former_quorum(seeds: tuple[()] | None) -> None:
+def only_the_second_has_a_write(seeds: tuple[()] | None) -> tuple[Simulation, list[str]]:
+    """Return a cluster whose file has added two racks, and the nodes that run: all but `SECOND`."""
     simulation = Simulation(layout([1] * 5), seed=1)
     simulation.give_disks()
     nodes = simulation.settings.nodes
@@ -424,6 +424,33 @@ def test_replica_that_lost_writes_does_not_speak_for_the_former_quorum(seeds: tu
 
     start(simulation, *first)
     simulation.run_for(15.0)
+    return simulation, first
+
+
+def test_replica_that_lost_writes_does_not_let_the_last_writer_be_forgotten() -> None:
+    (simulation, first), replies = only_the_second_has_a_write(()), list[object]()
+
+    for name in first:
+        connection = Connection.open(simulation.nodes[name], Level.DC_ONE)
+        connection.send([[b"CLUSTER", b"FORGET", SECOND.encode()]], [replies.append])
+        simulation.run_for(0.5)
+        assert "may have acknowledged writes" in str(replies.pop())
+
+
+def test_first_plan_waits_for_a_former_replica_that_only_others_wait_for() -> None:
+    (simulation, _), reasons = only_the_second_has_a_write(()), list[str]()
+    node = simulation.nodes[A]
+
+    proposal = Proposal(lambda plan: plan, reasons.append, leavers=[SECOND])
+    node.turn(lambda: node.engine.moves.proposals.add(proposal))
+    simulation.run_for(15.0)
+
+    assert reasons == [f"the first plan needs all owners: start or upgrade {SECOND}"]
+
+
+@pytest.mark.parametrize("seeds", [None, ()])
+def test_replica_that_lost_writes_does_not_speak_for_the_former_quorum(seeds: tuple[()] | None) -> None:
+    simulation, first = only_the_second_has_a_write(seeds)
 
     for name in first:
         assert simulation.ask(name, Level.DC_QUORUM, b"GET", b"late").startswith(b"-")

@@ -493,6 +493,8 @@ class Progress(Fields):
     """Why it does not get further; the sentence begins with its name."""
     weight: int = 1
     """That of its configuration."""
+    awaited: tuple[str, ...] = ()
+    """The former replicas that it must read after an edit of `[[nodes]]`."""
 
 
 class AskProgress(NodeCall):

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from trio_dynomite.topology.view import Placement
+
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
@@ -64,7 +66,10 @@ def _last_writers(roster: Roster, route: Route, name: str, sure: set[str]) -> se
     may leave hints for them. Former replicas count until they were read: added ones know nothing of their
     quorums."""
     members, datacenter = {roster.node.name, *roster.peers}, roster.peers[name].node.datacenter
-    for placement in [route.placement, *[one.placement for one in route.formers if not one.is_left]]:
+    placements = [route.placement, *[one.placement for one in route.formers if not one.is_left]]
+    if roster.node.name not in sure:  # its routes have counted it as a part of the former majority
+        placements += [Placement(replicas) for _, _, replicas in sorted(roster.holdings.former_ranges)]
+    for placement in placements:
         names = members.intersection(placement.in_datacenter(datacenter))
         if name in names and 2 * len(names - sure) > len(names):
             return names - sure

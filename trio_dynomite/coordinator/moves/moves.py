@@ -71,7 +71,7 @@ class Moves:
     def __attrs_post_init__(self) -> None:
         roster = self.roster
         self.learning, self.voting = Learning(roster, self.table), Voting(roster)
-        self.proposals = Proposals(roster, self.voting, self.progress, partial(awaited_formers, self.table))
+        self.proposals = Proposals(roster, self.voting, self.progress)
         self.pending = Pending(roster, self.learning, self.proposals, self.follow)
         roster.broadcasts.listen(AskProgress, lambda call: self.progress())
         roster.own.abilities |= int(Ability.PLANS)
@@ -152,6 +152,7 @@ class Moves:
             is_empty=is_leaving and not (has_hints or self.doubts.open) and self.handoff.is_done,
             obstacle=obstacle,
             weight=roster.settings.weight,
+            awaited=tuple(awaited_formers(self.table)),
         )
 
     def tick(self) -> None:

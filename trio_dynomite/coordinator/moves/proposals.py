@@ -54,8 +54,6 @@ class Proposals:
     voting: Voting
     progress: Callable[[], Progress]
     """Returns that of this node."""
-    awaited: Callable[[], list[str]]
-    """Returns the former replicas that this node must read after an edit of `[[nodes]]`."""
     waiting: deque[Proposal] = field(factory=deque)
     weights: dict[str, int] = field(factory=dict)
     """For the first plan: as the nodes have told them, or else from this node's file."""
@@ -136,7 +134,8 @@ class Proposals:
         ring, peers = self.roster.own.view.ring, self.roster.peers
         agreeing = {name for name, answer in answers.items() if answer.ring == ring and not answer.version}
         excused = {name for name in proposal.leavers if name in peers and not peers[name].is_up}
-        excused.difference_update(self.awaited())  # with a plan, a restarted node would not wait for them
+        # With a plan, a restarted node would not wait for them.
+        excused.difference_update(*[one.awaited for one in answers.values()])
         if self.roster.members.plans.plan is not None:
             self._attempt(proposal)
         elif not proposal.adopts and any([one.has_tokens and not one.version for one in answers.values()]):
