@@ -286,6 +286,47 @@ def test_replica_that_may_lack_quorum_writes_waits_for_the_deleted_majority() ->
     assert simulation.ask(A, Level.DC_QUORUM, b"GET", b"late") == VALUE
 
 
+def set_seeds(simulation: Simulation, seeds: tuple[()] | None) -> None:
+    for node in simulation.nodes.values():
+        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=seeds))
+
+
+def before_growth(racks: int, later_racks: int, seeds: tuple[()] | None) -> Simulation:
+    """Start a cluster whose file lists only its first racks."""
+    simulation = Simulation(layout([1] * later_racks), seed=1)
+    simulation.give_disks()
+    set_seeds(simulation, seeds)
+    listed = simulation.settings.nodes[:racks]
+    edit(simulation, listed)
+    restart(simulation, *[node.name for node in listed])
+    return simulation
+
+
+def stop_after_a_missed_write(simulation: Simulation, missing: str) -> None:
+    fill(simulation, A)
+    simulation.crash(missing)
+    simulation.run_for(1.0)
+    assert simulation.ask(SECOND, Level.DC_QUORUM, b"SET", b"late", b"v") == OK
+    stop_all(simulation)
+
+
+def forget_second(simulation: Simulation, at: str) -> str:
+    replies = list[object]()
+    connection = Connection.open(simulation.nodes[at], Level.DC_ONE)
+    connection.send([[b"CLUSTER", b"FORGET", SECOND.encode()]], [replies.append])
+    simulation.run_for(0.5)
+    return str(replies.pop())
+
+
+def propose_removal(simulation: Simulation, *leavers: str) -> list[str]:
+    """Return the reasons with which the proposal of A has ended."""
+    node, reasons = simulation.nodes[A], list[str]()
+    proposal = Proposal(lambda plan: plan, reasons.append, leavers=list(leavers))
+    node.turn(lambda: node.engine.moves.proposals.add(proposal))
+    simulation.run_for(15.0)
+    return reasons
+
+
 def outvoted(level: Level, *, new_racks: int = 0) -> Simulation:
     """A has missed a quorum write. All are stopped, and the next list has only A and some new nodes."""
     simulation = Simulation(layout([1] * (3 + new_racks), repair=Repair(tombstone_grace=0.3)), seed=1)
@@ -295,11 +336,7 @@ def outvoted(level: Level, *, new_racks: int = 0) -> Simulation:
         node.settings = evolve(node.settings, consistency=evolve(node.settings.consistency, write=level))
     edit(simulation, nodes[:3])
     restart(simulation, A, SECOND, THIRD)
-    fill(simulation, A)
-    simulation.crash(A)
-    simulation.run_for(1.0)
-    assert simulation.ask(SECOND, Level.DC_QUORUM, b"SET", b"late", b"v") == OK
-    stop_all(simulation)
+    stop_after_a_missed_write(simulation, A)
     edit(simulation, nodes[:1] + nodes[3:])
     return simulation
 
@@ -334,8 +371,7 @@ def test_added_racks_make_no_quorum_without_the_former_one_also_with_seeds(is_se
         start(simulation, *first)
         simulation.run_for(5.0)
         stop_all(simulation)
-    for node in simulation.nodes.values():
-        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=()))
+    set_seeds(simulation, ())
 
     start(simulation, *first)
     simulation.run_for(5.0)
@@ -374,8 +410,7 @@ def test_racks_that_only_their_own_file_adds_wait_for_the_former_quorum(when: st
 def waiting_with_added_racks(new_racks: int) -> Simulation:
     simulation = outvoted(Level.DC_QUORUM, new_racks=new_racks)
     edit(simulation, simulation.settings.nodes)
-    for node in simulation.nodes.values():
-        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=()))
+    set_seeds(simulation, ())
     start(simulation, *sorted(set(simulation.nodes) - {SECOND, THIRD}))
     simulation.run_for(8.0)
     return simulation
@@ -383,40 +418,25 @@ def waiting_with_added_racks(new_racks: int) -> Simulation:
 
 @pytest.mark.parametrize("new_racks", [1, 2])
 def test_added_racks_do_not_let_the_former_quorum_be_forgotten(new_racks: int) -> None:
-    simulation, replies = waiting_with_added_racks(new_racks), list[object]()
+    simulation = waiting_with_added_racks(new_racks)
 
     for name in sorted(set(simulation.nodes) - {SECOND, THIRD}):
-        connection = Connection.open(simulation.nodes[name], Level.DC_ONE)
-        connection.send([[b"CLUSTER", b"FORGET", SECOND.encode()]], [replies.append])
-        simulation.run_for(0.5)
-        assert f"start {SECOND} or {THIRD}" in str(replies.pop())
+        assert f"start {SECOND} or {THIRD}" in forget_second(simulation, name)
 
 
 def test_first_plan_waits_for_the_former_quorum_that_it_removes() -> None:
-    simulation, reasons = waiting_with_added_racks(2), list[str]()
-    node = simulation.nodes[A]
+    simulation = waiting_with_added_racks(2)
 
-    proposal = Proposal(lambda plan: plan, reasons.append, leavers=[SECOND, THIRD])
-    node.turn(lambda: node.engine.moves.proposals.add(proposal))
-    simulation.run_for(15.0)
+    reasons = propose_removal(simulation, SECOND, THIRD)
 
     assert reasons == [f"the first plan needs all owners: start or upgrade {SECOND}, {THIRD}"]
 
 
 def only_the_second_has_a_write(seeds: tuple[()] | None) -> tuple[Simulation, list[str]]:
     """Return a cluster whose file has added two racks, and the nodes that run: all but `SECOND`."""
-    simulation = Simulation(layout([1] * 5), seed=1)
-    simulation.give_disks()
+    simulation = before_growth(3, 5, seeds)
     nodes = simulation.settings.nodes
-    for node in simulation.nodes.values():
-        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=seeds))
-    edit(simulation, nodes[:3])
-    restart(simulation, A, SECOND, THIRD)
-    fill(simulation, A)
-    simulation.crash(THIRD)
-    simulation.run_for(1.0)
-    assert simulation.ask(SECOND, Level.DC_QUORUM, b"SET", b"late", b"v") == OK
-    stop_all(simulation)
+    stop_after_a_missed_write(simulation, THIRD)
     simulation.nodes[A].disk = None
     simulation.give_disks()
     edit(simulation, nodes)
@@ -428,22 +448,16 @@ def only_the_second_has_a_write(seeds: tuple[()] | None) -> tuple[Simulation, li
 
 
 def test_replica_that_lost_writes_does_not_let_the_last_writer_be_forgotten() -> None:
-    (simulation, first), replies = only_the_second_has_a_write(()), list[object]()
+    simulation, first = only_the_second_has_a_write(())
 
     for name in first:
-        connection = Connection.open(simulation.nodes[name], Level.DC_ONE)
-        connection.send([[b"CLUSTER", b"FORGET", SECOND.encode()]], [replies.append])
-        simulation.run_for(0.5)
-        assert "may have acknowledged writes" in str(replies.pop())
+        assert "may have acknowledged writes" in forget_second(simulation, name)
 
 
 def test_first_plan_waits_for_a_former_replica_that_only_others_wait_for() -> None:
-    (simulation, _), reasons = only_the_second_has_a_write(()), list[str]()
-    node = simulation.nodes[A]
+    simulation, _ = only_the_second_has_a_write(())
 
-    proposal = Proposal(lambda plan: plan, reasons.append, leavers=[SECOND])
-    node.turn(lambda: node.engine.moves.proposals.add(proposal))
-    simulation.run_for(15.0)
+    reasons = propose_removal(simulation, SECOND)
 
     assert reasons == [f"the first plan needs all owners: start or upgrade {SECOND}"]
 
@@ -461,13 +475,8 @@ def test_replica_that_lost_writes_does_not_speak_for_the_former_quorum(seeds: tu
 
 @pytest.mark.parametrize("seeds", [None, ()])
 def test_added_rack_writes_at_dc_one_beside_a_replica_that_lost_writes(seeds: tuple[()] | None) -> None:
-    simulation = Simulation(layout([1] * 3), seed=1)
-    simulation.give_disks()
+    simulation = before_growth(2, 3, seeds)
     nodes = simulation.settings.nodes
-    for node in simulation.nodes.values():
-        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=seeds))
-    edit(simulation, nodes[:2])
-    restart(simulation, A, SECOND)
     simulation.nodes[A].engine.roster.holdings.is_behind = True
     simulation.nodes[A].engine.roster.identity.keep()
     stop_all(simulation)
@@ -482,13 +491,8 @@ def test_added_rack_writes_at_dc_one_beside_a_replica_that_lost_writes(seeds: tu
 
 @pytest.mark.parametrize("seeds", [None, ()])
 def test_two_primaries_end_their_doubts_after_a_rack_was_added(seeds: tuple[()] | None) -> None:
-    simulation = Simulation(layout([1] * 3), seed=1)
-    simulation.give_disks()
+    simulation = before_growth(2, 3, seeds)
     nodes = simulation.settings.nodes
-    for node in simulation.nodes.values():
-        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=seeds))
-    edit(simulation, nodes[:2])
-    restart(simulation, A, SECOND)
     fill(simulation, A)
     simulation.isolate([A])
     for name, key in product((A, SECOND), KEYS):

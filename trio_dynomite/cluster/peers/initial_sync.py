@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.cluster.peers.sync import knows_formers
 from trio_dynomite.model import NodeState
+from trio_dynomite.topology.view import Placement
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.holdings import Missing
@@ -110,7 +111,7 @@ def _quorum_groups(roster: Roster) -> set[tuple[str, ...]]:
     """The local replicas of each range; also those before an edit that has only added replicas to them."""
     local = roster.node.datacenter
     groups = {part.placement.in_datacenter(local) for part in roster.own.view.ranges}
-    formers = {dict(replicas).get(local, ()) for _, _, replicas in roster.holdings.former_ranges}
+    formers = {Placement(replicas).in_datacenter(local) for _, _, replicas in roster.holdings.former_ranges}
     return groups | {names for names in formers if any(set(names) < set(group) for group in groups)}
 
 

@@ -48,13 +48,15 @@ class Edited(Former):
     def look(self) -> None:
         """As in `Former`."""
         super().look()
-        self.has_read_one |= any([Former.has_moved(self, peer) and peer.synced for peer in self.others])
+        self.has_read_one |= any(map(self._was_read, self.others))
+
+    def _was_read(self, peer: Peer) -> bool:
+        """Whether it was read in the new ring: the initial sync may have ended before its last writes."""
+        return super().has_moved(peer) and peer.synced
 
     def has_moved(self, peer: Peer) -> bool:
-        """As in `Former`, once it was read there: the initial sync may have ended before its last writes.
-
-        One that has lost writes does not speak for the former quorums."""
-        return super().has_moved(peer) and peer.synced and peer.counts_for_quorums
+        """As in `Former`, once it was read. One that has lost writes does not speak for former quorums."""
+        return self._was_read(peer) and peer.counts_for_quorums
 
     def agrees(self, number: int) -> bool:
         """As in `Former`. If all have stopped before they moved, they may return to the former ring."""

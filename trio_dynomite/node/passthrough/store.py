@@ -176,9 +176,7 @@ class PassthroughStore(Store):
 
     def _drop(self, request: bytes) -> None:
         """Delete the keys of a write that the primary's server accepted and ours refused."""
-        reader = hiredis.Reader()
-        reader.feed(request)
-        args = reader.gets()
+        args = _unpacked(request)
         row = find(args)
         if row is not None and (keys := row.keys(args)):
             self.dropped += 1
@@ -208,11 +206,16 @@ class PassthroughStore(Store):
         return iter(())
 
 
-def _without_copying(request: bytes) -> bytes:
-    """Delete the keys of a write that builds on several: it could copy an old value to one without a hint."""
+def _unpacked(request: bytes) -> list[bytes]:
     reader = hiredis.Reader()
     reader.feed(request)
-    name, *args = reader.gets()
+    args: list[bytes] = reader.gets()
+    return args
+
+
+def _without_copying(request: bytes) -> bytes:
+    """Delete the keys of a write that builds on several: it could copy an old value to one without a hint."""
+    name, *args = _unpacked(request)
     if name != b"FCALL" or (count := int(args[1])) == 1:
         return request
     return packed("UNLINK", *args[2 : 2 + count])
