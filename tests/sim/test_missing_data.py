@@ -424,6 +424,22 @@ def test_added_racks_do_not_let_the_former_quorum_be_forgotten(new_racks: int) -
         assert f"start {SECOND} or {THIRD}" in forget_second(simulation, name)
 
 
+def test_node_of_another_datacenter_does_not_let_the_former_quorum_be_forgotten() -> None:
+    simulation, far = Simulation(layout([1] * 5, [1]), seed=1), "d2r1n1"
+    simulation.give_disks()
+    set_seeds(simulation, ())
+    nodes = simulation.settings.nodes
+    edit(simulation, nodes[:3] + nodes[5:])
+    restart(simulation, A, SECOND, THIRD, far)
+    simulation.crash(far)
+    stop_after_a_missed_write(simulation, A)
+    edit(simulation, nodes)
+    start(simulation, *sorted(set(simulation.nodes) - {SECOND, THIRD}))
+    simulation.run_for(8.0)
+
+    assert f"start {SECOND} or {THIRD}" in forget_second(simulation, far)
+
+
 def test_first_plan_waits_for_the_former_quorum_that_it_removes() -> None:
     simulation = waiting_with_added_racks(2)
 

@@ -503,6 +503,13 @@ class AskProgress(NodeCall):
     name, answer_form = b"progress", Progress
 
 
+class AskWhyNeeded(NodeCall):
+    """Asks why a member that is down must not be forgotten, by the former replicas that a node knows."""
+
+    name = b"why needed"
+    member: str
+
+
 # Doubts (`coordinator/replication/doubts.py`).
 # These calls need `Ability.GUARDS`. A node that cannot tell yet answers None.
 

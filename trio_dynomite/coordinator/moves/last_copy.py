@@ -38,6 +38,11 @@ def why_needed(roster: Roster, table: RouteTable, name: str) -> str:
     return ""
 
 
+def why_needed_after_edit(roster: Roster, table: RouteTable, name: str) -> str:
+    """Like `why_needed`, for other nodes: only the replicas of a range know who had it before an edit."""
+    return why_needed(roster, table, name) if roster.holdings.former_ranges else ""
+
+
 def _running_with_data(roster: Roster, table: RouteTable) -> set[str]:
     """Of a node that lacks some of its data, the routes know which only while they change."""
     peers, is_changing = [peer for peer in roster.peers.values() if peer.is_up], table.is_changing

@@ -15,14 +15,14 @@ from attrs import define, field
 from msgspec.structs import replace
 
 from trio_dynomite.cluster.peers.peer import Liveness
-from trio_dynomite.coordinator.moves.last_copy import why_needed
+from trio_dynomite.coordinator.moves.last_copy import why_needed, why_needed_after_edit
 from trio_dynomite.coordinator.moves.learning import GATHER_S, Learning
 from trio_dynomite.coordinator.moves.pending import IS_DRAINED, Pending
 from trio_dynomite.coordinator.moves.proposals import Proposal, Proposals, why_no_majority
 from trio_dynomite.coordinator.moves.voting import Voting
 from trio_dynomite.coordinator.routing.edits import awaited_formers
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.calls import AskProgress, Progress
+from trio_dynomite.protocol.calls import AskProgress, AskWhyNeeded, Progress
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.topology import changes, steps
 from trio_dynomite.topology.plan import Move, Plan
@@ -74,6 +74,9 @@ class Moves:
         self.proposals = Proposals(roster, self.voting, self.progress)
         self.pending = Pending(roster, self.learning, self.proposals, self.follow)
         roster.broadcasts.listen(AskProgress, lambda call: self.progress())
+        roster.broadcasts.listen(
+            AskWhyNeeded, lambda call: why_needed_after_edit(roster, self.table, call.member)
+        )
         roster.own.abilities |= int(Ability.PLANS)
 
     @property

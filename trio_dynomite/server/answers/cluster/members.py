@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.coordinator.moves.last_copy import why_needed
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import OK
+from trio_dynomite.protocol.calls import AskWhyNeeded
+from trio_dynomite.protocol.replies import OK, error
+from trio_dynomite.server.deferred import reply_of
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.members import Members
@@ -28,7 +31,7 @@ def meet(session: Session, args: list[bytes]) -> bytes:
     return OK
 
 
-def forget(session: Session, args: list[bytes]) -> bytes:
+def forget(session: Session, args: list[bytes]) -> bytes | None:
     """CLUSTER FORGET node-id|name [FORCE]: remove a node that is down; others get its part of the ring."""
     is_forced = len(args) > 3
     if is_forced and args[3].upper() != b"FORCE":
@@ -43,10 +46,18 @@ def forget(session: Session, args: list[bytes]) -> bytes:
     if reason is not None:
         raise CommandError(f"ERR {reason}")
     engine = session.server.engine
-    if not is_forced and (reason := why_needed(engine.roster, engine.table, member.name)):
-        raise CommandError(f"ERR {reason}, or add FORCE to risk losing them")
-    engine.turn.soon(lambda: members.forget(member.name))
-    return OK
+
+    def decide(reasons: list[str]) -> bytes:
+        if reason := next(filter(None, reasons), ""):
+            return error(f"ERR {reason}, or add FORCE to risk losing them")
+        engine.turn.soon(lambda: members.forget(member.name))
+        return OK
+
+    def ask(done: Callable[[bytes], None]) -> None:
+        engine.broadcasts.send_all(AskWhyNeeded(member.name), lambda reasons: done(decide(reasons)))
+
+    reason = "" if is_forced else why_needed(engine.roster, engine.table, member.name)
+    return decide([reason]) if is_forced or reason else reply_of(session, ask, stalls=True)
 
 
 def _open_members(session: Session) -> Members:
