@@ -11,6 +11,7 @@ from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal
+from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.routing.edits import awaited_formers
 from trio_dynomite.model import Level
 from trio_dynomite.storage.saving import OnSaved
@@ -487,6 +488,35 @@ def test_replica_that_lost_writes_does_not_speak_for_the_former_quorum(seeds: tu
     start(simulation, SECOND)
     simulation.run_for(5.0)
     assert {simulation.ask(name, Level.DC_QUORUM, b"GET", b"late") for name in first} == {VALUE}
+
+
+@pytest.mark.parametrize("reordered", [(0,), (1,)])
+def test_replica_that_lost_writes_does_not_speak_for_a_range_that_moves(reordered: tuple[int, ...]) -> None:
+    simulation = filled(2, 2, 2)
+    disk, nodes = simulation.nodes[A].disk, simulation.settings.nodes
+    simulation.run_for(2.0)  # no write stays in doubt
+    backup = disk.back_up()
+    simulation.crash(THIRD)
+    simulation.run_for(2.0)
+    for key in KEYS:
+        assert simulation.ask(A, Level.DC_QUORUM, b"SET", key, b"new") == OK
+    simulation.run_for(2.0)
+    stop_all(simulation)
+    disk.restore(backup)
+    edit(simulation, tuple(nodes[at ^ (at // 2 in reordered)] for at in range(6)))
+    first = sorted(set(simulation.nodes) - {SECOND})
+
+    start(simulation, *first)
+    simulation.run_for(10.0)
+    replies = list[bytes]()
+    for name, key in product(first, KEYS):
+        simulation.call(name, Level.DC_QUORUM, [b"GET", key], replies.append, Lanes())
+    simulation.run_for(1.5)
+    start(simulation, SECOND)  # the reads still wait
+    simulation.run_for(5.0)
+
+    assert VALUE not in replies
+    assert values(simulation, B, Level.DC_QUORUM) == {b"$3\r\nnew\r\n"}
 
 
 @pytest.mark.parametrize("seeds", [None, ()])

@@ -18,6 +18,7 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.acceptor import Answer
 from trio_dynomite.cluster.peers.batch import nothing_done, unguarded_keys
 from trio_dynomite.cluster.peers.broadcast import Broadcasts, Common, Topic
+from trio_dynomite.cluster.peers.initial_sync import former_partners
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
@@ -491,6 +492,7 @@ class Engine:
                 yield from route.learners
                 for former in route.formers:
                     yield from former.others
+        yield from former_partners(self.roster)
 
     def _primaries_changed(self, primaries: list[str]) -> None:
         is_new_view = self._ends_agreements(primaries)

@@ -108,11 +108,22 @@ def _may_have_lost_writes(roster: Roster, read: set[str]) -> str:
 
 
 def _quorum_groups(roster: Roster) -> set[tuple[str, ...]]:
-    """The local replicas of each range; also those before an edit that has only added replicas to them."""
-    local = roster.node.datacenter
-    groups = {part.placement.in_datacenter(local) for part in roster.own.view.ranges}
-    formers = {Placement(replicas).in_datacenter(local) for _, _, replicas in roster.holdings.former_ranges}
-    return groups | {names for names in formers if any(set(names) < set(group) for group in groups)}
+    """The local replicas of each range, now and before an edit of `[[nodes]]`."""
+    groups = {part.placement.in_datacenter(roster.node.datacenter) for part in roster.own.view.ranges}
+    return groups | _former_groups(roster)
+
+
+def _former_groups(roster: Roster) -> set[tuple[str, ...]]:
+    """With a plan, there are none: its moves copy from replicas that count for quorums."""
+    formers = roster.holdings.former_ranges if roster.members.plans.plan is None else ()
+    return {Placement(replicas).in_datacenter(roster.node.datacenter) for _, _, replicas in formers}
+
+
+def former_partners(roster: Roster) -> list[Peer]:
+    """The peers that this node must read because it is behind, even if they share no slot any more."""
+    groups = _former_groups(roster) if roster.holdings.is_behind else ()
+    names = {name for group in groups if roster.node.name in group for name in group}
+    return [roster.peers[name] for name in sorted(names) if name in roster.peers]
 
 
 def _may_have_data(roster: Roster, peer: Peer) -> bool:

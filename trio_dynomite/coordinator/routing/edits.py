@@ -13,7 +13,7 @@ stores the former ones (`Holdings.former_ranges`) until it has read enough of th
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -37,6 +37,8 @@ _KEEPS_TOMBSTONES = int(Ability.KEEPS_TOMBSTONES)
 class Edited(Former):
     """The replicas that a part of the ring had before an edit."""
 
+    were_behind: Container[str] = ()
+    """As in `Runs`."""
     has_read_one: bool = False
     """Whether one of them was read in the new ring, also one that has lost writes."""
 
@@ -55,8 +57,12 @@ class Edited(Former):
         return super().has_moved(peer) and peer.synced
 
     def has_moved(self, peer: Peer) -> bool:
-        """As in `Former`, once it was read. One that has lost writes does not speak for former quorums."""
-        return self._was_read(peer) and peer.counts_for_quorums
+        """As in `Former`, once it was read.
+
+        One that has lost writes does not speak for former quorums. When it counts again, it has met the other
+        replicas, but this node has these writes only after it has read them itself."""
+        needed = [one for one in self.others if one.is_serving] if peer.name in self.were_behind else []
+        return peer.counts_for_quorums and all(map(self._was_read, [peer, *needed]))
 
     def agrees(self, number: int) -> bool:
         """As in `Former`. If all have stopped before they moved, they may return to the former ring."""
@@ -134,8 +140,11 @@ class Edits:
 
     def _add(self, route: Route, names: tuple[str, ...]) -> None:
         if set(names) not in [set(route.local_names), *[set(former.names) for former in route.formers]]:
-            placement = Placement(((route.local, names),))
-            route.formers += (Edited(placement, route.local, self.roster.node.name, self.roster.peers),)
+            roster, placement = self.roster, Placement(((route.local, names),))
+            behind = roster.runs.were_behind
+            route.formers += (
+                Edited(placement, route.local, roster.node.name, roster.peers, were_behind=behind),
+            )
 
     def why_not_serve(self) -> str:
         """Why this node must not begin to serve, although it has copied its ranges; "" if it may.
