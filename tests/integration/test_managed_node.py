@@ -276,3 +276,25 @@ def test_a_node_whose_server_still_loads_stops_at_once(tmp_path: Path) -> None:
         assert "stopped before it had finished" not in node.log_text()
     finally:
         cluster.end()
+
+
+@pytest.mark.parametrize("engine", ["redis"])
+@pytest.mark.parametrize(
+    ("change", "setting"),
+    [({"cluster": {"partitioner": "murmur"}}, "cluster.partitioner")],
+)
+def test_data_of_other_settings_is_left_alone(
+    cluster: PatientCluster, node: LocalNode, sections: Sections, change: Sections, setting: str
+) -> None:
+    assert node.command("SET", "key", "value") == b"OK"
+    assert node.stop() == 0
+    cluster.configure({**sections, **change})
+    node.start()
+    log = node.log_text
+    wait_until(lambda: setting in log() or log().count("ready clients") > 1, "it refuses or serves")
+    assert "change the setting back" in log()
+    assert node.stop() == 0
+    cluster.configure(sections)
+    node.start()
+    node.wait_ready()
+    assert node.command("KEYS", "*") == [b"key"]

@@ -31,6 +31,7 @@ from trio_dynomite.node.passthrough.store import PassthroughStore
 from trio_dynomite.protocol.memcached_replies import MetaReplyScanner
 from trio_dynomite.protocol.resp_replies import ReplyScanner
 from trio_dynomite.storage.redis.evictions import Clearing
+from trio_dynomite.storage.redis.fitting import partitioner_step
 from trio_dynomite.storage.redis.library import load_steps, size_step
 from trio_dynomite.storage.redis.modules import commands_step
 from trio_dynomite.storage.redis.room import Room
@@ -369,6 +370,8 @@ def open_session(
     own = [*load_steps(), commands_step(service.know), size_step(service.count)]
     if managed is None:
         own.append(run_step(service.know_run))
+    if isinstance(store, ListedStore):
+        own.append(partitioner_step(store.partitioner))
     steps = own if has_stamps else []
     owner = f"{settings.cluster.name}/{name}"
     wishes = Wishes(on_up=service.up, on_down=service.down, steps=steps, owner=owner)

@@ -165,9 +165,11 @@ def _on_redis(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
     def on_server(partitioner: Partitioner) -> Store:
         slot_of = compiled("ring", "slot_function", attrgetter("slot"))(partitioner)  # a fetch calls it often
         driver, cache_bytes = RedisDriver(slot_of), settings.storage.cache
-        return listed_store_class()(
+        store = listed_store_class()(
             slot_of, driver=driver, cache_bytes=cache_bytes, now_ms=wall_ms, room=room
         )
+        store.partitioner = partitioner.fingerprint.encode()
+        return store
 
     return on_server
 

@@ -27,6 +27,7 @@ from trio_dynomite.storage.store import Store
 
 _FLOOR, _CUTOFF, _IDENTITY, _MEMBERS, _LIBRARIES = b"F", b"C", b"I", b"N", b"L"
 _UNSETTLED, _SERVER_RUN = b"U", b"S"
+PARTITIONER = b"P"
 _TRIAL = b"T"
 """The name of a note that is written only to see whether the server accepts writes."""
 SKEW_MS = 5000
@@ -56,6 +57,8 @@ class ListedStore(BatchedStore):
     """Names of the commands of the server's modules."""
     server_run: bytes = b""
     """The run of an external server. Another run may have begun from files that lack the last writes."""
+    partitioner: bytes = b""
+    """The fingerprint of the partitioner by whose slots the server has the heads."""
     _waiting: dict[int, list[Look]] = field(factory=dict)
     """Slots whose listing was requested."""
     _has_listed: bool = False
@@ -380,7 +383,7 @@ class ListedStore(BatchedStore):
     def keep_identity(self, identity: bytes) -> None:
         """As in `Store`; the server keeps it, too."""
         super().keep_identity(identity)
-        self._notes[_IDENTITY] = identity
+        self._notes[_IDENTITY], self._notes[PARTITIONER] = identity, self.partitioner
         self._notes[_SERVER_RUN] = self.server_run  # not before the identity, which says if data is behind
 
     def keep_members(self, members: bytes) -> None:
