@@ -281,7 +281,10 @@ def test_a_node_whose_server_still_loads_stops_at_once(tmp_path: Path) -> None:
 @pytest.mark.parametrize("engine", ["redis"])
 @pytest.mark.parametrize(
     ("change", "setting"),
-    [({"cluster": {"partitioner": "murmur"}}, "cluster.partitioner")],
+    [
+        ({"cluster": {"partitioner": "murmur"}}, "cluster.partitioner"),
+        ({"redis": {"database": 1}}, "redis.database"),
+    ],
 )
 def test_data_of_other_settings_is_left_alone(
     cluster: PatientCluster, node: LocalNode, sections: Sections, change: Sections, setting: str

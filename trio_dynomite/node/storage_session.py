@@ -31,7 +31,7 @@ from trio_dynomite.node.passthrough.store import PassthroughStore
 from trio_dynomite.protocol.memcached_replies import MetaReplyScanner
 from trio_dynomite.protocol.resp_replies import ReplyScanner
 from trio_dynomite.storage.redis.evictions import Clearing
-from trio_dynomite.storage.redis.fitting import partitioner_step
+from trio_dynomite.storage.redis.fitting import database_step, partitioner_step
 from trio_dynomite.storage.redis.library import load_steps, size_step
 from trio_dynomite.storage.redis.modules import commands_step
 from trio_dynomite.storage.redis.room import Room
@@ -368,8 +368,7 @@ def open_session(
     service = StorageSession(store, managed)
     has_stamps = settings.storage.engine == kinds.REDIS and settings.redis.stamps
     own = [*load_steps(), commands_step(service.know), size_step(service.count)]
-    if managed is None:
-        own.append(run_step(service.know_run))
+    own.append(run_step(service.know_run) if managed is None else database_step(settings.redis.database))
     if isinstance(store, ListedStore):
         own.append(partitioner_step(store.partitioner))
     steps = own if has_stamps else []

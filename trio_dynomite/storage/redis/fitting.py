@@ -3,6 +3,8 @@
 They come before the session, which already changes keys while it begins.
 """
 
+import re
+
 from trio_dynomite.storage.redis.layout import NOTES
 from trio_dynomite.storage.remote.listed import PARTITIONER
 from trio_dynomite.storage.servers.handshake import Step, packed
@@ -21,3 +23,18 @@ def partitioner_step(fingerprint: bytes) -> Step:
         )
 
     return Step(packed("HGET", NOTES, PARTITIONER), compare)
+
+
+def database_step(database: int) -> Step:
+    """Return the step that refuses an empty database of a managed server, if another has the node's data."""
+
+    def compare(reply: bytes) -> str:
+        used = [int(number) for number in re.findall(rb"^db(\d+):keys=[1-9]", reply, re.MULTILINE)]
+        if not used or database in used:
+            return ""
+        return (
+            f"has this node's data in database {used[0]}, but redis.database is {database}: change the"
+            " setting back, or move the node's directory away to start empty"
+        )
+
+    return Step(packed("INFO", "keyspace"), compare)
