@@ -154,7 +154,7 @@ def restored(
     """Return a store with the records of the snapshot in `folder`, or an empty one if there is none that can
     be read. It has the last known members in both cases.
 
-    Raises ConfigError if the snapshot was made with other settings."""
+    Raises ConfigError if the snapshot was made with other settings, or the node may not read it."""
     store = _loaded(folder, make_store, partitioner, log)
     store.was_damaged = (folder / DAMAGED).exists()
 
@@ -210,6 +210,9 @@ def _loaded(
             facts = snapshot.load(file.read, store, partitioner)
     except FileNotFoundError:
         return store
+    except PermissionError as why:  # not damaged: perhaps another user has put it back
+        problem = f"{why.strerror}: let the node's user read the file, or move it away to start empty"
+        raise ConfigError(str(path), (ConfigProblem("storage.path", problem),)) from None
     except ForeignSnapshotError as why:
         problem = f"{why}: change the setting back, or move the file away to start empty"
         raise ConfigError(str(path), (ConfigProblem("cluster.partitioner", problem),)) from None

@@ -92,6 +92,20 @@ async def test_one_of_another_partitioner_stays_and_stops_the_start(tmp_path: Pa
     assert os.listdir(tmp_path) == [SNAPSHOT]
 
 
+async def test_one_that_may_not_be_read_stays_and_stops_the_start(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def denied(*_: object, **__: object) -> None:  # root could read a file of any mode
+        raise PermissionError(13, "Permission denied")
+
+    await snapshotter(tmp_path)[0].take()
+    with monkeypatch.context() as patch:
+        patch.setattr(Path, "open", denied)
+        with pytest.raises(ConfigError, match="Permission denied"):
+            again(tmp_path)
+    assert os.listdir(tmp_path) == [SNAPSHOT]
+
+
 async def test_a_failed_snapshot_leaves_the_last_and_notifies_waiters(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
