@@ -155,6 +155,19 @@ def test_full_disk_is_reported_before_a_snapshot_fails(make_cluster: MakeCluster
     wait_until(lambda: not is_reported(), "there is room")
 
 
+def test_a_stop_on_a_disk_that_was_filled_after_the_last_write_is_orderly(
+    make_cluster: MakeCluster, small_disk: Path
+) -> None:
+    (node,) = make_cluster({"dc1": [1]}, settings(small_disk, 0, "rocksdb"))
+    assert node.command("SET", "before", "kept") == b"OK"
+    filler = fill(small_disk, 0)
+    assert node.stop() == 0, node.log_text()
+    filler.unlink()
+    node.start()
+    node.wait_ready()
+    assert node.command("GET", "before") == b"kept"
+
+
 def settings(place: Path, reserve: object, engine: str) -> dict[str, dict[str, object]]:
     return {"storage": {"engine": engine, "path": str(place), "reserve": reserve}}
 

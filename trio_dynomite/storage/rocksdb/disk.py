@@ -298,12 +298,11 @@ class Disk:
     def close(self) -> None:
         """Commit, sync and close the database."""
         self.commit()
-        if self.error is not None:
-            with suppress(Exception):  # the error that led here is known already
-                self.database.close()
-            return
-        self.database.flush_wal(True)
-        self.database.close()
+        if self.error is None:
+            self.database.flush_wal(True)
+        # Closing writes a table, for which the disk may be too full. The log has the same records.
+        with suppress(Exception):
+            self.database.close()
 
 
 class _Gone:
