@@ -9,6 +9,7 @@ import pytest
 
 from tests.sim.joining import a_node, nobody_yet, wait_serving
 from tests.sim.test_doubts import Cluster
+from trio_dynomite.coordinator.moves import learning
 from trio_dynomite.coordinator.replication.verdicts import Verdicts
 from trio_dynomite.data.effect import PUT
 from trio_dynomite.protocol.calls import KeepWrites
@@ -108,7 +109,10 @@ def test_write_to_part_of_a_split_route_overrules_transaction(change: Change) ->
 
 
 @pytest.mark.parametrize("change", [divide_the_successors_rack, forget_a_replica])
-def test_a_write_that_only_a_missing_replica_has_acknowledged_is_not_withdrawn(change: Change) -> None:
+def test_a_write_that_only_a_missing_replica_has_acknowledged_is_not_withdrawn(
+    change: Change, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(learning, "why_not_take", lambda *_: "")  # as if it had looked before the faults
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
     simulation.crash(second)

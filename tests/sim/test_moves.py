@@ -659,7 +659,7 @@ def test_dead_nodes_keep_their_slots_while_only_they_may_have_some_writes() -> N
     until(simulation, lambda: simulation.nodes[c].is_serving)
 
     ask(simulation, A, partial(changes.remove, names=[a, b], whole_racks=False))
-    until(simulation, lambda: "may have acknowledged writes" in moves.obstacle or a not in table.view.nodes)
+    until(simulation, lambda: f"start {a} or {b}" in moves.obstacle or a not in table.view.nodes)
     assert simulation.ask(A, Level.DC_QUORUM, b"GET", key).startswith(b"-NOREPLICAS")
     simulation.restart(b)
     until(simulation, lambda: a not in table.view.nodes and not table.is_changing)

@@ -1,4 +1,4 @@
-"""Whether keys or quorum writes may be lost with a member that is down.
+"""Whether keys or quorum writes may be lost with a member that is down, or by a move without it.
 
 Other members that are down count as no copies: they may be removed at the same time, here or on another node.
 Nor do those whose storage has refused writes: they have these only in memory.
@@ -43,6 +43,18 @@ def why_needed_after_edit(roster: Roster, table: RouteTable, name: str) -> str:
     return why_needed(roster, table, name) if roster.holdings.former_ranges else ""
 
 
+def why_not_take(roster: Roster, table: RouteTable) -> str:
+    """Why this node must not own the ranges that it learns: it would make a quorum without their writes."""
+    sure = _sure(roster)
+    for route in table.routes:
+        if route.is_learned and (unsure := _unsure_majority(roster, route.local_names, sure)):
+            names = " or ".join(sorted(unsure))
+            return (
+                f"waits for writes that no serving replica may have: start {names}, or use `remove --force`"
+            )
+    return ""
+
+
 def _running_with_data(roster: Roster, table: RouteTable) -> set[str]:
     """Of a node that lacks some of its data, the routes know which only while they change."""
     peers, is_changing = [peer for peer in roster.peers.values() if peer.is_up], table.is_changing
@@ -70,12 +82,18 @@ def _last_writers(roster: Roster, route: Route, name: str, sure: set[str]) -> se
     Other datacenters do not count, because a quorum does not wait for them. Even a node that stops in order
     may leave hints for them. Former replicas count until they were read: added ones know nothing of their
     quorums."""
-    members, datacenter = {roster.node.name, *roster.peers}, roster.peers[name].node.datacenter
+    datacenter = roster.peers[name].node.datacenter
     placements = [route.placement, *[one.placement for one in route.formers if not one.is_left]]
     if roster.node.name not in sure:  # its routes have counted it as a part of the former majority
         placements += [Placement(replicas) for _, _, replicas in sorted(roster.holdings.former_ranges)]
     for placement in placements:
-        names = members.intersection(placement.in_datacenter(datacenter))
-        if name in names and 2 * len(names - sure) > len(names):
-            return names - sure
+        names = placement.in_datacenter(datacenter)
+        if name in names and (unsure := _unsure_majority(roster, names, sure)):
+            return unsure
     return set()
+
+
+def _unsure_majority(roster: Roster, replicas: tuple[str, ...], sure: set[str]) -> set[str]:
+    """The replicas that are not sure, if they are enough to have acknowledged writes without the others."""
+    names = {roster.node.name, *roster.peers}.intersection(replicas)
+    return names - sure if 2 * len(names - sure) > len(names) else set()

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.sync import Sync
+from trio_dynomite.coordinator.moves.last_copy import why_not_take
 from trio_dynomite.model import NodeState
 
 if TYPE_CHECKING:
@@ -45,10 +46,10 @@ class Learning:
     """Bytes a second that it may receive."""
     records: int = 0
     received_bytes: int = 0
-    obstacle: str = ""
     uncopied: set[int] = field(factory=set)
     """The slots that no pass has copied yet."""
     sync: Sync | None = None
+    _obstacle: str = ""
     _left: set[int] = field(factory=set)
     """The slots that are left of this pass."""
     _learners: set[str] = field(factory=set)
@@ -71,11 +72,17 @@ class Learning:
         return self.roster.replica.learned
 
     @property
+    def obstacle(self) -> str:
+        """Why this node cannot copy its slots, or must not own them yet."""
+        return self._obstacle or why_not_take(self.roster, self.table)
+
+    @property
     def has_copied(self) -> bool:
-        """Whether a switch would leave little to copy."""
+        """Whether a switch is safe, and would leave little to copy."""
         if not self.slots or not self.roster.store.capabilities.can_list:
             return True
-        return self._is_current and (self.roster.unsaved.save is None or self.slots <= self._saved)
+        is_saved = self.roster.unsaved.save is None or self.slots <= self._saved
+        return self._is_current and is_saved and not why_not_take(self.roster, self.table)
 
     def follow(self, moves: list[Move], gather_s: float) -> None:
         """Take the moves of a new plan or ring."""
@@ -104,7 +111,7 @@ class Learning:
         self.uncopied, self._left = (self.uncopied | gained) & mine, (self._left | gained) & mine
         roster.replica.learned, self._saved = frozenset(mine), self._saved & mine
         if not mine:
-            self.obstacle, self._save_failure = "", None
+            self._obstacle, self._save_failure = "", None
 
     def tick(self) -> None:
         """Go on when the rate allows it."""
@@ -129,11 +136,11 @@ class Learning:
             owners = ", ".join(self.table.of_slot(found[0][0]).placement.all)
             self._wait(f"finds no node that serves slot {found[0][0]}: start one of {owners}")
             return
-        self.obstacle = f"cannot write its snapshot: {self._save_failure}" if self._save_failure else ""
+        self._obstacle = f"cannot write its snapshot: {self._save_failure}" if self._save_failure else ""
         self._copy(source, [slot for slot, peer in found if peer is source][-_SLOTS_A_SYNC:])
 
     def _wait(self, obstacle: str) -> None:
-        self.obstacle, self._is_current = obstacle, False
+        self._obstacle, self._is_current = obstacle, False
         self._next_s = self.roster.turn.mono_s + GATHER_S / 4
 
     def _source(self, route: Route) -> Peer | None:

@@ -134,14 +134,17 @@ class Proposals:
         ring, peers = self.roster.own.view.ring, self.roster.peers
         agreeing = {name for name, answer in answers.items() if answer.ring == ring and not answer.version}
         excused = {name for name in proposal.leavers if name in peers and not peers[name].is_up}
-        # With a plan, a restarted node would not wait for them.
-        excused.difference_update(*[one.awaited for one in answers.values()])
+        # With a plan, no node would wait for them.
+        awaited = sorted({name for answer in answers.values() for name in answer.awaited})
+        excused.difference_update(awaited)
         if self.roster.members.plans.plan is not None:
             self._attempt(proposal)
         elif not proposal.adopts and any([one.has_tokens and not one.version for one in answers.values()]):
             self._end(HAS_TOKENS)
         elif missing := sorted(set(owners) - agreeing - excused):
             self._failed(proposal, f"the first plan needs all owners: start or upgrade {', '.join(missing)}")
+        elif awaited:
+            self._failed(proposal, f"the first plan waits until new replicas have read {', '.join(awaited)}")
         else:
             self._attempt(proposal)
 
