@@ -12,7 +12,7 @@ from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.coordinator.requests.lanes import Lanes
-from trio_dynomite.coordinator.routing.edits import awaited_formers
+from trio_dynomite.coordinator.routing.edits import Edits, awaited_formers
 from trio_dynomite.model import Level
 from trio_dynomite.storage.saving import OnSaved
 from trio_dynomite.testing.connection import Connection
@@ -20,7 +20,7 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
 KEYS = [b"key:%d" % number for number in range(40)]
-OK, VALUE, ABSENT = b"+OK\r\n", b"$1\r\nv\r\n", b"$-1\r\n"
+OK, VALUE, NEW, ABSENT = b"+OK\r\n", b"$1\r\nv\r\n", b"$3\r\nnew\r\n", b"$-1\r\n"
 A, B, SECOND, THIRD = "d1r1n1", "d1r1n2", "d1r2n1", "d1r3n1"
 
 
@@ -490,10 +490,10 @@ def test_replica_that_lost_writes_does_not_speak_for_the_former_quorum(seeds: tu
     assert {simulation.ask(name, Level.DC_QUORUM, b"GET", b"late") for name in first} == {VALUE}
 
 
-@pytest.mark.parametrize("reordered", [(0,), (1,)])
-def test_replica_that_lost_writes_does_not_speak_for_a_range_that_moves(reordered: tuple[int, ...]) -> None:
-    simulation = filled(2, 2, 2)
-    disk, nodes = simulation.nodes[A].disk, simulation.settings.nodes
+def only_the_second_has_new_values(*racks: int) -> Simulation:
+    """A is stopped with a backup from before them, and `THIRD` has missed them."""
+    simulation = filled(*racks)
+    disk = simulation.nodes[A].disk
     simulation.run_for(2.0)  # no write stays in doubt
     backup = disk.back_up()
     simulation.crash(THIRD)
@@ -501,9 +501,29 @@ def test_replica_that_lost_writes_does_not_speak_for_a_range_that_moves(reordere
     for key in KEYS:
         assert simulation.ask(A, Level.DC_QUORUM, b"SET", key, b"new") == OK
     simulation.run_for(2.0)
-    stop_all(simulation)
+    simulation.crash(A)
     disk.restore(backup)
-    edit(simulation, tuple(nodes[at ^ (at // 2 in reordered)] for at in range(6)))
+    return simulation
+
+
+def test_replica_that_lost_writes_copies_all_its_slots_from_a_node_with_the_former_list() -> None:
+    simulation = only_the_second_has_new_values(2, 1, 1)
+    simulation.crash(B)
+    edit(simulation, tuple(node for node in simulation.settings.nodes if node.name != B))
+
+    start(simulation, A, THIRD)
+    simulation.run_for(10.0)
+
+    assert values(simulation, A, Level.DC_QUORUM) & {VALUE, NEW} == {NEW}  # the keys of B wait for SECOND
+
+
+@pytest.mark.parametrize("rack", [0, 1])
+def test_replica_that_lost_writes_does_not_speak_for_a_range_that_moves(rack: int) -> None:
+    simulation = only_the_second_has_new_values(2, 2, 2)
+    stop_all(simulation)
+    nodes = list(simulation.settings.nodes)
+    nodes[2 * rack : 2 * rack + 2] = nodes[2 * rack + 1], nodes[2 * rack]
+    edit(simulation, tuple(nodes))
     first = sorted(set(simulation.nodes) - {SECOND})
 
     start(simulation, *first)
@@ -516,7 +536,61 @@ def test_replica_that_lost_writes_does_not_speak_for_a_range_that_moves(reordere
     simulation.run_for(5.0)
 
     assert VALUE not in replies
-    assert values(simulation, B, Level.DC_QUORUM) == {b"$3\r\nnew\r\n"}
+    assert values(simulation, B, Level.DC_QUORUM) == {NEW}
+
+
+def test_first_plan_waits_until_the_former_quorum_was_read(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation, _ = only_the_second_has_a_write(())
+    monkeypatch.setattr(Edits, "why_not_serve", lambda edits: "it has much to copy")
+    start(simulation, SECOND)
+
+    reasons = propose_removal(simulation)
+
+    assert reasons[0].startswith("the first plan waits until new replicas have read")
+
+
+def test_planned_rack_makes_no_quorum_with_a_replica_that_lost_writes() -> None:
+    simulation, added = before_growth(3, 4, ()), "d1r4n1"
+    assert propose_removal(simulation) == [""]
+    stop_after_a_missed_write(simulation, THIRD)
+    simulation.nodes[A].disk = None
+    simulation.give_disks()
+    edit(simulation, simulation.settings.nodes)
+
+    start(simulation, A, THIRD, added)
+    simulation.run_for(12.0)
+
+    assert simulation.ask(THIRD, Level.DC_QUORUM, b"GET", b"late").startswith(b"-")
+    assert f"start {A} or {SECOND}" in troubles(simulation, THIRD)["move_stuck"]
+    start(simulation, SECOND)
+    simulation.run_for(5.0)
+    assert simulation.ask(added, Level.DC_QUORUM, b"GET", b"late") == VALUE
+    assert simulation.nodes[added].engine.table.of_key(b"late").is_replica
+
+
+def test_doubt_is_not_withdrawn_with_a_write_that_another_replica_has_lost() -> None:
+    simulation = Simulation(layout([2, 2, 2]), seed=1)
+    simulation.give_disks()
+    nodes = simulation.settings.nodes
+    edit(simulation, nodes[::2])
+    restart(simulation, A, SECOND, THIRD)
+    simulation.crash(THIRD)
+    simulation.run_for(2.0)
+    fill(simulation, SECOND)
+    simulation.isolate([A])
+    for key in KEYS:
+        simulation.call(SECOND, Level.DC_QUORUM, [b"SET", key, b"v"], lambda reply: None)
+    simulation.run_for(3.0)
+    simulation.crash(A)
+    simulation.network.heal()
+    simulation.nodes[A].disk = None
+    simulation.give_disks()
+    edit(simulation, nodes)
+
+    restart(simulation, *sorted(set(simulation.nodes) - {SECOND}))
+    restart(simulation, SECOND)
+
+    assert values(simulation, A, Level.DC_QUORUM) == {VALUE}
 
 
 @pytest.mark.parametrize("seeds", [None, ()])

@@ -77,6 +77,8 @@ class Holdings:
     """The node may lack writes that it has acknowledged in an earlier run."""
     has_caught_up: bool = False
     """It was behind in this run, and has read enough replicas since."""
+    is_behind_on_formers: bool = False
+    """It has caught up after an edit, so not on the ranges that it gave up."""
     waits_for: str = ""
     """Why the initial sync cannot end, if only an operator or a returning node can change that."""
     _missing: tuple[View, list[Missing]] | None = None

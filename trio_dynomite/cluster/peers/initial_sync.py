@@ -74,11 +74,13 @@ def check_quorums(roster: Roster) -> None:
     reason, is_catching_up = roster.members.no_quorum, False
     if holdings.is_behind and (own.has_all_data or roster.has_served):
         read = holdings.read | {peer.name for peer in roster.peers.values() if peer.was_learned}
+        read -= holdings.withheld.keys()  # a write in doubt may cover the one that this node has lost
         if awaited := _may_have_lost_writes(roster, read):
             reason = f"needs {awaited}: {roster.node.name} may have lost writes, and has not read there"
             connected = {peer.name for peer in roster.peers.values() if peer.is_open}
             is_catching_up = not _may_have_lost_writes(roster, read | connected)
         else:
+            holdings.is_behind_on_formers = bool(_former_groups(roster))
             roster.runs.caught_up()
             roster.identity.keep()
     if (reason, is_catching_up) != (own.no_quorum, own.is_catching_up):
@@ -114,7 +116,7 @@ def _quorum_groups(roster: Roster) -> set[tuple[str, ...]]:
 
 
 def _former_groups(roster: Roster) -> set[tuple[str, ...]]:
-    """With a plan, there are none: its moves copy from replicas that count for quorums."""
+    """With a plan, there are none: its moves wait for a majority that counts for quorums."""
     formers = roster.holdings.former_ranges if roster.members.plans.plan is None else ()
     return {Placement(replicas).in_datacenter(roster.node.datacenter) for _, _, replicas in formers}
 

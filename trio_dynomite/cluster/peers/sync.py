@@ -431,6 +431,8 @@ class Syncs:
         roster, ring = self.roster, self.roster.own.view.ring
         slots = {slot for part in roster.holdings.missing(roster.own.view) for slot in part.slots}
         slots |= roster.holdings.lost_for_others()
+        if roster.holdings.is_behind:  # the peer will count as read
+            slots |= roster.replica.own_slots()
         roster.replica.regained |= slots  # it may have keys that were deleted while it was down
 
         def done(complete: bool) -> None:

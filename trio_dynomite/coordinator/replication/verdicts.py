@@ -61,8 +61,9 @@ class Verdicts:
             return
         author = call.author or acceptor.peer.node.id
         primaries = self._overruling(call, author)
+        has_data = terms.has_data(call.spans)
         if not all([route.is_replica for route in routes]):  # it may have handed its records over
-            has_copied = False
+            has_copied, has_data = False, has_data and not self.roster.holdings.is_behind_on_formers
         elif call.author:
             has_copied = terms.copied_on(call.spans) > call.until
         else:
@@ -73,7 +74,7 @@ class Verdicts:
             Verdict(
                 tuple(sorted(primaries)),
                 has_copied,
-                terms.has_data(call.spans),
+                has_data,
                 bool(self.doubts.on(routes)),
                 all([terms.has_writes(route, author, call.since, call.until) for route in routes]),
             )

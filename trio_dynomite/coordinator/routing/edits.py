@@ -61,7 +61,7 @@ class Edited(Former):
 
         One that has lost writes does not speak for former quorums. When it counts again, it has met the other
         replicas, but this node has these writes only after it has read them itself."""
-        needed = [one for one in self.others if one.is_serving] if peer.name in self.were_behind else []
+        needed = [one for one in self.others if one.is_up] if peer.name in self.were_behind else []
         return peer.counts_for_quorums and all(map(self._was_read, [peer, *needed]))
 
     def agrees(self, number: int) -> bool:
