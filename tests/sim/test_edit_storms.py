@@ -1,0 +1,225 @@
+"""Edits of `[[nodes]]` lose no quorum write, while nodes start in any order and one has lost its data.
+
+Before each edit, one replica misses a write and another loses it, so that a third has the only copy.
+`EDIT_SEEDS` and `SIM_FIRST` choose the seeds of a long search."""
+
+import os
+import random
+from collections.abc import Callable
+from functools import partial
+
+import pytest
+from attrs import define, evolve, field
+
+from trio_dynomite.admin.health import why_not_ready
+from trio_dynomite.config.nodes import NodeSettings
+from trio_dynomite.coordinator.moves.proposals import Proposal
+from trio_dynomite.coordinator.requests.lanes import Lanes
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.replies import OK, bulk
+from trio_dynomite.testing.connection import Connection
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.topology import changes
+
+FIRST, SEEDS = int(os.environ.get("SIM_FIRST", "0")), int(os.environ.get("EDIT_SEEDS", "5"))
+KEYS = [b"key:%d" % number for number in range(16)]
+FAR = "d2r1n1"
+Nodes = list[NodeSettings]
+
+
+def lists(rng: random.Random, nodes: Nodes, racks: int, *, has_seeds: bool) -> tuple[Nodes, Nodes]:
+    """Return `[[nodes]]` before and after an edit that adds racks, and adds, reorders or deletes nodes."""
+    width, before, after = rng.choice([1, 1, 2]), Nodes(), Nodes()
+    how = rng.choice(["keep", "grow"] if has_seeds else ["keep", "grow", "grow", "swap", "swap", "delete"])
+    for number in range(len(nodes) // 2):
+        pair = nodes[2 * number : 2 * number + 2]
+        before += pair[:width] if number < racks else []
+        changed = {"grow": pair, "swap": pair[:width][::-1]}.get(how) if rng.random() < 0.6 else None
+        after += changed or pair[:width]
+    if how == "delete" and racks >= 3:
+        after.remove(rng.choice(before))
+    far = [node for node in nodes if node.name == FAR]
+    return before + far, after + far
+
+
+@define(eq=False)
+class Story:
+    """A cluster, and the values that its keys may have."""
+
+    simulation: Simulation
+    rng: random.Random
+    listed: list[str] = field(factory=list)
+    outdated: set[str] = field(factory=set)
+    """The nodes that still run with the former list."""
+    cut: set[str] = field(factory=set)
+    leaving: set[str] = field(factory=set)
+    possible: dict[bytes, set[bytes]] = field(factory=lambda: {key: {b"$-1\r\n"} for key in KEYS})
+
+    @property
+    def up(self) -> list[str]:
+        return [name for name, node in self.simulation.nodes.items() if node.is_up]
+
+    @property
+    def down(self) -> list[str]:
+        return [name for name in self.listed if name not in self.up]
+
+    @property
+    def ready(self) -> list[str]:
+        return [name for name in self.up if not why_not_ready(self.simulation.nodes[name].engine)]
+
+    def some_ready(self, count: int) -> list[str]:
+        near = [name for name in self.ready if name != FAR and name not in self.leaving]
+        return self.rng.sample(near, min(count, len(near)))
+
+    def edit(self, nodes: Nodes) -> None:
+        for node in self.simulation.nodes.values():
+            node.settings = evolve(node.settings, nodes=tuple(nodes))
+        self.listed, self.outdated = [node.name for node in nodes], set(self.up)
+        self.simulation.note("all")("edit", nodes=self.listed)
+        self.stop(*[name for name in self.up if name not in self.listed])
+
+    def start(self, *names: str) -> None:
+        for name in names:
+            self.simulation.note(name)("start")
+            self.simulation.restart(name)
+
+    def stop(self, *names: str) -> None:
+        for name in filter(self.up.__contains__, names):
+            self.simulation.note(name)("stop")
+            self.simulation.crash(name)
+            self.outdated.discard(name)
+
+    def ask_all(self, name: str, command: Callable[[bytes], list[bytes]]) -> dict[bytes, bytes]:
+        replies = dict[bytes, bytes]()
+        for key in KEYS:
+            self.simulation.call(
+                name, Level.DC_QUORUM, command(key), partial(replies.__setitem__, key), Lanes()
+            )
+        end_s = self.simulation.timeline.now_s + 6.0
+        while len(replies) < len(KEYS):
+            assert self.simulation.timeline.now_s < end_s, f"{name} does not reply"
+            self.simulation.run_for(0.1)
+        self.simulation.note(name)(command(b"")[0].decode(), replies=sorted(set(replies.values())))
+        return replies
+
+    def write(self, name: str) -> None:
+        value = b"%.2f" % self.simulation.timeline.now_s
+        for key, reply in self.ask_all(name, lambda key: [b"SET", key, value]).items():
+            if reply == OK:
+                self.possible[key] = {bulk(value)}
+            elif reply.startswith(b"-UNKNOWN"):
+                self.possible[key].add(bulk(value))
+
+    def read(self, name: str, *, may_fail: bool) -> None:
+        for key, reply in self.ask_all(name, lambda key: [b"GET", key]).items():
+            assert reply in self.possible[key] or (may_fail and reply.startswith(b"-")), (name, key)
+
+    def forget(self, name: str, at: str) -> None:
+        replies = list[object]()
+        connection = Connection.open(self.simulation.nodes[at], Level.DC_ONE)
+        connection.send([[b"CLUSTER", b"FORGET", name.encode()]], [replies.append])
+        self.simulation.run_for(3.0)
+        (reply,) = replies
+        self.simulation.note(at)("forget", name=name, reply=reply)
+        if not isinstance(reply, Exception):
+            self.listed.remove(name)
+
+    def remove(self, name: str, at: str) -> None:
+        node = self.simulation.nodes[at]
+        edit = partial(changes.remove, names=[name], whole_racks=True)
+        proposal = Proposal(
+            edit, lambda why: self.simulation.note(at)("remove", name=name, why=why), leavers=[name]
+        )
+        node.turn(lambda: node.engine.moves.proposals.add(proposal))
+        self.leaving.add(name)
+
+    def leave_one_copy(self, racks: int, *, may_lose: bool) -> str:
+        """Write all keys twice. Return a node that may have the only copy of the second values."""
+        simulation, rng = self.simulation, self.rng
+        by_rack = [[name for name in self.listed if name.startswith(f"d1r{at + 1}")] for at in range(racks)]
+        holder, *others = [rng.choice(names) for names in rng.sample(by_rack, racks)]
+        self.write(holder)
+        simulation.run_for(rng.choice([0.1, 2.0, 2.0]))
+        backups = {name: simulation.nodes[name].disk.back_up() for name in others[:1]}
+        self.stop(*others[1:2])
+        simulation.run_for(2.0)
+        self.write(*self.some_ready(1))
+        simulation.run_for(rng.choice([0.0, 2.0, 2.0]))
+        for name, backup in backups.items() if may_lose else ():
+            self.stop(name)
+            simulation.note(name)("loses", all=(is_wiped := rng.random() < 0.3))
+            if is_wiped:
+                simulation.nodes[name].disk = None
+                simulation.give_disks()
+            else:
+                simulation.nodes[name].disk.restore(backup)
+        return holder
+
+    def step(self, holder: str, *, has_seeds: bool) -> None:
+        rng, chance = self.rng, self.rng.random()
+        early = [name for name in self.down if name != holder or rng.random() < 0.15]
+        if self.cut.issuperset(self.up):  # added nodes cannot tell this from the first start of a cluster
+            early = [name for name in early if self.simulation.nodes[name].run_number]
+        if chance < 0.5 and early:
+            self.start(*rng.sample(early, rng.randint(1, len(early))))
+        elif chance < 0.56:
+            self.simulation.network.heal()
+            self.cut = {rng.choice(self.listed)}
+            self.simulation.isolate(self.cut)
+            self.simulation.note("all")("cut", names=self.cut)
+        elif chance < 0.68 and self.up:
+            self.stop(name := rng.choice(self.up))
+            if rng.random() < 0.7:
+                self.start(name)
+        elif chance < 0.78 and has_seeds and self.down and self.ready:
+            self.forget(rng.choice(self.down), rng.choice(self.ready))
+        elif chance < 0.9 and has_seeds and self.ready:
+            self.remove(rng.choice(self.listed), rng.choice(self.ready))
+        else:
+            for name in self.some_ready(1):
+                self.write(name)
+        self.simulation.run_for(rng.choice([0.05, 0.5, 2.0, 5.0, 5.0]))
+        for name in self.some_ready(2):
+            self.read(name, may_fail=True)
+
+    def end(self) -> None:
+        self.simulation.network.heal()
+        self.start(*self.down)
+        for name in sorted(self.outdated):
+            self.simulation.run_for(5.0)
+            self.stop(name)
+            self.start(name)
+        self.simulation.run_for(12.0)
+        assert set(self.ready) >= set(self.listed) - self.leaving
+        for name in self.some_ready(len(self.listed)):
+            self.read(name, may_fail=False)
+
+
+@pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS))
+def test_edit_loses_no_quorum_write(seed: int) -> None:
+    rng = random.Random(seed)
+    racks, has_seeds = rng.choice([1, 2, *[3] * 8]), rng.random() < 0.5
+    far = [[1]] if rng.random() < 0.2 else []
+    simulation = Simulation(layout([2] * (racks + rng.choice([0, 0, 1, 2])), *far), seed=seed)
+    simulation.give_disks()
+    for node in simulation.nodes.values():
+        cluster = evolve(node.settings.cluster, seeds=() if has_seeds else None)
+        consistency = evolve(node.settings.consistency, write=Level.DC_QUORUM)
+        node.settings = evolve(node.settings, cluster=cluster, consistency=consistency)
+    before, after = lists(rng, list(simulation.settings.nodes), racks, has_seeds=has_seeds)
+    story = Story(simulation, rng)
+    try:
+        story.edit(before)
+        story.start(*story.down)
+        simulation.run_for(5.0)
+        # A deleted node takes its copy with it, so no other may lose one.
+        holder = story.leave_one_copy(racks, may_lose=set(before) <= set(after) and rng.random() < 0.7)
+        if rng.random() < 0.6:
+            story.stop(*story.up)
+        story.edit(after)
+        for _ in range(rng.randrange(3, 12)):
+            story.step(holder, has_seeds=has_seeds)
+        story.end()
+    finally:
+        print(*simulation.notes, sep="\n")
