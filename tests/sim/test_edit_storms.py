@@ -13,18 +13,19 @@ from attrs import define, evolve, field
 
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.nodes import NodeSettings
+from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.replies import OK, bulk
+from trio_dynomite.protocol.replies import bulk
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.topology import changes
 
 FIRST, SEEDS = int(os.environ.get("SIM_FIRST", "0")), int(os.environ.get("EDIT_SEEDS", "5"))
-KEYS = [b"key:%d" % number for number in range(16)]
-FAR = "d2r1n1"
+KEYS = [b"{%d}%d" % divmod(number, 2) for number in range(24)]
+ABSENT, FAR = b"$-1\r\n", "d2r1n1"
 Nodes = list[NodeSettings]
 
 
@@ -52,9 +53,11 @@ class Story:
     listed: list[str] = field(factory=list)
     outdated: set[str] = field(factory=set)
     """The nodes that still run with the former list."""
+    new: set[str] = field(factory=set)
+    """The nodes that were added or wiped."""
     cut: set[str] = field(factory=set)
     leaving: set[str] = field(factory=set)
-    possible: dict[bytes, set[bytes]] = field(factory=lambda: {key: {b"$-1\r\n"} for key in KEYS})
+    possible: dict[bytes, set[bytes]] = field(factory=lambda: {key: {ABSENT} for key in KEYS})
 
     @property
     def up(self) -> list[str]:
@@ -104,12 +107,14 @@ class Story:
         return replies
 
     def write(self, name: str) -> None:
-        value = b"%.2f" % self.simulation.timeline.now_s
-        for key, reply in self.ask_all(name, lambda key: [b"SET", key, value]).items():
-            if reply == OK:
-                self.possible[key] = {bulk(value)}
+        value, deleted = b"%.2f" % self.simulation.timeline.now_s, self.rng.sample(KEYS, 4)
+        replies = self.ask_all(name, lambda key: [b"DEL", key] if key in deleted else [b"SET", key, value])
+        for key, reply in replies.items():
+            written = ABSENT if key in deleted else bulk(value)
+            if not reply.startswith(b"-"):
+                self.possible[key] = {written}
             elif reply.startswith(b"-UNKNOWN"):
-                self.possible[key].add(bulk(value))
+                self.possible[key].add(written)
 
     def read(self, name: str, *, may_fail: bool) -> None:
         for key, reply in self.ask_all(name, lambda key: [b"GET", key]).items():
@@ -151,6 +156,7 @@ class Story:
             simulation.note(name)("loses", all=(is_wiped := rng.random() < 0.3))
             if is_wiped:
                 simulation.nodes[name].disk = None
+                self.new.add(name)
                 simulation.give_disks()
             else:
                 simulation.nodes[name].disk.restore(backup)
@@ -159,7 +165,7 @@ class Story:
     def step(self, holder: str, *, has_seeds: bool) -> None:
         rng, chance = self.rng, self.rng.random()
         early = [name for name in self.down if name != holder or rng.random() < 0.15]
-        if self.cut.issuperset(self.up):  # added nodes cannot tell this from the first start of a cluster
+        if set(self.up) <= self.cut | self.new:  # added nodes cannot tell this from the first start of a cluster
             early = [name for name in early if self.simulation.nodes[name].run_number]
         if chance < 0.5 and early:
             self.start(*rng.sample(early, rng.randint(1, len(early))))
@@ -201,7 +207,8 @@ def test_edit_loses_no_quorum_write(seed: int) -> None:
     rng = random.Random(seed)
     racks, has_seeds = rng.choice([1, 2, *[3] * 8]), rng.random() < 0.5
     far = [[1]] if rng.random() < 0.2 else []
-    simulation = Simulation(layout([2] * (racks + rng.choice([0, 0, 1, 2])), *far), seed=seed)
+    repair = Repair(interval=rng.choice([0, 0.5]), tombstone_grace=0.3)
+    simulation = Simulation(layout([2] * (racks + rng.choice([0, 0, 1, 2])), *far, repair=repair), seed=seed)
     simulation.give_disks()
     for node in simulation.nodes.values():
         cluster = evolve(node.settings.cluster, seeds=() if has_seeds else None)
@@ -218,6 +225,7 @@ def test_edit_loses_no_quorum_write(seed: int) -> None:
         if rng.random() < 0.6:
             story.stop(*story.up)
         story.edit(after)
+        story.new.update([node.name for node in after if node not in before])
         for _ in range(rng.randrange(3, 12)):
             story.step(holder, has_seeds=has_seeds)
         story.end()
