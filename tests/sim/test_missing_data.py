@@ -13,7 +13,7 @@ from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.routing.edits import Edits, awaited_formers
-from trio_dynomite.model import Level
+from trio_dynomite.model import Level, NodeState
 from trio_dynomite.storage.saving import OnSaved
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
@@ -537,6 +537,43 @@ def test_replica_that_lost_writes_does_not_speak_for_a_range_that_moves(rack: in
 
     assert VALUE not in replies
     assert values(simulation, B, Level.DC_QUORUM) == {NEW}
+
+
+def drain(simulation: Simulation, name: str) -> None:
+    node = simulation.nodes[name]
+    node.turn(lambda: node.engine.set_state(NodeState.STANDBY))
+    simulation.run_for(1.0)
+
+
+def test_replica_that_lost_writes_reads_a_drained_one() -> None:
+    simulation = only_the_second_has_new_values(1, 1, 1)
+    restart(simulation, THIRD)
+    drain(simulation, SECOND)
+
+    restart(simulation, A)
+
+    assert not simulation.nodes[A].engine.own.no_quorum
+    assert values(simulation, A, Level.DC_QUORUM) == {NEW}
+
+
+@pytest.mark.parametrize("seeds", [None, ()])
+def test_added_replicas_read_a_drained_former_one(seeds: tuple[()] | None) -> None:
+    simulation, added = before_growth(3, 5, seeds), ["d1r4n1", "d1r5n1"]
+    fill(simulation, A)
+    simulation.run_for(2.0)
+    disk = simulation.nodes[A].disk
+    backup = disk.back_up()
+    stop_all(simulation)
+    disk.restore(backup)
+    edit(simulation, simulation.settings.nodes)
+    restart(simulation, SECOND, THIRD)
+    drain(simulation, THIRD)
+
+    restart(simulation, A)
+    restart(simulation, *added)
+
+    for name in added:
+        assert values(simulation, name, Level.DC_QUORUM) == {VALUE}
 
 
 def test_first_plan_waits_until_the_former_quorum_was_read(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -528,9 +528,13 @@ class Engine:
         )
 
     def needs_agreement_of(self, peer: Peer) -> bool:
-        """Whether this node cannot act as a primary without a peer that does not serve."""
-        routes = self.table.routes
-        return self.own.has_all_data and any([peer in one.copies and one.lacks_serving for one in routes])
+        """As in `Coordinator`."""
+        is_near = peer.node.datacenter == self.node.datacenter
+        return self.own.has_all_data and (
+            (is_near and self.roster.holdings.is_behind)
+            or peer.name in awaited_formers(self.table)
+            or any([peer in one.copies and one.lacks_serving for one in self.table.routes])
+        )
 
     def why_not_serve(self) -> str:
         """As in `Edits`."""

@@ -41,7 +41,7 @@ class Coordinator(Protocol):
         """Check which routes are ready, after this node has learned all that a peer knows."""
 
     def needs_agreement_of(self, peer: Peer) -> bool:
-        """Whether this node cannot act as a primary without a peer that does not serve."""
+        """Whether this node must read a peer that does not serve, to act as a primary or to have quorums."""
 
     def set_state(self, state: NodeState) -> None:
         """Change this node's state."""

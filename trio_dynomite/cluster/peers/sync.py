@@ -325,7 +325,7 @@ class Syncs:
         return len(self.under_way)
 
     def _wanted(self) -> list[Peer]:
-        """Return the peers to sync with. A drained one is read only if a primary cannot begin without it."""
+        """Return the peers to sync with. A drained one is read only if this node cannot do without it."""
         awake, needs = self.roster.awake, self.roster.coordinator.needs_agreement_of
         return [peer for peer in awake if peer.needs_sync or (peer.is_drained_and_unread and needs(peer))]
 
