@@ -165,7 +165,7 @@ class Story:
     def step(self, holder: str, *, has_seeds: bool) -> None:
         rng, chance = self.rng, self.rng.random()
         early = [name for name in self.down if name != holder or rng.random() < 0.15]
-        if set(self.up) <= self.cut | self.new:  # added nodes cannot tell this from the first start of a cluster
+        if set(self.up) <= self.cut | self.new:  # added nodes would take this for a new cluster
             early = [name for name in early if self.simulation.nodes[name].run_number]
         if chance < 0.5 and early:
             self.start(*rng.sample(early, rng.randint(1, len(early))))

@@ -271,8 +271,7 @@ def _merge(store: Store, slot: int, numbers: dict[str, bytes], page: list[bytes]
         store.newest, store.was_flushed = max(store.newest, store.floors[slot]), False
     for name, packed in numbers.items():
         if name in NUMBERS:
-            kept, number = NUMBERS[name](store), unpack(packed)
-            kept[slot] = max(kept[slot], number)
+            NUMBERS[name](store)[slot] = number = unpack(packed)  # a handoff lowers a cutoff
             store.newest = max(store.newest, number)
     store.absent_at[slot] = max(store.floors[slot], store.cutoffs[slot])
     for key, data in zip(page[::2], page[1::2], strict=True):

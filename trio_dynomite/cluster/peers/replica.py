@@ -127,12 +127,16 @@ class Replica:
     def record_of(self, key: bytes) -> Record:
         """Return a key's record for a peer.
 
-        An unknown key counts as deleted at the cutoff, unless that could delete it on an unread replica."""
-        store = self.store
+        An unknown key counts as deleted at the cutoff, unless that could delete it on an unread replica, or
+        this node is no replica: a hint can outlast the handoff of its key."""
+        store, view = self.store, self.own.view
         slot = store.slot_of(key)
         if (record := store.records[slot].get(key)) is not None:
             return record
-        if (cutoff := store.cutoffs[slot]) and not is_partial(cutoff) and cutoff <= self.unread_until():
+        if (cutoff := store.cutoffs[slot]) and (
+            (not is_partial(cutoff) and cutoff <= self.unread_until())
+            or self.node.name not in view.range_at(view.partitioner.position(key)).placement.all
+        ):
             return tombstone(store.floors[slot]) if store.floors[slot] else ABSENT
         return store.absent(slot)
 

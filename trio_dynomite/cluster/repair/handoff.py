@@ -2,7 +2,8 @@
 
 Slots are handed over when all their replicas serve them, and have stored them if they keep data; other
 nodes do not matter. They are compared with one replica, as in anti-entropy. The replica gets the records that
-it lacks as hints. When it has them all, they are removed here without tombstones.
+it lacks as hints. When it has them all, they are removed here without tombstones. So is the slot's cutoff,
+which would tell peers that all older keys were deleted.
 """
 
 from __future__ import annotations
@@ -128,7 +129,9 @@ class Handoff:
     @property
     def is_done(self) -> bool:
         """Whether this node has no records of other nodes' slots."""
-        return not self.roster.store.capabilities.can_list or next(self._left(), None) is None
+        store = self.roster.store
+        left = (slot for slots, _ in self._left() for slot in slots)
+        return not (store.capabilities.can_list and any(len(store.records[slot]) for slot in left))
 
     def tick(self) -> None:
         """Do the next step."""
@@ -145,14 +148,18 @@ class Handoff:
             self._begin()
 
     def _left(self) -> Iterator[tuple[list[int], list[Peer]]]:
-        """Iterate over the ranges of other nodes: their whole slots with records here, and their replicas."""
+        """Iterate over the ranges of other nodes: their whole slots with records or a cutoff here, and their
+        replicas."""
         roster, view = self.roster, self.roster.own.view
-        records, learned = roster.store.records, roster.replica.learned
+        records, cutoffs, learned = roster.store.records, roster.store.cutoffs, roster.replica.learned
         size = view.partitioner.ring_size // SLOTS
         for part in view.ranges:
             if roster.node.name not in part.placement.all:
                 whole = range(-(-part.first // size), (part.last + 1) // size)
-                if slots := [slot for slot in whole if len(records[slot]) and slot not in learned]:
+                slots = [
+                    slot for slot in whole if (len(records[slot]) or cutoffs[slot]) and slot not in learned
+                ]
+                if slots:
                     yield slots, [roster.peers[name] for name in part.placement.all]
 
     def _lagging(self, holders: Iterable[Peer]) -> list[str]:
@@ -178,8 +185,8 @@ class Handoff:
                 self.obstacle = (
                     f"hands its keys over when their replicas serve and save them ({', '.join(lagging)})"
                 )
-            elif peer in (None, nearest):
-                peer, slots = nearest, slots + some
+            elif (filled := self._clear_empty(some)) and peer in (None, nearest):
+                peer, slots = nearest, slots + filled
                 self._holders.update(holders)
             if len(slots) >= _SLOTS_MAX:
                 break
@@ -189,6 +196,14 @@ class Handoff:
             self._refused = peer.hints.refused
             self._comparison = Comparison(self, peer, peer.link, slots[:_SLOTS_MAX], now_s, is_whole=False)
             self._comparison.start()
+
+    def _clear_empty(self, slots: list[int]) -> list[int]:
+        """Remove the cutoffs of empty slots, such as older versions have left. Return the other slots."""
+        store = self.roster.store
+        for slot in slots:
+            if not len(store.records[slot]):
+                store.set_cutoff(slot, 0)
+        return [slot for slot in slots if len(store.records[slot])]
 
     def _wait_for(self, compared: Comparison) -> None:
         """Wait until the peer has all records that it lacked. If hints were dropped, compare again."""
@@ -208,6 +223,8 @@ class Handoff:
                 break
             self._is_opening = False
             slot = self._leaving[-1]
+            if store.cutoffs[slot]:
+                store.set_cutoff(slot, 0)
             if self._keys is None and store.is_huge(slot):
                 self._keys = store.keys(slot)
             if self._keys is None:

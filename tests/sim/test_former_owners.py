@@ -1,0 +1,59 @@
+"""A node that has handed a slot over does not tell others that its keys were deleted."""
+
+from functools import partial
+
+import pytest
+
+from tests.sim.test_missing_data import KEYS, OK, SECOND, VALUE, A, B, edit, fill, restart, values
+from trio_dynomite.config.settings import Repair
+from trio_dynomite.model import Level
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+
+def after_a_handoff() -> tuple[Simulation, bytes]:
+    """A has collected tombstones, and then given slots to B. Also return a backup of SECOND from before."""
+    simulation = Simulation(layout([2, 1], repair=Repair(interval=0.5, tombstone_grace=0.3)), seed=1)
+    simulation.give_disks()
+    nodes = simulation.settings.nodes
+    edit(simulation, nodes[::2])
+    restart(simulation, A, SECOND)
+    fill(simulation, A)
+    backup = simulation.nodes[SECOND].disk.back_up()
+    for key in KEYS:
+        assert simulation.ask(A, Level.DC_QUORUM, b"SET", b"{%s}brief" % key, b"v", b"PX", b"1") == OK
+    simulation.run_for(5.0)
+    assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
+    edit(simulation, nodes)
+    restart(simulation, A, B, SECOND)
+    simulation.run_for(5.0)
+    assert simulation.nodes[A].engine.repair.handoff.handed_over
+    return simulation, backup
+
+
+def test_old_hints_delete_no_key() -> None:
+    simulation, _ = after_a_handoff()
+    hints = simulation.nodes[A].engine.roster.peers[SECOND].hints
+
+    simulation.nodes[A].turn(lambda: [hints.add_whole(key) for key in KEYS])  # as their files do after a kill
+    simulation.run_for(2.0)
+
+    assert not hints
+    assert values(simulation, SECOND, Level.DC_QUORUM) == {VALUE}
+
+
+@pytest.mark.parametrize("was_older_version", [False, True])
+def test_restored_replica_drops_no_key_for_the_former_owner(was_older_version: bool) -> None:
+    simulation, backup = after_a_handoff()
+    former, new = simulation.nodes[A], simulation.nodes[B].engine
+    if was_older_version:
+        for slot in new.roster.replica.own_slots():
+            former.turn(partial(former.engine.store.set_cutoff, slot, new.store.cutoffs[slot]))
+        simulation.run_for(6.0)
+    simulation.crash(B)
+    simulation.crash(SECOND)
+    simulation.nodes[SECOND].disk.restore(backup)
+
+    restart(simulation, SECOND)
+
+    assert values(simulation, SECOND) == {VALUE}
