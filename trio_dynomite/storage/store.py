@@ -215,6 +215,9 @@ class Store(Listing):
         """Store the owner's identity."""
         self.identity = identity
 
+    def keep_partitioner(self) -> None:
+        """Note that the owner serves the data with its partitioner, if the store does not know its own."""
+
     def keep_members(self, members: bytes) -> None:
         """Store the members of the owner's cluster."""
         self.members = members

@@ -339,6 +339,7 @@ class Roster:
         """Drop all agreements after this node's ring has changed, and report the new ring to all peers."""
         self._warming_s = self.turn.mono_s
         self.holdings.read.clear()
+        self.holdings.is_behind_on_formers = False
         for peer in self.peers.values():
             self._compare_rings(peer)
         for acceptor in self.acceptors:
@@ -560,6 +561,7 @@ class Roster:
         self.identity.begin()
         if self.own.state is NodeState.NORMAL:
             self.has_served = True
+            self.store.keep_partitioner()
             self.advance_clock()
         self.report_state()
 

@@ -383,8 +383,12 @@ class ListedStore(BatchedStore):
     def keep_identity(self, identity: bytes) -> None:
         """As in `Store`; the server keeps it, too."""
         super().keep_identity(identity)
-        self._notes[_IDENTITY], self._notes[PARTITIONER] = identity, self.partitioner
+        self._notes[_IDENTITY] = identity
         self._notes[_SERVER_RUN] = self.server_run  # not before the identity, which says if data is behind
+
+    def keep_partitioner(self) -> None:
+        """As in `Store`. Not before: a start with a wrong setting must not mark an older version's data."""
+        self._notes[PARTITIONER] = self.partitioner
 
     def keep_members(self, members: bytes) -> None:
         """As in `Store`; the server keeps them, too."""
