@@ -51,7 +51,13 @@ def java(config: pytest.Config, program: str, *arguments: str, **variables: str)
         if which("mvn") is None:
             pytest.skip(f"there is no Maven to fetch what {program} needs")
         command = ["mvn", "-q", "-B", "-f", str(pom), "dependency:copy-dependencies"]
-        fetched = subprocess.run([*command, f"-DoutputDirectory={folder}"], capture_output=True, text=True)
+        options = " ".join([*_BRIEF, os.environ.get("MAVEN_OPTS", "")])
+        fetched = subprocess.run(
+            [*command, f"-DoutputDirectory={folder}"],
+            env={**os.environ, "MAVEN_OPTS": options},
+            capture_output=True,
+            text=True,
+        )
         if fetched.returncode:
             pytest.skip(f"Maven cannot fetch what {program} needs: {fetched.stdout[-500:]}")
     ended = subprocess.run(
