@@ -92,6 +92,7 @@ def _own(dotted: str) -> str:
     return rest
 
 
+@cache
 def _is_module(name: str) -> bool:
     at = ROOT.joinpath(PACKAGE, *name.split("."))
     return at.with_suffix(".py").is_file() or (at / "__init__.py").is_file()
