@@ -1,11 +1,11 @@
 """Edits of `[[nodes]]` lose no quorum write, while nodes start in any order and one has lost its data.
 
 Before each edit, one replica misses a write and another loses it, so that a third has the only copy.
+After it, that replica loses its data again.
 `EDIT_SEEDS` and `SIM_FIRST` choose the seeds of a long search."""
 
 import os
 import random
-from collections.abc import Callable
 from functools import partial
 
 import pytest
@@ -19,14 +19,24 @@ from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import bulk
 from trio_dynomite.testing.connection import Connection
+from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.topology import changes
 
 FIRST, SEEDS = int(os.environ.get("SIM_FIRST", "0")), int(os.environ.get("EDIT_SEEDS", "5"))
-KEYS = [b"{%d}%d" % divmod(number, 2) for number in range(24)]
+Item = tuple[bytes, ...]
+"""A key, or a key and a field."""
+ITEMS = [(b"{%d}%d" % divmod(at, 2),) for at in range(16)] + [
+    (b"{%d}hash" % (at // 3), b"%d" % at) for at in range(18)
+]
+COUNTERS = [(b"{%d}count" % at,) for at in range(6)]
 ABSENT, FAR = b"$-1\r\n", "d2r1n1"
 Nodes = list[NodeSettings]
+
+
+def on(item: Item, command: bytes) -> list[bytes]:
+    return [b"H" * (len(item) - 1) + command, *item]
 
 
 def lists(rng: random.Random, nodes: Nodes, racks: int, *, has_seeds: bool) -> tuple[Nodes, Nodes]:
@@ -57,7 +67,8 @@ class Story:
     """The nodes that were added or wiped."""
     cut: set[str] = field(factory=set)
     leaving: set[str] = field(factory=set)
-    possible: dict[bytes, set[bytes]] = field(factory=lambda: {key: {ABSENT} for key in KEYS})
+    backups: dict[str, bytes] = field(factory=dict)
+    possible: dict[Item, set[bytes]] = field(factory=lambda: {item: {ABSENT} for item in ITEMS + COUNTERS})
 
     @property
     def up(self) -> list[str]:
@@ -93,32 +104,36 @@ class Story:
             self.simulation.crash(name)
             self.outdated.discard(name)
 
-    def ask_all(self, name: str, command: Callable[[bytes], list[bytes]]) -> dict[bytes, bytes]:
-        replies = dict[bytes, bytes]()
-        for key in KEYS:
-            self.simulation.call(
-                name, Level.DC_QUORUM, command(key), partial(replies.__setitem__, key), Lanes()
-            )
-        end_s = self.simulation.timeline.now_s + 6.0
-        while len(replies) < len(KEYS):
-            assert self.simulation.timeline.now_s < end_s, f"{name} does not reply"
-            self.simulation.run_for(0.1)
-        self.simulation.note(name)(command(b"")[0].decode(), replies=sorted(set(replies.values())))
+    def ask_all(self, name: str, commands: dict[Item, list[bytes]]) -> dict[Item, bytes]:
+        simulation, replies = self.simulation, dict[Item, bytes]()
+        for item, command in commands.items():
+            simulation.call(name, Level.DC_QUORUM, command, partial(replies.__setitem__, item), Lanes())
+        end_s = simulation.timeline.now_s + 6.0
+        while len(replies) < len(commands):
+            assert simulation.timeline.now_s < end_s, f"{name} does not reply"
+            simulation.run_for(0.1)
+        errors = {reply for reply in replies.values() if reply.startswith(b"-")}
+        simulation.note(name)(commands[ITEMS[0]][0].decode(), errors=sorted(errors))
         return replies
 
     def write(self, name: str) -> None:
-        value, deleted = b"%.2f" % self.simulation.timeline.now_s, self.rng.sample(KEYS, 4)
-        replies = self.ask_all(name, lambda key: [b"DEL", key] if key in deleted else [b"SET", key, value])
-        for key, reply in replies.items():
-            written = ABSENT if key in deleted else bulk(value)
+        value, deleted = b"%.2f" % self.simulation.timeline.now_s, self.rng.sample(ITEMS, 6)
+        commands = {
+            item: on(item, b"DEL") if item in deleted else [*on(item, b"SET"), value] for item in ITEMS
+        } | {item: [b"INCR", *item] for item in COUNTERS}
+        for item, reply in self.ask_all(name, commands).items():
+            if item in COUNTERS:
+                written = {bulk(b"%d" % (int(parsed(one) or 0) + 1)) for one in self.possible[item]}
+            else:
+                written = {ABSENT if item in deleted else bulk(value)}
             if not reply.startswith(b"-"):
-                self.possible[key] = {written}
+                self.possible[item] = written
             elif reply.startswith(b"-UNKNOWN"):
-                self.possible[key].add(written)
+                self.possible[item] |= written
 
     def read(self, name: str, *, may_fail: bool) -> None:
-        for key, reply in self.ask_all(name, lambda key: [b"GET", key]).items():
-            assert reply in self.possible[key] or (may_fail and reply.startswith(b"-")), (name, key)
+        for item, reply in self.ask_all(name, {item: on(item, b"GET") for item in self.possible}).items():
+            assert reply in self.possible[item] or (may_fail and reply.startswith(b"-")), (name, item)
 
     def forget(self, name: str, at: str) -> None:
         replies = list[object]()
@@ -139,28 +154,27 @@ class Story:
         node.turn(lambda: node.engine.moves.proposals.add(proposal))
         self.leaving.add(name)
 
-    def leave_one_copy(self, racks: int, *, may_lose: bool) -> str:
+    def leave_one_copy(self, racks: int) -> str:
         """Write all keys twice. Return a node that may have the only copy of the second values."""
         simulation, rng = self.simulation, self.rng
         by_rack = [[name for name in self.listed if name.startswith(f"d1r{at + 1}")] for at in range(racks)]
         holder, *others = [rng.choice(names) for names in rng.sample(by_rack, racks)]
         self.write(holder)
         simulation.run_for(rng.choice([0.1, 2.0, 2.0]))
-        backups = {name: simulation.nodes[name].disk.back_up() for name in others[:1]}
+        self.backups = {name: simulation.nodes[name].disk.back_up() for name in others[:1]}
         self.stop(*others[1:2])
         simulation.run_for(2.0)
         self.write(*self.some_ready(1))
         simulation.run_for(rng.choice([0.0, 2.0, 2.0]))
-        for name, backup in backups.items() if may_lose else ():
-            self.stop(name)
-            simulation.note(name)("loses", all=(is_wiped := rng.random() < 0.3))
-            if is_wiped:
-                simulation.nodes[name].disk = None
-                self.new.add(name)
-                simulation.give_disks()
-            else:
-                simulation.nodes[name].disk.restore(backup)
         return holder
+
+    def lose_writes(self) -> None:
+        """Wipe a node, or give it a backup from before the edit."""
+        for name, backup in self.backups.items():
+            self.stop(name)
+            self.simulation.note(name)("loses", all=(is_wiped := self.rng.random() < 0.3))
+            self.simulation.nodes[name].disk.restore(None if is_wiped else backup)
+            self.new.update([name] if is_wiped else [])
 
     def step(self, holder: str, *, has_seeds: bool) -> None:
         rng, chance = self.rng, self.rng.random()
@@ -189,7 +203,10 @@ class Story:
         for name in self.some_ready(2):
             self.read(name, may_fail=True)
 
-    def end(self) -> None:
+    def storm(self, holder: str, *, has_seeds: bool) -> None:
+        for _ in range(self.rng.randrange(3, 10)):
+            self.step(holder, has_seeds=has_seeds)
+        self.cut = set()
         self.simulation.network.heal()
         self.start(*self.down)
         for name in sorted(self.outdated):
@@ -220,14 +237,17 @@ def test_edit_loses_no_quorum_write(seed: int) -> None:
         story.edit(before)
         story.start(*story.down)
         simulation.run_for(5.0)
-        # A deleted node takes its copy with it, so no other may lose one.
-        holder = story.leave_one_copy(racks, may_lose=set(before) <= set(after) and rng.random() < 0.7)
+        holder = story.leave_one_copy(racks)
+        if set(before) <= set(after) and rng.random() < 0.7:  # a deleted node has taken one copy already
+            story.lose_writes()
         if rng.random() < 0.6:
             story.stop(*story.up)
         story.edit(after)
         story.new.update([node.name for node in after if node not in before])
-        for _ in range(rng.randrange(3, 12)):
-            story.step(holder, has_seeds=has_seeds)
-        story.end()
+        story.storm(holder, has_seeds=has_seeds)
+        if not story.leaving and len(story.listed) == len(after) >= len(before):
+            story.stop(*rng.sample(story.up, rng.randrange(len(story.up))))
+            story.lose_writes()
+            story.storm(holder, has_seeds=has_seeds)
     finally:
         print(*simulation.notes, sep="\n")
