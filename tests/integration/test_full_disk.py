@@ -15,6 +15,7 @@ import redis
 from tests.clusters import wait_logged, whole_log
 from tests.integration.cluster import ONE, client
 from tests.integration.conftest import MakeCluster
+from trio_dynomite.storage.files import free_bytes
 from trio_dynomite.testing.local import HOST, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
@@ -44,6 +45,15 @@ def fill(place: Path, leave: int) -> Path:
             with suppress(OSError):  # the node has just taken some of it
                 file.write(b"x" * min(left, 1 << 20))
     return filler
+
+
+def test_disk_without_inodes_has_no_room(small_disk: Path) -> None:
+    subprocess.run(["mount", "-o", "remount,nr_inodes=2", str(small_disk)], check=True)
+    assert free_bytes(small_disk) == DISK_MB << 20
+
+    (small_disk / "last").touch()
+
+    assert free_bytes(small_disk) == 0
 
 
 @pytest.mark.parametrize("engine", ["rocksdb", "redis"])

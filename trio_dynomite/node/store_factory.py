@@ -10,7 +10,6 @@ import ctypes
 import math
 import os
 import platform
-import shutil
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -32,6 +31,7 @@ from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.events import log_event
 from trio_dynomite.node.leftovers import check_leftovers, directory_engine, is_cache, leftovers_of, uses_files
 from trio_dynomite.storage import last_run
+from trio_dynomite.storage.files import free_bytes
 from trio_dynomite.storage.folder import EXTERNAL, read_damage, write_damage
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
@@ -122,7 +122,7 @@ def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Sto
             str(path),
             partitioner.slot,
             partitioner.fingerprint,
-            lambda: shutil.disk_usage(path).free,
+            lambda: free_bytes(path),
             settings.storage.reserve,
             Tuning(**chosen),
             cache_bytes=settings.storage.cache,
@@ -158,7 +158,7 @@ def _on_redis(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
 
     # Of a server that has a file, and was started by the node, the disk is looked at.
     has_disk = settings.redis.address is None and settings.redis.append_only != NO_FILE
-    room = Room(lambda: shutil.disk_usage(path).free, settings.storage.reserve) if has_disk else Room()
+    room = Room(lambda: free_bytes(path), settings.storage.reserve) if has_disk else Room()
     if settings.redis.is_limited_by_node:
         room.managed = settings.redis.memory, settings.redis.memory_policy
 

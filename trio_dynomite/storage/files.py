@@ -1,6 +1,8 @@
 """Write files atomically: to a temporary file that is synced, then renamed."""
 
 import os
+import shutil
+import tempfile
 import time
 from collections.abc import Iterable
 from contextlib import suppress
@@ -11,6 +13,17 @@ from attrs import define, field
 
 _STALLED_S = 60.0
 """Long enough for the sync of a large file."""
+
+
+def free_bytes(folder: Path) -> int:
+    """Return how much a new file may take: nothing without a free inode. Raises OSError."""
+    inodes = os.statvfs(folder)
+    if inodes.f_files and not inodes.f_favail:
+        try:  # some network file systems always report that
+            tempfile.TemporaryFile(dir=folder).close()
+        except OSError:
+            return 0
+    return shutil.disk_usage(folder).free
 
 
 @define(eq=False)

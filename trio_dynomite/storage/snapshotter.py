@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import gc
 import os
-import shutil
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -27,7 +26,7 @@ from attrs import define
 
 from trio_dynomite.errors import ConfigError, ConfigProblem, ForeignSnapshotError, SnapshotError
 from trio_dynomite.storage import snapshot
-from trio_dynomite.storage.files import WholeFile, write_whole
+from trio_dynomite.storage.files import WholeFile, free_bytes, write_whole
 from trio_dynomite.storage.folder import SNAPSHOT
 from trio_dynomite.storage.saving import Saver
 from trio_dynomite.storage.store import Store
@@ -73,7 +72,7 @@ class Snapshotter(Saver):
         """As in `Saver`. The next snapshot is written beside the last, and is about as large."""
         with suppress(OSError):  # the attempt reports other faults
             folder = next(one for one in (self.folder, *self.folder.absolute().parents) if one.exists())
-            free, needed = shutil.disk_usage(folder).free, max(self._size, _ROOM_MIN)
+            free, needed = free_bytes(folder), max(self._size, _ROOM_MIN)
             if free < needed and not self.is_running:
                 return f"{free} bytes are free, and it needs about {needed}"
         return ""

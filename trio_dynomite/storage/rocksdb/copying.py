@@ -20,6 +20,7 @@ from attrs import define
 from trio_dynomite.data.effect import pack_record, unpack_record
 from trio_dynomite.errors import NoRoomError
 from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.files import free_bytes
 from trio_dynomite.storage.rocksdb.backups import Series, unfinished
 from trio_dynomite.storage.rocksdb.opening import Tuning
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
@@ -100,7 +101,7 @@ class Copies(Series):
         return copies
 
     def _write(self, target: RocksStore, copies: list[Copy]) -> None:
-        if (free := shutil.disk_usage(self.folder).free) < self.reserve:
+        if (free := free_bytes(self.folder)) < self.reserve:
             raise NoRoomError(f"{free} bytes are free, fewer than storage.reserve ({self.reserve})")
         for slot, floor, cutoff, records in copies:
             if floor:
