@@ -1,10 +1,23 @@
-"""A node that has handed a slot over does not tell others that its keys were deleted."""
+"""Collected tombstones neither delete keys nor bring them back when slots move."""
 
 from functools import partial
 
 import pytest
 
-from tests.sim.test_missing_data import KEYS, OK, SECOND, VALUE, A, B, edit, fill, restart, values
+from tests.sim.test_missing_data import (
+    ABSENT,
+    KEYS,
+    OK,
+    SECOND,
+    THIRD,
+    VALUE,
+    A,
+    B,
+    edit,
+    fill,
+    restart,
+    values,
+)
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
@@ -57,3 +70,20 @@ def test_restored_replica_drops_no_key_for_the_former_owner(was_older_version: b
     restart(simulation, SECOND)
 
     assert values(simulation, SECOND) == {VALUE}
+
+
+def test_key_that_is_deleted_during_a_slow_edit_stays_deleted() -> None:
+    simulation = Simulation(layout([2, 2, 2], repair=Repair(interval=0.5, tombstone_grace=0.3)), seed=1)
+    simulation.give_disks()
+    nodes = simulation.settings.nodes
+    edit(simulation, nodes[:4])
+    restart(simulation, A, B, SECOND, "d1r2n2")
+    fill(simulation, A)
+    edit(simulation, (*nodes[:2], nodes[3], nodes[2], *nodes[4:]))
+    restart(simulation, SECOND, THIRD, "d1r3n2")  # one copies from the former ring, and the added ones from it
+    deleted = [key for key in KEYS if simulation.ask(B, Level.DC_QUORUM, b"DEL", key) == b":1\r\n"]
+    simulation.run_for(5.0)
+
+    restart(simulation, A, B, "d1r2n2")
+
+    assert {simulation.ask(A, Level.DC_QUORUM, b"GET", key) for key in deleted} == {ABSENT}

@@ -173,6 +173,12 @@ class TombstoneCollection:
         is_calm = roster.own.state is NodeState.NORMAL and not roster.coordinator.is_changing
         return self.grace_s > 0 and is_calm and not roster.members.may_lack_others
 
+    @property
+    def with_other_list(self) -> list[str]:
+        """The peers that last ran with another `[[nodes]]`. They may copy any key, and get no deletions."""
+        peers = () if self.roster.members.is_open else self.roster.peers.values()
+        return [peer.name for peer in peers if not peer.has_same_ring]
+
     def tick(self) -> None:
         """Do the next step."""
         self._work()
@@ -197,8 +203,8 @@ class TombstoneCollection:
 
     def _begin(self) -> Round | None:
         roster, store, own = self.roster, self.roster.store, self.roster.replica.own_slots()
-        if roster.own.abilities & Ability.KEEPS_TOMBSTONES:
-            self._log_held(roster.holdings.unread)
+        if roster.own.abilities & Ability.KEEPS_TOMBSTONES or self.with_other_list:
+            self._log_held(self.with_other_list or roster.holdings.unread)
             return None
         shared = {peer: roster.replica.slots_shared_with(peer) for peer in roster.peers.values()}
         others = [peer.name for peer, slots in shared.items() if slots]
@@ -248,7 +254,7 @@ class TombstoneCollection:
         if absent != self.held_by:
             self.held_by = absent
             if absent:
-                why = "they are down or deleted, or report replicas_deleted"
+                why = "they are down or deleted, have another [[nodes]], or report replicas_deleted"
                 self.roster.log("collection.held", by=",".join(absent), why=why)
 
     def _end(self, ended: Round) -> None:

@@ -197,6 +197,7 @@ class EarlyCollection:
         replicas, mixes = list(route.everywhere()), self.roster.replica.mixes_slots_with
         abilities = [self.roster.own.abilities, *[peer.abilities for peer in replicas]]
         are_kept = any([one & Ability.KEEPS_TOMBSTONES for one in abilities])
+        are_kept |= bool(self.tombstones.with_other_list)
         if are_kept and not (may_leave_out and self._must_evict_unseen_keys):  # as in a minority
             return None
         links = {
