@@ -80,10 +80,33 @@ def test_key_that_is_deleted_during_a_slow_edit_stays_deleted() -> None:
     restart(simulation, A, B, SECOND, "d1r2n2")
     fill(simulation, A)
     edit(simulation, (*nodes[:2], nodes[3], nodes[2], *nodes[4:]))
-    restart(simulation, SECOND, THIRD, "d1r3n2")  # one copies from the former ring, and the added ones from it
+    restart(
+        simulation, SECOND, THIRD, "d1r3n2"
+    )  # one copies from the former ring, and the added ones from it
     deleted = [key for key in KEYS if simulation.ask(B, Level.DC_QUORUM, b"DEL", key) == b":1\r\n"]
     simulation.run_for(5.0)
 
     restart(simulation, A, B, "d1r2n2")
 
     assert {simulation.ask(A, Level.DC_QUORUM, b"GET", key) for key in deleted} == {ABSENT}
+
+
+def test_backup_brings_no_key_back_to_the_new_owners_of_empty_slots() -> None:
+    simulation = Simulation(layout([2, 2], repair=Repair(interval=0.5, tombstone_grace=0.3)), seed=1)
+    simulation.give_disks()
+    nodes = simulation.settings.nodes
+    edit(simulation, nodes[::2])
+    restart(simulation, A, SECOND)
+    fill(simulation, A)
+    backup = simulation.nodes[SECOND].disk.back_up()
+    assert simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS) == b":%d\r\n" % len(KEYS)
+    simulation.run_for(5.0)
+    edit(simulation, nodes)
+    restart(simulation, *simulation.nodes)
+    simulation.crash(SECOND)
+    simulation.nodes[SECOND].disk.restore(backup)
+
+    restart(simulation, SECOND)
+    simulation.run_for(5.0)
+
+    assert values(simulation, A, Level.DC_QUORUM) == {ABSENT}

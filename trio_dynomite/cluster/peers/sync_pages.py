@@ -104,6 +104,8 @@ class SyncPage:
     """Whether it has `Ability.PARTS`."""
     parts: Parts | None = None
     """Sorted, if it asks for a part."""
+    is_initial: bool = False
+    """Whether the asking node may lack slots, and so their cutoffs."""
     _weight: int = 0
     _keys: int = 0
     _weighed: tuple[int, list[tuple[bytes, Record]], int] = (-1, [], 0)
@@ -135,7 +137,19 @@ class SyncPage:
             else:
                 self._add(page, at)
         page.named = tuple(named)
+        if self.is_initial and not self.asked.known:
+            self._add_empty(page)
         return page
+
+    def _add_empty(self, page: Slots) -> None:
+        """Add the limits of empty slots. Without them, a new replica would take deleted keys from backups."""
+        store, added = self.store, {one.slot for one in page.limits}
+        for slot in self.asked.slots[: page.compared]:
+            if store.cutoffs[slot] and slot not in added and not len(store.records[slot]):
+                page.limits.append(self._limits(slot))
+
+    def _limits(self, slot: int) -> SlotLimits:
+        return SlotLimits(slot, pack(self.store.floors[slot]), pack(self.store.cutoffs[slot]))
 
     def _differing(self) -> Iterator[int]:
         """Iterate over the places of the slots that differ."""
@@ -192,7 +206,7 @@ class SyncPage:
         """Add the limits of a slot, and its records that the peer may lack."""
         store, slot = self.store, self.asked.slots[at]
         if store.absent_at[slot]:
-            page.limits.append(SlotLimits(slot, pack(store.floors[slot]), pack(store.cutoffs[slot])))
+            page.limits.append(self._limits(slot))
         known = self.asked.known[at] if self.asked.known else None
         if known is not None and self.parts is None and unpack(known.cutoff) < store.cutoffs[slot]:
             known = None  # our cutoff may remove the peer's records, so it needs ours in the same turn
