@@ -366,6 +366,8 @@ class SyncSlots(Message):
     """For each slot, if these were named."""
     is_part: bool = False
     """The only group in `known` is a part of the only slot (`peers/parts.py`). Needs `Ability.PARTS`."""
+    wants_cutoffs: bool = False
+    """Also asks for the cutoffs of equal slots. Needs `Ability.DELTAS`."""
 
 
 class SlotLimits(Fields):
@@ -398,6 +400,8 @@ class Slots(Message):
     """Named slots that are huge, with their numbers of parts. Needs `Ability.PARTS`."""
     latecomers: tuple[tuple[str, bytes], ...] = ()
     """`unknown_until` of each member that has one (`peers/latecomers.py`)."""
+    equal_cutoffs: tuple[tuple[bytes, list[int]], ...] = ()
+    """Packed cutoffs, each with the equal slots of this page that have it. Only after `wants_cutoffs`."""
 
 
 # Forwarded requests

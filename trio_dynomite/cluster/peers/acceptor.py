@@ -257,15 +257,19 @@ class Acceptor:
         if parts is not None and not parts.sort():
             self.roster.turn.soon(partial(self._read_late, lambda: self._make_page(asked, parts)))
             return
-        store, own, is_initial = self.roster.store, self.roster.own, not peer.has_all_data
-        making = SyncPage(store, own, asked, peer.takes_deltas, peer.compares_parts, parts, is_initial)
+        making = SyncPage(
+            self.roster.store, self.roster.own, asked, peer.takes_deltas, peer.compares_parts, parts
+        )
         if parts is not None and asked.known[0].differing == [parts.count - 1]:
             self._parts = None
 
         def send() -> None:
-            self._send_slots(asked, making.answer())
+            page = making.answer()
+            if asked.wants_cutoffs:
+                page.equal_cutoffs = making.equal_cutoffs(page.compared, self.roster.replica.regained)
+            self._send_slots(asked, page)
 
-        if store.when_open(making.to_open(), partial(self._read_late, send)):
+        if self.roster.store.when_open(making.to_open(), partial(self._read_late, send)):
             send()
 
     def _send_slots(self, asked: SyncSlots, page: Slots) -> None:

@@ -287,10 +287,11 @@ class Link:
         *,
         is_mixed: bool = False,
         is_part: bool = False,
+        wants_cutoffs: bool = False,
     ) -> None:
         """Ask for the peer's records in the slots whose digests differ."""
         number = self._page_id = self._ask(Asked(answer))
-        self.pipe.write(SyncSlots(number, slots, digests, is_mixed, known, is_part).encoded())
+        self.pipe.write(SyncSlots(number, slots, digests, is_mixed, known, is_part, wants_cutoffs).encoded())
 
     def ping(self) -> None:
         """Send a heartbeat with this node's report."""

@@ -71,6 +71,8 @@ class Sync:
     _own_view: int = 0
     _is_peer_behind: bool = False
     """Whether the peer was behind at the last question. It drops deleted keys only when it reads others."""
+    _asked: tuple[dict[int, int], bool] = field(factory=lambda: ({}, False))
+    """The digests of the last question if it wanted cutoffs, and whether they are mixed."""
     _named: list[NamedSlot] = field(factory=list)
     """Slots that differ, and whose keys are compared before the next slots."""
     _named_a_page: int = SLOTS_A_PAGE // 8
@@ -135,8 +137,12 @@ class Sync:
         self._is_peer_behind = was_behind and not self.peer.counts_for_quorums
         is_mixed = self.roster.replica.mixes_slots_with(self.peer)
         digests = self.roster.store.slot_digests(slots, is_mixed=is_mixed)
+        is_part = self._parts is not None
+        is_current = self.peer.was_learned and self.roster.own.has_all_data and not self.is_outdated
+        wants = self.peer.takes_deltas and not (known or is_current)
+        self._asked = (dict(zip(slots, digests, strict=True)) if wants else {}), is_mixed
         self.link.sync(
-            slots, digests, self._answered, known, is_mixed=is_mixed, is_part=self._parts is not None
+            slots, digests, self._answered, known, is_mixed=is_mixed, is_part=is_part, wants_cutoffs=wants
         )
 
     def _answered(self, answer: Any) -> None:
@@ -153,9 +159,22 @@ class Sync:
         if self._parts is not None:
             self._learn_part(page, self._parts.slot)
             return
+        for cutoff, slots in page.equal_cutoffs:
+            self._take_equal(unpack(cutoff), slots)
         store = self.roster.store
         higher = [one.slot for one in page.limits if unpack(one.cutoff) > store.cutoffs[one.slot]]
         self._when_open(higher, lambda: self._learn_limits(page))
+
+    def _take_equal(self, cutoff: int, slots: list[int]) -> None:
+        """Take the peer's cutoff for slots that are still equal, so that there is nothing to remove.
+
+        One that has changed since the question may have got deleted keys, which would then count as valid."""
+        store, (asked, is_mixed) = self.roster.store, self._asked
+        lower = [slot for slot in slots if store.cutoffs[slot] < cutoff]
+        self.roster.keyspace.clock.hear(cutoff)
+        for slot, digest in zip(lower, store.slot_digests(lower, is_mixed=is_mixed), strict=True):
+            if digest == asked.get(slot):
+                store.set_cutoff(slot, cutoff)
 
     def _learn_part(self, page: Slots, slot: int) -> None:
         floor, cutoff = (
@@ -274,8 +293,8 @@ class Sync:
     def _counts_since(self, slot: int, cutoff: int) -> int | None:
         """As `since` in `drop_until`. The peer may have missed counts, which look as old as their base.
 
-        Complete data that is newer than the cutoff has the deletions, and lacks only the cutoff: a sync
-        brings none for equal slots. Otherwise, only runs that began later have surely counted later."""
+        Complete data that is newer than the cutoff has the deletions, and lacks only the cutoff: few syncs
+        bring one for equal slots. Otherwise, only runs that began later have surely counted later."""
         roster = self.roster
         if is_partial(cutoff):
             return None

@@ -6,6 +6,9 @@ the digest of the key with its record, and gets the records whose tokens are mis
 only offered (`deltas.py`). A slot with many keys, as under a busy hash tag, is named with the digests of
 groups of its keys, and only groups that differ need tokens. A slot with very many keys, or with more bytes
 than a page, is read part by part (`parts.py`).
+
+Digests leave out cutoffs that are not partial. So a node that starts or gets slots also asks for those of
+equal slots. Without them, it would take a deleted key from another replica's backup for one that it missed.
 """
 
 from __future__ import annotations
@@ -21,7 +24,7 @@ from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.data.digests import DIGEST_BYTES, packed_digest
 from trio_dynomite.data.effect import FIELDS, offer_effect, record_effect
 from trio_dynomite.data.record import Record, digest
-from trio_dynomite.data.stamp import pack, unpack
+from trio_dynomite.data.stamp import is_partial, pack, unpack
 from trio_dynomite.protocol.frames import PAGE_BYTES
 from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, SlotLimits, Slots, SyncSlots
 from trio_dynomite.storage.contract import hash_of
@@ -104,8 +107,6 @@ class SyncPage:
     """Whether it has `Ability.PARTS`."""
     parts: Parts | None = None
     """Sorted, if it asks for a part."""
-    is_initial: bool = False
-    """Whether the asking node may lack slots, and so their cutoffs."""
     _weight: int = 0
     _keys: int = 0
     _weighed: tuple[int, list[tuple[bytes, Record]], int] = (-1, [], 0)
@@ -137,19 +138,17 @@ class SyncPage:
             else:
                 self._add(page, at)
         page.named = tuple(named)
-        if self.is_initial and not self.asked.known:
-            self._add_empty(page)
         return page
 
-    def _add_empty(self, page: Slots) -> None:
-        """Add the limits of empty slots. Without them, a new replica would take deleted keys from backups."""
-        store, added = self.store, {one.slot for one in page.limits}
-        for slot in self.asked.slots[: page.compared]:
-            if store.cutoffs[slot] and slot not in added and not len(store.records[slot]):
-                page.limits.append(self._limits(slot))
+    def equal_cutoffs(self, compared: int, lacking: set[int]) -> tuple[tuple[bytes, list[int]], ...]:
+        """Return the cutoffs of the first slots that are equal, each with its slots.
 
-    def _limits(self, slot: int) -> SlotLimits:
-        return SlotLimits(slot, pack(self.store.floors[slot]), pack(self.store.cutoffs[slot]))
+        A cutoff proves nothing without the slot's records, so the slots that may lack some are left out."""
+        differing, found = set(self._differing()), dict[int, list[int]]()
+        for at, slot in enumerate(self.asked.slots[:compared]):
+            if (cutoff := self.store.cutoffs[slot]) and at not in differing and slot not in lacking:
+                found.setdefault(cutoff, []).append(slot)
+        return tuple([(pack(cutoff), slots) for cutoff, slots in found.items() if not is_partial(cutoff)])
 
     def _differing(self) -> Iterator[int]:
         """Iterate over the places of the slots that differ."""
@@ -206,7 +205,7 @@ class SyncPage:
         """Add the limits of a slot, and its records that the peer may lack."""
         store, slot = self.store, self.asked.slots[at]
         if store.absent_at[slot]:
-            page.limits.append(self._limits(slot))
+            page.limits.append(SlotLimits(slot, pack(store.floors[slot]), pack(store.cutoffs[slot])))
         known = self.asked.known[at] if self.asked.known else None
         if known is not None and self.parts is None and unpack(known.cutoff) < store.cutoffs[slot]:
             known = None  # our cutoff may remove the peer's records, so it needs ours in the same turn

@@ -1,0 +1,66 @@
+"""A replica gets the cutoffs of slots that do not differ, so that it still recognises deleted keys."""
+
+from functools import partial
+
+import pytest
+
+from tests.sim import test_moves as moves
+from tests.sim.test_missing_data import ABSENT, KEYS, OK, SECOND, THIRD, VALUE, A, fill, restart, values
+from trio_dynomite.config.settings import Repair
+from trio_dynomite.model import Level
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.topology import changes
+
+SOON = Repair(interval=0.5, tombstone_grace=0.3)
+
+
+@pytest.mark.parametrize("has_other_keys", [False, True])
+def test_backup_brings_no_deleted_key_back_after_the_other_replicas_were_rebuilt(
+    has_other_keys: bool,
+) -> None:
+    simulation = Simulation(layout([1, 1, 1], repair=SOON), seed=1)
+    simulation.give_disks()
+    simulation.start()
+    others = [b"{%s}other" % key for key in KEYS if has_other_keys]
+    for key in others:
+        assert simulation.ask(A, Level.DC_QUORUM, b"SET", key, b"v") == OK
+    simulation.run_for(0.2)
+    backups = {name: simulation.nodes[name].disk.back_up() for name in (SECOND, THIRD)}
+    fill(simulation, A)
+    backups[A] = simulation.nodes[A].disk.back_up()
+    for key in KEYS:
+        assert simulation.ask(A, Level.DC_QUORUM, b"DEL", key) == b":1\r\n"
+    simulation.run_for(15.0)
+    assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
+
+    for name, backup in backups.items():
+        simulation.crash(name)
+        simulation.nodes[name].disk.restore(backup)
+        restart(simulation, name)
+        simulation.run_for(3.0)
+
+    for name in backups:
+        assert values(simulation, name, Level.DC_QUORUM) == {ABSENT}
+        assert all(simulation.ask(name, Level.DC_ONE, b"GET", key) == VALUE for key in others)
+
+
+def test_former_owner_hands_no_deleted_key_over_from_its_backup() -> None:
+    simulation = moves.cluster(repair=SOON)
+    moves.add(simulation, "new")
+    moves.settle(simulation)
+    simulation.run_for(15.0)
+    backup = simulation.nodes[A].disk.back_up()
+    for key in moves.KEYS:
+        assert simulation.ask(A, Level.DC_QUORUM, b"DEL", key) == b":1\r\n"
+    simulation.run_for(15.0)
+    assert simulation.nodes[SECOND].engine.repair.tombstones.collected == len(moves.KEYS)
+    moves.ask(simulation, A, partial(changes.rebalance, weights={"new": 9}))
+    moves.settle(simulation)
+
+    simulation.crash(A)
+    simulation.nodes[A].disk.restore(backup)
+    simulation.restart(A)
+    simulation.run_for(10.0)
+
+    assert values(simulation, "new") == {ABSENT}
