@@ -48,6 +48,23 @@ def test_a_replica_that_crashes_before_any_doubt_still_withdraws_the_write() -> 
     assert cluster.held("a") == [b"101"]
 
 
+def test_first_write_of_a_run_is_not_taken_for_one_of_an_earlier_run() -> None:
+    cluster = started([1] * 5, prepare=lambda simulation: simulation.give_disks())
+    simulation, first = cluster.simulation, cluster.names[0]
+    simulation.crash(first)
+    simulation.restart(first)
+    simulation.run_for(3.0)
+    simulation.isolate(cluster.names[:2])
+
+    assert cluster.ask(first, "INCR {t}a").startswith(b"-UNKNOWN")
+
+    author, replica = (simulation.nodes[name].engine for name in cluster.names[:2])
+    (doubt,) = author.doubts.open
+    # Otherwise, all replicas that accept its offer would doubt it, and wait for each other.
+    assert not replica.terms.has_restarted(doubt.spans, author.node.id, doubt.since)
+    assert author.terms.has_own_writes(doubt.since)
+
+
 def test_acknowledged_writes_stay_when_two_of_their_three_copies_are_in_doubt() -> None:
     cluster = started([1] * 5)
     simulation, (first, _, _, *others) = cluster.simulation, cluster.names

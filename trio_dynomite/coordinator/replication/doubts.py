@@ -280,11 +280,14 @@ class Doubts:
         self._count_attempt(doubt, verdicts)
 
     def _may_wipe(self, doubt: Doubt, verdicts: dict[Peer, Verdict]) -> bool:
-        """Whether a later primary may have acknowledged writes. Of its last ones, only it knows."""
+        """Whether a later primary may have acknowledged writes. Of its last ones, only it knows.
+
+        If all answer, a peer in doubt does not count: it sends no records, and may wait for this node."""
         silent = {peer.node.id for peer in self._judges(doubt) if peer not in verdicts}
         return any(
             [
-                silent.intersection(one.overruled_by) or (one.has_copied and (silent or one.has_data))
+                silent.intersection(one.overruled_by)
+                or (one.has_copied and (silent or (one.has_data and not one.is_in_doubt)))
                 for one in verdicts.values()
             ]
         )

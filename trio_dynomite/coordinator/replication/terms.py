@@ -51,7 +51,7 @@ class Terms:
     _copied: Clocks = field(factory=dict)
     """Under a negative id is a clock at which it was certainly the primary, and no author of a late write."""
     _began: int = 0
-    """A clock just before the first guarded write of this run; 0 until then."""
+    """A clock of this run that is not after `since` of any of its doubts; 0 until its first guarded write."""
     _withdrawn: int = 0
     """The clock of the last write that this node has made and withdrawn."""
     _received: dict[Route, tuple[int, int]] = field(factory=dict)
@@ -73,7 +73,7 @@ class Terms:
 
     def writing(self, route: Route, clock: int) -> int:
         """Note a guarded write of this node. Return the clock at which it began to write in this run."""
-        self._began = min(self._began or clock, clock - 1)
+        self._began = min(self._began or clock, clock - 1, route.ready_clock)
         self.began(route, self.roster.node.id, self._began)
         return self._began
 
