@@ -576,6 +576,24 @@ def test_added_replicas_read_a_drained_former_one(seeds: tuple[()] | None) -> No
         assert values(simulation, name, Level.DC_QUORUM) == {VALUE}
 
 
+def test_wiped_replica_that_began_alone_learns_the_former_quorum() -> None:
+    simulation = before_growth(3, 5, None)
+    simulation.crash(THIRD)
+    simulation.run_for(2.0)
+    fill(simulation, A)
+    simulation.run_for(2.0)
+    stop_all(simulation)
+    simulation.nodes[A].disk.restore(None)
+    edit(simulation, simulation.settings.nodes)
+    restart(simulation, A)
+
+    restart(simulation, THIRD, "d1r4n1", "d1r5n1")
+
+    assert {simulation.ask(A, Level.DC_QUORUM, b"GET", key)[:1] for key in KEYS[:6]} == {b"-"}
+    restart(simulation, SECOND)
+    assert values(simulation, A, Level.DC_QUORUM) == {VALUE}
+
+
 def test_first_plan_waits_until_the_former_quorum_was_read(monkeypatch: pytest.MonkeyPatch) -> None:
     simulation, _ = only_the_second_has_a_write(())
     monkeypatch.setattr(Edits, "why_not_serve", lambda edits: "it has much to copy")

@@ -170,7 +170,7 @@ class Identity:
         # With seeds, members stay in the ring until they are forgotten, which accepts a loss. But a file can
         # add replicas, which must wait for the former ones as this node does.
         is_edited = not self.roster.members.is_open or bool(self.roster.holdings.former_ranges)
-        needs_ranges = is_edited and not report.has_all_data
+        needs_ranges = is_edited and (not report.has_all_data or peer.name in self.roster.runs.were_behind)
         return self.claim(peer.node, report.ring if needs_ranges else None)
 
     def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refuse | None:

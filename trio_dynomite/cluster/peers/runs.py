@@ -92,7 +92,8 @@ class Runs:
             self.saw_later_run.add(name)
         holdings.is_behind |= history.saw_later_run and not holdings.has_caught_up
         holdings.elders.update(history.elders)
-        if holdings.ring is None:
+        was_wiped = history.saw_later_run and self._runs_ms[:1] == (0,)  # it may have begun alone since
+        if holdings.ring is None or was_wiped:
             holdings.former_ranges.update(history.former_ranges)
         return before != self._known_of(name)
 
