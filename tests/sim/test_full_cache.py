@@ -332,6 +332,30 @@ def test_cutoff_of_an_isolated_primary_deletes_no_new_counter(
     assert not any([node.engine.store.may_lack_cutoffs for node in made.nodes.values()])
 
 
+def test_a_stopped_node_with_another_list_is_left_out() -> None:
+    made = cache(3, "volatile-lru")
+    for request in WRITES:
+        ask(made, A, request)
+    made.crash(C)
+    settings = made.nodes[C].settings
+    made.nodes[C].settings = evolve(settings, nodes=layout([1, 1, 2]).nodes)
+    made.restart(C)
+    made.run_for(1.0)
+    made.crash(C)
+    made.run_for(3.0)
+    assert made.nodes[A].engine.repair.tombstones.with_other_list == [C]
+    for request in DELETES:
+        assert ask(made, A, request) == b":1\r\n"
+
+    assert churn(made, A, FILL) < FEW
+
+    made.nodes[C].settings = settings
+    made.restart(C)
+    made.run_for(4.0)
+    assert are_alike(made)
+    assert ask(made, C, "EXISTS string counter list", ONE) == b":0\r\n"
+
+
 @pytest.mark.parametrize("deleter", [A, B])
 def test_no_key_returns_when_both_sides_of_a_cut_have_collected(deleter: str) -> None:
     made = cache(2, "allkeys-lfu")
