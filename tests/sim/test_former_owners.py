@@ -110,3 +110,53 @@ def test_backup_brings_no_key_back_to_the_new_owners_of_empty_slots() -> None:
     simulation.run_for(5.0)
 
     assert values(simulation, A, Level.DC_QUORUM) == {ABSENT}
+
+
+@pytest.mark.parametrize("racks", [[1, 1, 1, 1], [2, 1, 1]])
+@pytest.mark.parametrize("order", [(A, SECOND, THIRD), (THIRD, SECOND, A)])
+@pytest.mark.parametrize("is_in_turn", [False, True])
+def test_node_that_runs_on_after_an_undone_edit_brings_no_deleted_key_back(
+    racks: list[int], order: tuple[str, ...], is_in_turn: bool
+) -> None:
+    simulation = Simulation(layout(racks, repair=Repair(interval=0.5, tombstone_grace=0.3)), seed=1)
+    simulation.give_disks()
+    nodes = simulation.settings.nodes
+    (added,) = simulation.nodes.keys() - set(order)
+    former = tuple(node for node in nodes if node.name != added)
+    edit(simulation, former)
+    restart(simulation, *order)
+    fill(simulation, A)
+    edit(simulation, nodes)
+    restart(simulation, added, A, SECOND)
+    edit(simulation, former)
+    restart(simulation, A, SECOND)
+    deleted, kept = KEYS[::2], KEYS[1::2]
+    assert simulation.ask(A, Level.DC_QUORUM, b"DEL", *deleted) == b":%d\r\n" % len(deleted)
+    simulation.run_for(15.0)
+    assert simulation.nodes[A].engine.repair.tombstones.collected == len(deleted)
+
+    edit(simulation, nodes)
+    for names in zip(order, strict=True) if is_in_turn else [order]:
+        restart(simulation, *names)
+
+    assert {simulation.ask(added, Level.DC_QUORUM, b"GET", key) for key in deleted} == {ABSENT}
+    assert {simulation.ask(added, Level.DC_QUORUM, b"GET", key) for key in kept} == {VALUE}
+
+
+def test_deleted_majority_that_runs_on_keeps_its_writes_when_it_is_listed_again() -> None:
+    simulation = Simulation(layout([1] * 5, repair=Repair(interval=0.5, tombstone_grace=0.3)), seed=1)
+    simulation.start()
+    nodes = simulation.settings.nodes
+    edit(simulation, nodes[:2])
+    restart(simulation, A, SECOND)
+    fill(simulation, THIRD)
+    for key in KEYS:
+        assert simulation.ask(A, Level.DC_ONE, b"SET", b"{%s}other" % key, b"v", b"PX", b"1") == OK
+    simulation.run_for(15.0)
+    assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
+
+    edit(simulation, nodes)
+    for name in (A, SECOND):
+        restart(simulation, name)
+
+    assert values(simulation, THIRD, Level.DC_QUORUM) == {VALUE}

@@ -253,10 +253,22 @@ class Identity:
             if self.roster.members.is_unknown_to(peer):
                 self.roster.holdings.elders.add(peer.name)
                 self.keep()
+                self._note_if_deleted()
         is_welcome = any(other.is_up for other in self.roster.peers.values())
         if refusal.code == TAKEN and not is_welcome and not self.is_taken:
             self.is_taken = True
             self.on_taken(reason)
+
+    def _note_if_deleted(self) -> None:
+        """Note that this node misses deletions, if it was listed and half of the nodes now run without it.
+
+        A cutoff of fewer must not drop records here: the rest may have acknowledged them."""
+        members, peers = self.roster.members, self.roster.peers.values()
+        refusing = [peer for peer in peers if members.is_unknown_to(peer)]
+        was_listed = any([peer.was_learned for peer in refusing])
+        if was_listed and 2 * len(refusing) > len(peers) and not members.is_open:
+            for peer in peers:
+                peer.may_have_gone_on = True
 
     def unproven(self, peer: Peer, reason: str) -> None:
         """Handle a peer with another secret or authority. That counts as a refusal, whichever is wrong."""

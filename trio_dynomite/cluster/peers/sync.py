@@ -477,6 +477,7 @@ class Syncs:
                 self._learned(peer, ended)
 
         sync = self.under_way[peer.name] = Sync(roster, peer, link, self._slots_of(peer), done)
+        sync.is_outdated = peer.may_have_gone_on
         if knows_formers(roster) and roster.coordinator.is_changing:
             sync.slots_a_page *= 4  # writes wait for each round trip, and a learner's slots are equal
         if roster.own.state is NodeState.JOINING:
@@ -509,6 +510,7 @@ class Syncs:
         roster = self.roster
         peer.synced, peer.token = True, ended.token or 0
         peer.was_learned, peer.is_read_in_part = True, bool(ended.withheld)
+        peer.may_have_gone_on &= not ended.is_outdated
         roster.holdings.note_read(peer.name, ended.withheld)
         if ended.dropped:
             roster.log("sync.dropped", peer=peer.name, records=ended.dropped, why="collected since")
