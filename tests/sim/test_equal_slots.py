@@ -64,3 +64,25 @@ def test_former_owner_hands_no_deleted_key_over_from_its_backup() -> None:
     simulation.run_for(10.0)
 
     assert values(simulation, "new") == {ABSENT}
+
+
+def test_new_replica_takes_no_cutoff_without_the_keys_in_doubt() -> None:
+    simulation, far = Simulation(layout([1, 1, 1], [1], repair=SOON), seed=1), "d2r1n1"
+    simulation.give_disks()
+    simulation.start()
+    assert simulation.ask(A, Level.DC_QUORUM, b"HSET", b"{t}hash", b"old", b"v") == b":1\r\n"
+    assert simulation.ask(A, Level.DC_QUORUM, b"SET", b"{t}brief", b"v", b"PX", b"1") == OK
+    simulation.run_for(8.0)
+    first, *others = simulation.nodes[A].engine.table.of_key(b"{t}").local_names
+    for name in (*others, far):
+        simulation.crash(name)
+    assert simulation.ask(first, Level.DC_QUORUM, b"HSET", b"{t}hash", b"new", b"v").startswith(b"-UNKNOWN")
+    simulation.nodes[far].disk.restore(None)
+    restart(simulation, far)
+    theirs, ours = (simulation.nodes[name].engine.store for name in (first, far))
+    slot = ours.slot_of(b"{t}")
+
+    assert ours.cutoffs[slot] == 0 < theirs.cutoffs[slot]  # or the next HSET would delete the older fields
+    restart(simulation, *others)
+    assert ours.cutoffs[slot]
+    assert {simulation.ask(name, Level.DC_ONE, b"HGET", b"{t}hash", b"old") for name in (A, far)} == {VALUE}

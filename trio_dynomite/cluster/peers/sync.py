@@ -279,6 +279,8 @@ class Sync:
     ) -> None:
         """Remove what may have been deleted before the cutoff, in a slot or of these keys."""
         store = self.roster.store
+        if slot in self.withheld:
+            return
         # Another sync may have given some keys a higher cutoff. Then this peer could not bring them back.
         if store.early_cutoffs:
             keys = [*(store.records[slot] if keys is None else keys)]
@@ -304,6 +306,8 @@ class Sync:
 
     def _take_cutoff(self, slot: int, cutoff: int, *, has_dropped: bool) -> None:
         store = self.roster.store
+        if slot in self.withheld:  # its keys in doubt would count as deleted
+            return
         if has_dropped and is_partial(cutoff) and cutoff > store.cutoffs[slot]:
             self.roster.keyspace.clock.hear(cutoff)
             store.set_cutoff(slot, cutoff)  # tombstones stay, since the peer may lack them
@@ -509,8 +513,10 @@ class Syncs:
         """Note that this node has all data of a peer, and which primaries that accepts."""
         roster = self.roster
         peer.synced, peer.token = True, ended.token or 0
-        peer.was_learned, peer.is_read_in_part = True, bool(ended.withheld)
-        peer.may_have_gone_on &= not ended.is_outdated
+        peer.is_read_in_part = bool(ended.withheld)
+        if not ended.withheld:  # otherwise, the next sync may still have to drop deleted keys
+            peer.was_learned = True
+            peer.may_have_gone_on &= not ended.is_outdated
         roster.holdings.note_read(peer.name, ended.withheld)
         if ended.dropped:
             roster.log("sync.dropped", peer=peer.name, records=ended.dropped, why="collected since")
