@@ -4,6 +4,7 @@ from functools import partial
 
 import pytest
 
+from tests.sim.test_equal_slots import SOON
 from tests.sim.test_missing_data import (
     ABSENT,
     KEYS,
@@ -18,26 +19,29 @@ from tests.sim.test_missing_data import (
     restart,
     values,
 )
-from trio_dynomite.config.settings import Repair
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
 
-def after_a_handoff() -> tuple[Simulation, bytes]:
-    """A has collected tombstones, and then given slots to B. Also return a backup of SECOND from before."""
-    simulation = Simulation(layout([2, 1], repair=Repair(interval=0.5, tombstone_grace=0.3)), seed=1)
+def with_first_nodes(racks: list[int]) -> tuple[Simulation, bytes]:
+    """Only A and SECOND are listed, and have the keys. Also return a backup of SECOND."""
+    simulation = Simulation(layout(racks, repair=SOON), seed=1)
     simulation.give_disks()
-    nodes = simulation.settings.nodes
-    edit(simulation, nodes[::2])
+    edit(simulation, simulation.settings.nodes[::2])
     restart(simulation, A, SECOND)
     fill(simulation, A)
-    backup = simulation.nodes[SECOND].disk.back_up()
+    return simulation, simulation.nodes[SECOND].disk.back_up()
+
+
+def after_a_handoff() -> tuple[Simulation, bytes]:
+    """A has collected tombstones, and then given slots to B. Also return a backup of SECOND from before."""
+    simulation, backup = with_first_nodes([2, 1])
     for key in KEYS:
         assert simulation.ask(A, Level.DC_QUORUM, b"SET", b"{%s}brief" % key, b"v", b"PX", b"1") == OK
     simulation.run_for(5.0)
     assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
-    edit(simulation, nodes)
+    edit(simulation, simulation.settings.nodes)
     restart(simulation, A, B, SECOND)
     simulation.run_for(5.0)
     assert simulation.nodes[A].engine.repair.handoff.handed_over
@@ -73,7 +77,7 @@ def test_restored_replica_drops_no_key_for_the_former_owner(was_older_version: b
 
 
 def test_key_that_is_deleted_during_a_slow_edit_stays_deleted() -> None:
-    simulation = Simulation(layout([2, 2, 2], repair=Repair(interval=0.5, tombstone_grace=0.3)), seed=1)
+    simulation = Simulation(layout([2, 2, 2], repair=SOON), seed=1)
     simulation.give_disks()
     nodes = simulation.settings.nodes
     edit(simulation, nodes[:4])
@@ -92,16 +96,10 @@ def test_key_that_is_deleted_during_a_slow_edit_stays_deleted() -> None:
 
 
 def test_backup_brings_no_key_back_to_the_new_owners_of_empty_slots() -> None:
-    simulation = Simulation(layout([2, 2], repair=Repair(interval=0.5, tombstone_grace=0.3)), seed=1)
-    simulation.give_disks()
-    nodes = simulation.settings.nodes
-    edit(simulation, nodes[::2])
-    restart(simulation, A, SECOND)
-    fill(simulation, A)
-    backup = simulation.nodes[SECOND].disk.back_up()
+    simulation, backup = with_first_nodes([2, 2])
     assert simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS) == b":%d\r\n" % len(KEYS)
     simulation.run_for(5.0)
-    edit(simulation, nodes)
+    edit(simulation, simulation.settings.nodes)
     restart(simulation, *simulation.nodes)
     simulation.crash(SECOND)
     simulation.nodes[SECOND].disk.restore(backup)
@@ -118,7 +116,7 @@ def test_backup_brings_no_key_back_to_the_new_owners_of_empty_slots() -> None:
 def test_node_that_runs_on_after_an_undone_edit_brings_no_deleted_key_back(
     racks: list[int], order: tuple[str, ...], is_in_turn: bool
 ) -> None:
-    simulation = Simulation(layout(racks, repair=Repair(interval=0.5, tombstone_grace=0.3)), seed=1)
+    simulation = Simulation(layout(racks, repair=SOON), seed=1)
     simulation.give_disks()
     nodes = simulation.settings.nodes
     (added,) = simulation.nodes.keys() - set(order)
@@ -144,7 +142,7 @@ def test_node_that_runs_on_after_an_undone_edit_brings_no_deleted_key_back(
 
 
 def test_deleted_majority_that_runs_on_keeps_its_writes_when_it_is_listed_again() -> None:
-    simulation = Simulation(layout([1] * 5, repair=Repair(interval=0.5, tombstone_grace=0.3)), seed=1)
+    simulation = Simulation(layout([1] * 5, repair=SOON), seed=1)
     simulation.start()
     nodes = simulation.settings.nodes
     edit(simulation, nodes[:2])

@@ -203,8 +203,9 @@ class TombstoneCollection:
 
     def _begin(self) -> Round | None:
         roster, store, own = self.roster, self.roster.store, self.roster.replica.own_slots()
-        if roster.own.abilities & Ability.KEEPS_TOMBSTONES or self.with_other_list:
-            self._log_held(self.with_other_list or roster.holdings.unread)
+        outsiders = self.with_other_list
+        if outsiders or roster.own.abilities & Ability.KEEPS_TOMBSTONES:
+            self._log_held(outsiders or roster.holdings.unread)
             return None
         shared = {peer: roster.replica.slots_shared_with(peer) for peer in roster.peers.values()}
         others = [peer.name for peer, slots in shared.items() if slots]

@@ -56,8 +56,11 @@ def forget(session: Session, args: list[bytes]) -> bytes | None:
     def ask(done: Callable[[bytes], None]) -> None:
         engine.broadcasts.send_all(AskWhyNeeded(member.name), lambda reasons: done(decide(reasons)))
 
-    reason = "" if is_forced else why_needed(engine.roster, engine.table, member.name)
-    return decide([reason]) if is_forced or reason else reply_of(session, ask, stalls=True)
+    if is_forced:
+        return decide([])
+    if reason := why_needed(engine.roster, engine.table, member.name):
+        return decide([reason])
+    return reply_of(session, ask, stalls=True)
 
 
 def _open_members(session: Session) -> Members:
