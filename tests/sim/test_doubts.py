@@ -18,6 +18,7 @@ from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.folder import SNAPSHOT
 from trio_dynomite.storage.store import Store
+from trio_dynomite.testing import slow_disk
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.contents import contents, parsed, record_on
 from trio_dynomite.testing.layouts import layout
@@ -113,6 +114,28 @@ def test_an_overruled_transaction_is_withdrawn(racks: int, level: Level) -> None
     cluster.heal()
     assert cluster.held() == WITHDRAWN
     assert cluster.logged("doubt.withdrawn") == 1
+
+
+@pytest.mark.parametrize("is_overruled", [False, True])
+def test_a_doubt_ends_although_the_cache_soon_drops_its_records(
+    is_overruled: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(slow_disk, "_AT_HAND", 0)
+    cluster = started(prepare=Simulation.give_slow_disks)
+    first = cluster.names[0]
+    cluster.simulation.run_for(1.0)
+    if is_overruled:
+        overruled(cluster)
+    else:
+        cluster.lose(first, TRANSFER)
+
+    cluster.simulation.network.heal()
+    for _ in range(250):
+        cluster.simulation.nodes[first].engine.store._book.cache.clear()
+        cluster.simulation.run_for(0.01)
+
+    assert cluster.logged("doubt.withdrawn" if is_overruled else "doubt.kept") == 1
+    assert cluster.held() == (WITHDRAWN if is_overruled else [b"90", b"110", b"100"])
 
 
 def test_a_batch_that_waits_is_stored_once(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -343,7 +343,10 @@ class TombstoneCollection:
                 self._adopt_opened,
             ):
                 self._adopt_opened()
-        if self._pages and self.roster.store.when_here([self._pages[0].key], lambda: None):
+        self._purge()
+
+    def _purge(self) -> None:
+        if self._pages and self.roster.store.when_here([self._pages[0].key], self._purge):
             page = self._pages.popleft()
             gone, rest = purge(self.roster.store, page, _CELLS_A_TURN)
             self.collected += gone

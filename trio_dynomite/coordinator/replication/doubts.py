@@ -295,7 +295,7 @@ class Doubts:
     def _offer(self, doubt: Doubt, peers: list[Peer]) -> None:
         """Send the records. Of a large collection, the effects are enough if a replica has no gap."""
         store = self.roster.store
-        if not self._has_records(list(doubt.keys)):
+        if doubt.is_overruled or not self._has_records(doubt, partial(self._offer, doubt, peers)):
             return
         writes = [value for effects in doubt.effects or () for value in effects]
         large = {
@@ -327,15 +327,24 @@ class Doubts:
             peer.link.fetch(list(doubt.keys), answer)
 
         def fetched(doubt: Doubt, answers: Answers) -> None:
-            if len(answers) == len(peers) and self._has_records(list(doubt.keys)):
+            if len(answers) == len(peers) and self._has_records(doubt, partial(fetched, doubt, answers)):
                 self._withdraw(doubt, doubt.keys, [answer.effects for answer in answers.values()])
                 self._end(doubt, "doubt.withdrawn")
 
         self._ask(doubt, peers, send, fetched)
 
-    def _has_records(self, keys: list[bytes]) -> bool:
-        """Whether these records are in memory. If not, they are for the next attempt."""
-        return self.roster.store.when_here(keys, self.tick)
+    def _has_records(self, doubt: Doubt, again: Callable[[], None]) -> bool:
+        """Whether the records are in memory. If not, this attempt goes on with `again` when they are.
+
+        A small cache would have dropped them before the next attempt."""
+
+        def arrived() -> None:
+            doubt.is_asking = False
+            if doubt in self.open:
+                again()
+
+        doubt.is_asking = not self.roster.store.when_here(list(doubt.keys), arrived)
+        return not doubt.is_asking
 
     def _withdraw(self, doubt: Doubt, keys: Iterable[bytes], copies: list[Flat]) -> None:
         """Replace the records of these keys by the merge of other replicas' records."""
