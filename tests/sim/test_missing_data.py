@@ -897,6 +897,22 @@ def test_added_node_waits_for_a_node_that_runs_with_the_old_file() -> None:
     assert values(simulation, added) == {VALUE}
 
 
+def test_added_node_waits_if_only_a_node_of_another_rack_shows_that_the_cluster_is_older() -> None:
+    simulation, added = before_racks_grow(on_disks=True)
+    stop_all(simulation)
+    edit(simulation, simulation.settings.nodes[::2])
+    start(simulation, A)
+    edit(simulation, simulation.settings.nodes)
+    for name in added:
+        simulation.nodes[name].disk.restore(None)
+
+    start(simulation, *added)
+    simulation.run_for(5.0)
+
+    assert not any([simulation.nodes[name].is_serving for name in added])
+    assert reason(simulation, added[-1]).endswith(f"must restart with this node in [[nodes]] ({A})")
+
+
 def test_removed_node_is_replaced_from_another_rack() -> None:
     simulation = filled(2, 2)
     stop_all(simulation)

@@ -198,8 +198,10 @@ def _why_unread(roster: Roster, part: Missing, read: set[str]) -> str:
 def _elders(roster: Roster, part: Missing) -> str:
     """The unread nodes that may have had a range before this node was added: its replicas, and this rack.
 
-    In memory, these may have restarted empty. Then any node that runs with the former list may have it."""
+    In memory, these may have restarted empty. Then any node that runs with the former list may have it.
+    Until a peer has told the former ring, those nodes are also the only ones that are known to be older."""
     peers, here = roster.peers.values(), (roster.node.datacenter, roster.node.rack)
+    is_untold = not (roster.members.is_open or roster.holdings.former_ranges)
     keeps_data = roster.identity.keeps_data
     has_joined = roster.members.is_open and any(peer.is_serving for peer in peers)
     return ", ".join(
@@ -207,7 +209,8 @@ def _elders(roster: Roster, part: Missing) -> str:
         for peer in peers
         if (peer.name in roster.holdings.elders or has_joined)
         and (
-            peer.name in part.replicas
+            is_untold
+            or peer.name in part.replicas
             or (peer.node.datacenter, peer.node.rack) == here
             or (not roster.members.is_open and roster.members.is_unknown_to(peer) and not keeps_data(peer))
         )
