@@ -112,6 +112,32 @@ def test_full_memory_makes_keys_unwritable() -> None:
     assert 0 < metric(simulation, B, "writable_ratio") < 1
 
 
+@pytest.mark.parametrize(
+    ("request_", "racks"),
+    [
+        (("SET", "other", "v"), 1),
+        (("EVAL", "return redis.call('SET', KEYS[1], 'v')", "1", "other"), 1),
+        (("EVAL", "#!lua\nreturn 1", "1", "other"), 1),
+        (("MSETNX", *[word for key in "abcdefgh" for word in (key, "v")]), 3),
+    ],
+    ids=["write", "script", "script with flags", "borrowed keys"],
+)
+def test_memory_that_was_full_for_a_moment_is_an_incident(request_: tuple[str, ...], racks: int) -> None:
+    simulation = Simulation(layout([racks]), 1)
+    simulation.start()
+    simulation.ask(A, Level.DC_QUORUM, b"SET", b"k", b"v" * 2000)
+    simulation.run_for(1.0)
+    for name in simulation.nodes:
+        say(simulation, name, "CONFIG", "SET", "maxmemory", "1000")
+    assert simulation.ask(A, Level.DC_QUORUM, *map(str.encode, request_)).startswith(b"-OOM")
+    simulation.ask(A, Level.DC_QUORUM, b"DEL", b"k")
+    simulation.run_for(1.0)
+    (text,) = problems(simulation).values()
+    assert text.endswith("has refused 1 write for lack of memory")
+    simulation.run_for(RECENT_S + 1)
+    assert problems(simulation) == {}
+
+
 def test_troubles_of_a_node_end_when_it_is_down() -> None:
     simulation = started()
     say(simulation, B, "CONFIG", "SET", "maxmemory", "1000")

@@ -209,6 +209,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Raise the limit, add nodes, or let old keys be evicted:",
             "CONFIG SET maxmemory-policy allkeys-lru",
         ),
+        "out_of_memory": Advice(
+            WARNING,
+            "{name} has refused {count} write{s} for lack of memory",
+            "Clients got OOM, since the memory was full and no key could be evicted.",
+            "Delete keys, raise the limit, or add nodes.",
+        ),
         "server_refuses": Advice(
             WARNING,
             "The storage server of {name} has refused {count} write{s}",

@@ -23,6 +23,8 @@ class Counters:
     """Keys that this node has borrowed."""
     trials: int = 0
     """Runs on the borrower that were undone, because scripts needed more keys."""
+    out_of_memory: int = 0
+    """Writes and scripts that were refused here with OOM."""
     internal_errors: int = 0
     """Exceptions in our code."""
 

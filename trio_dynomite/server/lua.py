@@ -79,6 +79,7 @@ def host_scripts(server: Server) -> ScriptHost:
             and "denyoom" in row.flags
             and not (host.allows_oom or host.undo.has_written)
         ):
+            _count_no_room(engine)
             return OOM
         return None
 
@@ -100,6 +101,7 @@ def host_scripts(server: Server) -> ScriptHost:
         time_max_s=server.settings.timeouts.script,
         seed=engine.keyspace.rng.randrange(1 << 31),
         is_full=lambda: engine.eviction.is_full,
+        on_no_room=partial(_count_no_room, engine),
         log=lambda level, text: engine.log("script.log", level=level, text=text.decode("utf-8", "replace")),
         on_new_script=lambda change: engine.common.send_ahead(SCRIPTS, _learn(server, change)),
         on_libraries=lambda: _keep_libraries(server),
@@ -114,6 +116,10 @@ def recall_libraries(server: Server) -> None:
     """Load the libraries that the open store has."""
     if stored := server.engine.store.libraries:
         server.engine.keyspace.clock.observe(_merge(server, msgspec.msgpack.decode(stored)))
+
+
+def _count_no_room(engine: Engine) -> None:
+    engine.counters.out_of_memory += 1
 
 
 def _keep_libraries(server: Server) -> None:

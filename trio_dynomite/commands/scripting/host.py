@@ -99,6 +99,8 @@ class ScriptHost:
     """Receives the messages of redis.log: the level, 0 (debug) to 3 (warning), and the text."""
     is_full: Callable[[], bool] = lambda: False
     """Whether this node exceeds `maxmemory` and cannot evict anything."""
+    on_no_room: Callable[[], None] = lambda: None
+    """Called when a script is refused for that reason."""
     allows_oom: bool = False
     """Whether the running script may still use more memory."""
     on_new_script: Callable[[Change], None] = _nothing
@@ -329,6 +331,7 @@ class ScriptHost:
         if readonly and "no-writes" not in flags:
             raise CommandError(_WRITING_SCRIPT)
         if self.is_full() and not flags & {"allow-oom", "no-writes"}:
+            self.on_no_room()
             raise CommandError(_NO_ROOM)
 
 

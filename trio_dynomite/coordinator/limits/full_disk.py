@@ -150,8 +150,11 @@ class FullDisk:
             row, args = inner_of(args[1:])
         if store.failure is None:
             if store.shortage is not None:
-                return self._too_large(row, args, store.shortage)
-            return self.eviction.refusal(row, args)
+                refusal = self._too_large(row, args, store.shortage)
+            else:
+                refusal = self.eviction.refusal(row, args)
+            self.counters.out_of_memory += refusal is not None
+            return refusal
         if row is VERSIONS or row is OWNED:
             return None
         self.refused += 1

@@ -456,6 +456,7 @@ class Borrower:
             refusal = self.disk.refusal(row, args)
         else:
             refusal = refusal_when_full(row, args) if is_full else None
+            self.disk.counters.out_of_memory += refusal is not None
         if refusal is not None:
             job.done(refusal)
             return True

@@ -104,6 +104,7 @@ def incident_totals(server: Server) -> dict[str, int]:
     engine, statistics = server.engine, server.statistics
     return {
         "writes_discarded": engine.roster.conflicts.count,
+        "out_of_memory": engine.counters.out_of_memory,
         "server_refuses": engine.store.server_refusals,
         "eviction_refused": engine.store.eviction_refusals,
         "name_conflicts": engine.roster.gossip_view.name_conflicts,
