@@ -3,6 +3,7 @@
 from functools import partial
 
 import pytest
+from attrs import evolve
 
 from tests.sim.joining import a_node, nobody_yet, wait_serving
 from trio_dynomite.config.nodes import NodeSettings
@@ -143,3 +144,16 @@ def test_datacenter_that_has_stopped_in_order_is_forgotten_only_by_force(racks: 
     for name in racks:
         assert "may have acknowledged writes" in forget(simulation, name.encode())
         assert forget(simulation, name.encode(), b"FORCE") == OK
+
+
+def test_wiped_node_that_has_met_no_replica_does_not_forget_one_with_a_disk() -> None:
+    simulation = nobody_yet()
+    nodes = (a_node("a", "one", (10,)), a_node("b", "two", (10,)))
+    for node in nodes:
+        added = simulation.add(node, seeds=["a", "b"])
+        added.settings = evolve(added.settings, nodes=nodes)
+    simulation.give_disks()
+    simulation.restart("a")
+    simulation.run_for(8.0)
+
+    assert forget(simulation, b"b").startswith("ERR b may have data, and this node has started empty")

@@ -33,6 +33,8 @@ def why_needed(roster: Roster, table: RouteTable, name: str) -> str:
         )
     sure = _sure(roster) - unstored
     for route in table.routes if roster.store.capabilities.can_list else ():
+        if name in route.local_names and _has_begun_alone(roster, route):
+            return f"{name} may have data, and this node has started empty without it: start {name}"
         if awaited := " or ".join(sorted(_last_writers(roster, route, name, sure))):
             return f"{name} may have acknowledged writes that no serving replica has: start {awaited}"
     return ""
@@ -67,6 +69,12 @@ def _has_last_copy(route: Route, name: str, running: set[str]) -> bool:
     complete.update([peer.name for peer in route.everywhere() if route.knows(peer)])
     complete.update([former for each in route.formers for former in each.placement.all])
     return name in complete and complete.isdisjoint(running)
+
+
+def _has_begun_alone(roster: Roster, route: Route) -> bool:
+    """Whether this replica has met none of the others. It may have been wiped while they were stopped."""
+    has_met = any([peer.was_learned or roster.runs.has_met(peer.name) for peer in route.copies])
+    return route.is_replica and not has_met and any(map(roster.identity.keeps_data, route.copies))
 
 
 def _sure(roster: Roster) -> set[str]:
