@@ -913,6 +913,29 @@ def test_added_node_waits_if_only_a_node_of_another_rack_shows_that_the_cluster_
     assert reason(simulation, added[-1]).endswith(f"must restart with this node in [[nodes]] ({A})")
 
 
+@pytest.mark.parametrize("seed", [2, 3])
+def test_replica_that_lost_writes_reads_the_slots_that_its_former_partner_gives_up(seed: int) -> None:
+    simulation = Simulation(layout([1, 1, 2]), seed)
+    simulation.give_disks()
+    nodes = simulation.settings.nodes
+    edit(simulation, nodes[:3])
+    restart(simulation, A, SECOND, THIRD)
+    simulation.crash(A)
+    simulation.run_for(1.0)
+    fill(simulation, SECOND)
+    stop_all(simulation)
+    simulation.nodes[SECOND].disk.restore(None)
+    simulation.nodes[THIRD].disk.folders.clear()
+    edit(simulation, nodes)
+    restart(simulation, A, SECOND, nodes[3].name)
+    restart(simulation, SECOND)
+
+    restart(simulation, THIRD)
+
+    store = simulation.nodes[SECOND].engine.store
+    assert sum(map(len, store.records)) == len(KEYS)
+
+
 def test_removed_node_is_replaced_from_another_rack() -> None:
     simulation = filled(2, 2)
     stop_all(simulation)

@@ -492,11 +492,12 @@ class Syncs:
     def _slots_of(self, peer: Peer) -> list[int]:
         """Return the slots to copy from `peer`: after the ring has changed, all of ours that it may have.
 
-        They start at a different one for each peer. So each sends a part, and the rest is already there when
-        it is compared."""
+        That lasts while this node is behind, since a former partner may have the only copy of a lost write.
+        The slots start at a different one for each peer. So each sends a part, and the rest is already there
+        when it is compared."""
         roster = self.roster
         is_moving = not roster.own.has_all_data or roster.coordinator.is_changing
-        if not is_moving:
+        if not (is_moving or roster.holdings.former_ranges):
             slots = roster.replica.slots_shared_with(peer)
         elif knows_formers(roster):
             missing = [
