@@ -16,7 +16,7 @@ majority with it.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -31,6 +31,11 @@ if TYPE_CHECKING:
 
 FormerRange = tuple[int, int, Replicas]
 """The first slot, the last slot and the replicas in each datacenter."""
+
+
+def is_left_out(name: str, ranges: Collection[FormerRange]) -> bool:
+    """Whether there are former ranges, and a node had none of them."""
+    return bool(ranges) and not any([name in Placement(replicas).all for _, _, replicas in ranges])
 
 
 @frozen

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 from attrs import define
 
+from trio_dynomite.cluster.peers.holdings import is_left_out
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
@@ -82,7 +83,8 @@ class Identity:
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
         roster.members.begin(had_no_seeds="awaited" in kept)
         if self.run:
-            roster.runs.begin({} if is_copy else kept, roster.turn.now_ms, is_own=is_own)
+            now_ms = roster.turn.now_ms
+            roster.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
         self.keep()
 
@@ -155,7 +157,7 @@ class Identity:
     def _note_history(self, peer: Peer, history: History | None) -> None:
         if history is None:
             return
-        is_news = self.roster.runs.hear(peer.name, history)
+        is_news = self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms)
         for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):
             self.roster.conflicts.wiped(node, began_ms)
         if is_news:
@@ -170,7 +172,11 @@ class Identity:
         # With seeds, members stay in the ring until they are forgotten, which accepts a loss. But a file can
         # add replicas, which must wait for the former ones as this node does.
         is_edited = not self.roster.members.is_open or bool(self.roster.holdings.former_ranges)
-        needs_ranges = is_edited and (not report.has_all_data or peer.name in self.roster.runs.were_behind)
+        needs_ranges = is_edited and (
+            not report.has_all_data
+            or peer.name in self.roster.runs.were_behind
+            or is_left_out(peer.name, self.roster.holdings.former_ranges)
+        )
         return self.claim(peer.node, report.ring if needs_ranges else None)
 
     def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refuse | None:
@@ -234,6 +240,7 @@ class Identity:
     def met(self, peer: Peer, claim: Claim) -> None:
         """Note the identity of a peer that accepted this node; drop connections of other processes with its
         name."""
+        self._note_if_deleted(peer)
         peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
         self._note_history(peer, claim.history)
         for acceptor in list(self.roster.acceptors):
@@ -253,22 +260,31 @@ class Identity:
             if self.roster.members.is_unknown_to(peer):
                 self.roster.holdings.elders.add(peer.name)
                 self.keep()
-                self._note_if_deleted()
+            self._note_if_deleted(peer)
         is_welcome = any(other.is_up for other in self.roster.peers.values())
         if refusal.code == TAKEN and not is_welcome and not self.is_taken:
             self.is_taken = True
             self.on_taken(reason)
 
-    def _note_if_deleted(self) -> None:
-        """Note that this node misses deletions, if it was listed and half of the nodes now run without it.
+    def has_met(self, peer: Peer) -> bool:
+        """Whether a peer has accepted this node's data at some time. Older versions tell no runs."""
+        return peer.was_learned or self.roster.runs.has_met(peer.name)
 
-        A cutoff of fewer must not drop records here: the rest may have acknowledged them."""
-        members, peers = self.roster.members, self.roster.peers.values()
-        refusing = [peer for peer in peers if members.is_unknown_to(peer)]
-        was_listed = any([peer.was_learned for peer in refusing])
-        if was_listed and 2 * len(refusing) > len(peers) and not members.is_open:
-            for peer in peers:
-                peer.may_have_gone_on = True
+    def has_deleted_us(self, peer: Peer) -> bool:
+        """Whether this node was deleted from the `[[nodes]]` with which a peer last ran."""
+        members = self.roster.members
+        return not members.is_open and members.is_unknown_to(peer) and self.has_met(peer)
+
+    def _note_if_deleted(self, peer: Peer) -> None:
+        """Note that this node misses deletions, if a peer has run without it until now.
+
+        A minority keeps its tombstones only if a node has a disk. Otherwise, its cutoff must not drop records
+        here: the rest may have acknowledged them."""
+        roster, peers = self.roster, self.roster.peers.values()
+        if self.has_deleted_us(peer) and (
+            self.durable_nodes or 2 * sum(map(roster.members.is_unknown_to, peers)) > len(peers)
+        ):
+            roster.runs.unlisted_ms = roster.turn.now_ms
 
     def unproven(self, peer: Peer, reason: str) -> None:
         """Handle a peer with another secret or authority. That counts as a refusal, whichever is wrong."""

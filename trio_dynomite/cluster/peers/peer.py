@@ -65,8 +65,6 @@ class Peer(Contact):
     """This node has all of its data, and neither its state nor the primaries have changed since."""
     was_learned: bool = False
     """This node has completed a sync with it since the start."""
-    may_have_gone_on: bool = False
-    """Since the last sync, it may have collected tombstones with a `[[nodes]]` that lacked this node."""
     common_on: Acceptor | None = None
     """The connection on which it last sent all cluster-wide data (users, scripts)."""
     common_s: float = -inf

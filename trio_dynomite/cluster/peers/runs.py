@@ -1,7 +1,8 @@
 """Runs: when a node's data has been in use, and what peers conclude from that for its `Holdings`.
 
 Nodes tell each other when their runs began, and store that. A node whose data does not know a run that a peer
-has met has gone back in time: it is behind. A node that is new to a peer learns its elders from it.
+has met has gone back in time: it is behind. A node that is new to a peer learns its elders from it. One that
+is new to it and has met an earlier run was deleted from `[[nodes]]` meanwhile, and is like an added node.
 """
 
 from collections.abc import Collection, Mapping
@@ -9,7 +10,8 @@ from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.holdings import Holdings
+from trio_dynomite.cluster.peers.holdings import Holdings, is_left_out
+from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.model import Node
 from trio_dynomite.protocol.messages import History
 
@@ -26,18 +28,25 @@ class Runs:
     """Peers that, at some time in this run, may have lacked writes that they had acknowledged."""
     saw_later_run: set[str] = field(factory=set)
     """Peers that have met a run of this node which its data does not know."""
+    unlisted_ms: int = 0
+    """Until when other nodes may have run with a `[[nodes]]` from which this node was deleted."""
+    _restored_ms: int = 0
+    """When this run began, if it found data."""
     _runs_ms: tuple[int, ...] = ()
     """As in `History`; empty until the store is open. New data begins with 0."""
     _met_ms: dict[str, int] = field(factory=dict)
     """When the last run of each peer began that this node has met, also in earlier runs."""
+    _restarted: set[str] = field(factory=set)
+    """Peers of which this node has met an earlier run, until they tell a ring that lacked this node."""
     _lost_ms: dict[str, int] = field(factory=dict)
     """For peers that have gone back in time: when a run began that this node has met, and their data does not
     know. It is stored, because a peer may crash before it has noted that."""
 
-    def begin(self, stored: Mapping[str, Any], now_ms: int, *, is_own: bool) -> None:
+    def begin(self, stored: Mapping[str, Any], now_ms: int, *, is_own: bool, is_restored: bool) -> None:
         """Add this run. It begins after the earlier ones, whatever the clock says."""
         earlier_ms = stored.get("runs_ms", [0]) if is_own else [0]
         self._runs_ms = (*earlier_ms, max(now_ms, earlier_ms[-1] + 1))[-_RUNS_MAX:]
+        self._restored_ms = now_ms if is_restored else 0
         self._met_ms = dict(stored.get("peers_started_ms", {}))
         self._lost_ms = dict(stored.get("peers_lost_ms", {}))
 
@@ -53,6 +62,16 @@ class Runs:
         self._lost_ms.pop(name, None)
         self.were_behind.discard(name)
         self.saw_later_run.discard(name)
+
+    def has_met(self, name: str) -> bool:
+        """Whether this node's data knows a run of a peer."""
+        return name in self._met_ms
+
+    def may_have_missed(self, cutoff: int) -> bool:
+        """Whether a cutoff may have been decided without this node's data, which may have the deleted keys.
+
+        That holds whoever passes it on, also a peer that was read before it had that cutoff."""
+        return cutoff <= cutoff_at(max(self._restored_ms, self.unlisted_ms))
 
     def caught_up(self) -> None:
         """Note that the data has the writes of all earlier runs, also of those that it does not know."""
@@ -78,13 +97,15 @@ class Runs:
             return ()
         return tuple(n.name for n in former.values() if n.name in members or (n.datacenter, n.rack) == rack)
 
-    def hear(self, name: str, history: History) -> bool:
+    def hear(self, name: str, history: History, now_ms: int) -> bool:
         """Note a peer's history, and what it knows of this node. Return whether anything must be stored."""
         holdings, runs_ms, before = self.holdings, history.runs_ms, self._known_of(name)
         if self._runs_ms and runs_ms:
             met = self._met_ms.get(name, 0), self._lost_ms.pop(name, 0)
             if lost := [ms for ms in met if ms not in runs_ms and ms > min(runs_ms)]:
                 self._lost_ms[name] = max(lost)
+            if met[0] not in (0, runs_ms[-1]):
+                self._restarted.add(name)
             self._met_ms[name] = runs_ms[-1]
         if history.is_behind or name in self._lost_ms:
             self.were_behind.add(name)
@@ -93,7 +114,12 @@ class Runs:
         holdings.is_behind |= history.saw_later_run and not holdings.has_caught_up
         holdings.elders.update(history.elders)
         was_wiped = history.saw_later_run and self._runs_ms[:1] == (0,)  # it may have begun alone since
-        if holdings.ring is None or was_wiped:
+        # A backup's ring can be from before this node was added.
+        is_current = name in self._restarted and not (history.is_behind or name in self._lost_ms)
+        if was_deleted := is_current and is_left_out(holdings.me, history.former_ranges):
+            self._restarted.remove(name)
+            self.unlisted_ms = now_ms
+        if holdings.ring is None or was_wiped or was_deleted:
             holdings.former_ranges.update(history.former_ranges)
         return before != self._known_of(name)
 

@@ -19,7 +19,7 @@ from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.cluster.peers.pull import Pull
 from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS, known_keys, known_part, whole_part
 from trio_dynomite.data.effect import FIELDS, unpack_record
-from trio_dynomite.data.stamp import is_partial, unpack
+from trio_dynomite.data.stamp import cutoff_at, is_partial, unpack
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import Settle
 from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, Slots
@@ -138,7 +138,8 @@ class Sync:
         is_mixed = self.roster.replica.mixes_slots_with(self.peer)
         digests = self.roster.store.slot_digests(slots, is_mixed=is_mixed)
         is_part = self._parts is not None
-        is_current = self.peer.was_learned and self.roster.own.has_all_data and not self.is_outdated
+        is_current = self.peer.was_learned and self.roster.own.has_all_data
+        is_current &= not (self.is_outdated or self.roster.runs.unlisted_ms)
         wants = self.peer.takes_deltas and not (known or is_current)
         self._asked = (dict(zip(slots, digests, strict=True)) if wants else {}), is_mixed
         self.link.sync(
@@ -301,7 +302,8 @@ class Sync:
         if is_partial(cutoff):
             return None
         was_behind = roster.holdings.is_behind or roster.holdings.has_caught_up
-        may_lack_deletions = was_behind or self.is_outdated or slot in roster.replica.regained
+        is_outdated = self.is_outdated or cutoff <= cutoff_at(roster.runs.unlisted_ms)
+        may_lack_deletions = was_behind or is_outdated or slot in roster.replica.regained
         return cutoff if may_lack_deletions or roster.store.newest <= cutoff else 0
 
     def _take_cutoff(self, slot: int, cutoff: int, *, has_dropped: bool) -> None:
@@ -318,7 +320,7 @@ class Sync:
         """Whether the peer's cutoff may remove live records here."""
         store = self.roster.store
         is_old = (store.is_restored and not self.peer.was_learned) or slot in self.roster.replica.regained
-        is_old |= self.is_outdated
+        is_old |= self.is_outdated or self.roster.runs.may_have_missed(cutoff)
         late_until = self.roster.latecomers.until(self.roster.node.name)
         return cutoff > max(store.cutoffs[slot], late_until) and (is_old or is_partial(cutoff))
 
@@ -481,7 +483,6 @@ class Syncs:
                 self._learned(peer, ended)
 
         sync = self.under_way[peer.name] = Sync(roster, peer, link, self._slots_of(peer), done)
-        sync.is_outdated = peer.may_have_gone_on
         if knows_formers(roster) and roster.coordinator.is_changing:
             sync.slots_a_page *= 4  # writes wait for each round trip, and a learner's slots are equal
         if roster.own.state is NodeState.JOINING:
@@ -517,7 +518,6 @@ class Syncs:
         peer.is_read_in_part = bool(ended.withheld)
         if not ended.withheld:  # otherwise, the next sync may still have to drop deleted keys
             peer.was_learned = True
-            peer.may_have_gone_on &= not ended.is_outdated
         roster.holdings.note_read(peer.name, ended.withheld)
         if ended.dropped:
             roster.log("sync.dropped", peer=peer.name, records=ended.dropped, why="collected since")

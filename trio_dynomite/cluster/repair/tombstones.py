@@ -313,7 +313,9 @@ class TombstoneCollection:
 
     def was_left_out(self, slot: int, cutoff: int) -> bool:
         """Whether a peer's cutoff may have been decided without this replica. Only a sync adopts it then."""
-        if not is_partial(cutoff) or cutoff <= self.roster.store.cutoffs[slot]:
+        if cutoff <= self.roster.store.cutoffs[slot]:
+            return False
+        if not (is_partial(cutoff) or self.roster.runs.may_have_missed(cutoff)):
             return False
         view = self.roster.own.view
         position = slot * (view.partitioner.ring_size // view.partitioner.slot_count)

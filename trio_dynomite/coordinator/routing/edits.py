@@ -119,8 +119,8 @@ class Edits:
             self._begun.add(former)
             for route, names in self._groups(former):
                 self._add(route, names)
-        if self._is_guarded and not (roster.has_served or holdings.former_ranges or holdings.former_ring):
-            for peer in filter(self._has_other_list, roster.peers.values()):  # it may have had any key
+        if self._is_guarded and not roster.has_served:
+            for peer in filter(self._has_unknown_ring, roster.peers.values()):  # it may have had any key
                 for route in self.table.routes:
                     if route.is_replica and peer.node.datacenter == route.local:
                         self._add(route, (peer.name,))
@@ -135,8 +135,12 @@ class Edits:
                 if datacenter == route.local or not set(names).isdisjoint(route.local_names):
                     yield route, tuple(sorted(names))
 
-    def _has_other_list(self, peer: Peer) -> bool:
-        return (peer.is_open and not peer.has_same_ring) or self.roster.members.is_unknown_to(peer)
+    def _has_unknown_ring(self, peer: Peer) -> bool:
+        """Whether a peer runs with another list, which is none that this node's data or a peer has told."""
+        roster = self.roster
+        if roster.holdings.former_ranges or roster.holdings.former_ring:
+            return roster.identity.has_deleted_us(peer)
+        return roster.members.is_unknown_to(peer) or (peer.is_open and not peer.has_same_ring)
 
     def _add(self, route: Route, names: tuple[str, ...]) -> None:
         if set(names) not in [set(route.local_names), *[set(former.names) for former in route.formers]]:
