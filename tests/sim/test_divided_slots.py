@@ -1,0 +1,113 @@
+"""With Dynomite's partitioners, the two parts of a slot collect their tombstones without each other."""
+
+import pytest
+from attrs import evolve
+
+from tests.sim.test_missing_data import ABSENT, OK, SECOND, VALUE, A, B, edit, restart
+from trio_dynomite.config.nodes import NodeSettings
+from trio_dynomite.config.settings import Repair
+from trio_dynomite.model import Level
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+TOKEN, FAR = 1383429731, 3530913377
+LOW, HIGH = (b"k3461", b"k33775", b"k44717"), (b"k81686", b"k171026", b"k193401")
+"""Keys in the slot of TOKEN, before and after it."""
+
+
+def with_token(nodes: tuple[NodeSettings, ...], token: int) -> tuple[NodeSettings, ...]:
+    return tuple(evolve(node, tokens=(token if node.name.endswith("n1") else FAR,)) for node in nodes)
+
+
+def filled(racks: list[int], token: int = TOKEN) -> Simulation:
+    settings = layout(racks, partitioner="murmur", repair=Repair(interval=0.5, tombstone_grace=0.3))
+    simulation = Simulation(evolve(settings, nodes=with_token(settings.nodes, token)), seed=1)
+    simulation.give_disks()
+    simulation.start()
+    fill(simulation)
+    return simulation
+
+
+def fill(simulation: Simulation) -> None:
+    assert len(set(map(simulation.nodes[A].engine.store.slot_of, LOW + HIGH))) == 1
+    for key in LOW + HIGH:
+        assert simulation.ask(A, Level.DC_QUORUM, b"SET", key, b"v") == OK
+    simulation.run_for(1.0)
+
+
+def delete(simulation: Simulation, *keys: bytes) -> None:
+    """Delete keys one by one, and wait until their replicas have collected them."""
+    for key in keys:
+        assert simulation.ask(A, Level.DC_QUORUM, b"DEL", key) == b":1\r\n"
+        simulation.run_for(8.0)
+
+
+def check(simulation: Simulation, *deleted: bytes) -> None:
+    expected = {key: {ABSENT if key in deleted else VALUE} for key in LOW + HIGH}
+    for level in (Level.DC_ONE, Level.DC_QUORUM):
+        names = simulation.nodes
+        assert {
+            key: {simulation.ask(one, level, b"GET", key) for one in names} for key in expected
+        } == expected
+
+
+@pytest.mark.parametrize("racks", [[2], [2, 2, 2], [2, 1, 1]])
+def test_restarts_lose_no_key_and_bring_none_back(racks: list[int]) -> None:
+    simulation, deleted = filled(racks), (LOW[0], HIGH[0])
+    restart(simulation, *simulation.nodes)  # the nodes copy each other's part
+    delete(simulation, *deleted)
+
+    for names in ([A], [B], simulation.nodes):
+        restart(simulation, *names)
+        check(simulation, *deleted)
+
+
+@pytest.mark.parametrize("tokens", [(TOKEN, TOKEN // 2), (TOKEN // 2, TOKEN)])
+@pytest.mark.parametrize("parts", [(LOW, HIGH), (HIGH, LOW)])
+def test_token_moves_and_returns(tokens: tuple[int, int], parts: tuple[tuple[bytes, ...], ...]) -> None:
+    simulation, deleted = filled([2], tokens[0]), list[bytes]()
+    for token, keys in zip(tokens[::-1], zip(*parts, strict=True), strict=False):
+        delete(simulation, *keys)
+        deleted += keys
+        edit(simulation, with_token(simulation.settings.nodes, token))
+        restart(simulation, *simulation.nodes)
+        simulation.run_for(5.0)
+        check(simulation, *deleted)
+
+
+@pytest.mark.parametrize("racks", [[2, 2, 2], [2, 1, 1]])
+@pytest.mark.parametrize("is_wiped", [False, True])
+def test_restored_node_gets_both_keys_and_deletions(racks: list[int], is_wiped: bool) -> None:
+    simulation, name = filled(racks), SECOND
+    restart(simulation, *simulation.nodes)
+    backup = None if is_wiped else simulation.nodes[name].disk.back_up()
+    delete(simulation, LOW[0], HIGH[0])
+    simulation.crash(name)
+    simulation.nodes[name].disk.restore(backup)
+
+    restart(simulation, *simulation.nodes)
+
+    check(simulation, LOW[0], HIGH[0])
+
+
+@pytest.mark.parametrize("parts", [(LOW, HIGH), (HIGH, LOW)])
+@pytest.mark.parametrize("is_in_turn", [False, True])
+def test_added_node_gets_both_parts(parts: tuple[tuple[bytes, ...], ...], is_in_turn: bool) -> None:
+    settings = layout([3], partitioner="murmur", repair=Repair(interval=0.5, tombstone_grace=0.3))
+    *old, new = settings.nodes
+    nodes = (*with_token(tuple(old), TOKEN // 2), evolve(new, tokens=(TOKEN * 2,)))
+    simulation = Simulation(evolve(settings, nodes=nodes), seed=1)
+    simulation.give_disks()
+    edit(simulation, with_token(tuple(old), TOKEN))
+    restart(simulation, A, B)
+    fill(simulation)
+    deleted = [part[0] for part in parts]
+    delete(simulation, *deleted)
+
+    edit(simulation, nodes)
+    for names in zip((new.name, A, B), strict=True) if is_in_turn else [simulation.nodes]:
+        restart(simulation, *names)
+
+    check(simulation, *deleted)
+    restart(simulation, *simulation.nodes)
+    check(simulation, *deleted)
