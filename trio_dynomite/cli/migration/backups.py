@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from itertools import pairwise
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -17,6 +18,7 @@ import msgspec
 from attrs import frozen
 
 from trio_dynomite.cli.migration.entries import Entry, Item, Library
+from trio_dynomite.cluster.peers.divided import holds, part_ends
 from trio_dynomite.commands.dump.dump import payload_of
 from trio_dynomite.commands.scripting.shared import LIBRARY, Shared
 from trio_dynomite.coordinator.loans.journal import effects_in
@@ -49,9 +51,14 @@ class _Backup:
     """As `cluster/peers/identity.py` stores it."""
     slots: set[int] | None
     """The slots that it has completely; None: an older version has made it, which stored no ring."""
+    ring: View | None
 
     def has(self, slot: int) -> bool:
         return self.slots is None or slot in self.slots
+
+    def has_at(self, position: int) -> bool:
+        """Like `has`, for a part of a slot."""
+        return self.slots is None or holds(self.ring, self.identity["holdings"].get("owner", ""), position)
 
 
 def backups_at(path: Path, depth: int = _DEPTH) -> list[Path]:
@@ -83,19 +90,16 @@ def _opened(path: Path, stack: ExitStack) -> _Backup:
         raise MigrationError(f"the backup {path} cannot be read: {why}") from None
     identity = msgspec.msgpack.decode(store.identity) if store.identity else {}
     holdings = identity.get("holdings")
-    return _Backup(
-        path, store, fingerprint, identity, None if holdings is None else _held(holdings, fingerprint)
-    )
+    if holdings is None or "ring" not in holdings:  # as `cluster/peers/holdings.py` stores them
+        return _Backup(path, store, fingerprint, identity, None if holdings is None else set(), None)
+    nodes = [decode_member(packed).node for packed in holdings["ring"]]
+    ring = View.of(nodes, partitioner.make(*fingerprint.split("/", 1)))
+    return _Backup(path, store, fingerprint, identity, _held(ring, holdings["owner"]), ring)
 
 
-def _held(holdings: dict[str, Any], fingerprint: str) -> set[int]:
-    """The slots of stored holdings (`cluster/peers/holdings.py`)."""
-    if "ring" not in holdings:
-        return set()
-    ring = partitioner.make(*fingerprint.split("/", 1))
-    view = View.of([decode_member(packed).node for packed in holdings["ring"]], ring)
-    parts = [part for part in view.ranges if holdings["owner"] in part.placement.all]
-    slot_of = ring.slot_of_position
+def _held(ring: View, owner: str) -> set[int]:
+    parts = [part for part in ring.ranges if owner in part.placement.all]
+    slot_of = ring.partitioner.slot_of_position
     return {slot for part in parts for slot in range(slot_of(part.first), slot_of(part.last) + 1)}
 
 
@@ -147,14 +151,39 @@ def _committed(backups: list[_Backup]) -> dict[int, list[Effect]]:
 
 
 def _merge(backups: list[_Backup], slot: int, store: Store) -> None:
-    """Merge a slot. The highest cutoff comes first, because it shows which older records were deleted."""
-    sources = sorted(backups, key=lambda one: (one.has(slot), one.store.cutoffs[slot]), reverse=True)
-    store.flush(slot, slot, max([one.store.floors[slot] for one in sources]))
+    """Merge a slot, part by part if a token divides it (`cluster/peers/divided.py`)."""
+    store.flush(slot, slot, max([one.store.floors[slot] for one in backups]))
+    rings = [one.ring for one in backups if one.ring is not None]
+    if len(ends := sorted(part_ends(rings, slot))) < 2:
+        _merge_keys(backups, slot, store, lambda one: one.has(slot), lambda name: True)
+        return
+    position = rings[0].partitioner.position
+
+    def merge_part(after: int, end: int) -> None:
+        _merge_keys(
+            backups, slot, store, lambda one: one.has_at(end), lambda name: after < position(name) <= end
+        )
+
+    for after, end in pairwise([-1, *ends]):
+        merge_part(after, end)
+
+
+def _merge_keys(
+    backups: list[_Backup],
+    slot: int,
+    store: Store,
+    has_them: Callable[[_Backup], bool],
+    is_wanted: Callable[[bytes], bool],
+) -> None:
+    """The highest cutoff comes first, because it shows which older records were deleted."""
+    sources = sorted(backups, key=lambda one: (has_them(one), one.store.cutoffs[slot]), reverse=True)
     store.set_cutoff(slot, sources[0].store.cutoffs[slot])
-    for source in [one.store for one in sources if len(one.store.records[slot])]:
+    for source in [one for one in sources if len(one.store.records[slot])]:
+        # A former owner has missed the deletions, whatever its cutoff says.
+        cutoff = source.store.cutoffs[slot] if has_them(source) == has_them(sources[0]) else 0
         try:
-            for name, record in source.walk(slot):
-                if not is_hidden(name):
-                    store.merge(slot, name, unpack_record(pack_record(record)), source.cutoffs[slot])
+            for name, record in source.store.walk(slot):
+                if not is_hidden(name) and is_wanted(name):
+                    store.merge(slot, name, unpack_record(pack_record(record)), cutoff)
         except Exception as why:  # as above
             raise MigrationError(f"a backup is damaged in slot {slot}: {why}") from why

@@ -8,6 +8,8 @@ import pytest
 
 from tests.integration.released_data import unpack
 from tests.rocks import keyspace
+from tests.sim.test_divided_slots import FAR, HIGH, LOW, TOKEN
+from tests.unit.topology.test_view import node
 from tests.writes import NOW
 from trio_dynomite.cli.migration.backups import backups_at, merged
 from trio_dynomite.cli.migration.entries import Entry
@@ -17,11 +19,12 @@ from trio_dynomite.data.databases import journal_of
 from trio_dynomite.data.effect import PUT
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.errors import MigrationError
+from trio_dynomite.membership.member import Member, encode_member
 from trio_dynomite.protocol.frames import encode_body
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.rocksdb.store import open_store
 from trio_dynomite.storage.tombstones import raise_cutoff
-from trio_dynomite.topology.partitioner import redis_slot
+from trio_dynomite.topology.partitioner import make, redis_slot
 
 
 def back_up(path: Path, *acts: Callable[[StoreKeyspace], object]) -> None:
@@ -91,3 +94,20 @@ def test_backups_of_two_clusters_are_refused(tmp_path: Path) -> None:
         back_up(tmp_path / f"node{founder}", lambda ks, identity=identity: ks.store.keep_identity(identity))
     with pytest.raises(MigrationError, match="different clusters"):
         read(tmp_path)
+
+
+def test_each_part_of_a_divided_slot_has_the_cutoff_of_its_owner(tmp_path: Path) -> None:
+    ring, tokens = make("murmur", ""), {"low": TOKEN, "high": FAR}
+    members = [encode_member(Member.of(node(name, token), 0)) for name, token in tokens.items()]
+    for later_ms, (name, keys) in enumerate([("low", LOW), ("high", HIGH)], 1):
+        store = open_store(str(tmp_path / name), ring.slot, ring.fingerprint)
+        store.keep_identity(msgspec.msgpack.encode({"holdings": {"owner": name, "ring": members}}))
+        ks = keyspace(store)
+        for key in LOW + HIGH:  # a sync copies the whole slot
+            ks.put(key, b"v")
+        ks.delete(keys[0])
+        ks.clock.advance(ks.now_ms + later_ms)
+        raise_cutoff(store, ring.slot(keys[0]), ks.clock.next())
+        store.close()
+
+    assert {key for _, key in read(tmp_path)} == {*LOW[1:], *HIGH[1:]}
