@@ -30,13 +30,17 @@ from trio_dynomite.testing.slow_disk import SlowDisk
 from trio_dynomite.topology import changes
 
 FIRST, SEEDS = int(os.environ.get("SIM_FIRST", "0")), int(os.environ.get("EDIT_SEEDS", "5"))
+PARTITIONERS = os.environ.get("P", "slots slots murmur").split()
 Item = tuple[bytes, ...]
 """A key, a key and a field, or MULTI and the keys of a transaction."""
-ITEMS = [(b"{%d}%d" % divmod(at, 2),) for at in range(16)] + [
-    (b"{%d}hash" % (at // 3), b"%d" % at) for at in range(18)
+TAGS = [b"{%d}" % number for number in (701, 695, 325, 1459, 1676, 481, 0, 1)]
+TOKENS, LAST_TOKEN = (1375429731, 1383429731, 1387429731, 1 << 31), 3530913377
+"""With murmur and 64 slots, the first six tags share a slot, which the first three tokens divide."""
+ITEMS = [(tag + name,) for tag in TAGS for name in (b"a", b"b")] + [
+    (tag + b"hash", name) for tag in TAGS[:6] for name in (b"a", b"b", b"c")
 ]
-COUNTERS = [(b"{%d}count" % at,) for at in range(6)]
-PAIRS = [(b"MULTI", b"{%d}left" % at, b"{%d}right%d" % (at + at % 2, at)) for at in range(6)]
+COUNTERS = [(tag + b"count",) for tag in TAGS[:6]]
+PAIRS = [(b"MULTI", TAGS[at] + b"left", TAGS[at + at % 2] + b"right%d" % at) for at in range(6)]
 ABSENT, FAR = b"$-1\r\n", "d2r1n1"
 Nodes = list[NodeSettings]
 
@@ -65,6 +69,12 @@ def lists(rng: random.Random, nodes: Nodes, racks: int, *, has_seeds: bool) -> t
         after.remove(rng.choice(before))
     far = [node for node in nodes if node.name == FAR]
     return before + far, after + far
+
+
+def with_tokens(nodes: Nodes, tokens: dict[str, int]) -> Nodes:
+    """Give the first node of each rack its token, and the second the last one."""
+    firsts = {(node.datacenter, node.rack): node for node in reversed(nodes)}.values()
+    return [evolve(node, tokens=(tokens[node.rack] if node in firsts else LAST_TOKEN,)) for node in nodes]
 
 
 def back_up(node: SimNode) -> bytes | None:
@@ -276,7 +286,8 @@ def test_edit_loses_no_quorum_write(seed: int) -> None:
     racks, has_seeds = rng.choice([1, 2, *[3] * 8]), rng.random() < 0.5
     far = [[1]] if rng.random() < 0.2 else []
     repair = Repair(interval=rng.choice([0, 0.5]), tombstone_grace=0.3)
-    simulation = Simulation(layout([2] * (racks + rng.choice([0, 0, 1, 2])), *far, repair=repair), seed=seed)
+    near, partitioner = [2] * (racks + rng.choice([0, 0, 1, 2])), rng.choice(PARTITIONERS)
+    simulation = Simulation(layout(near, *far, partitioner=partitioner, repair=repair), seed=seed)
     kind = rng.choice(["disks", "disks", "disks", "slow_disks", "servers", "memory"])
     getattr(simulation, f"give_{kind.replace('memory', 'disks')}")()
     for node in simulation.nodes.values():
@@ -286,11 +297,15 @@ def test_edit_loses_no_quorum_write(seed: int) -> None:
     before, after = lists(rng, list(simulation.settings.nodes), racks, has_seeds=has_seeds)
     story = Story(simulation, rng)
     is_whole = set(before) <= set(after)  # a deleted node has taken one copy already
+    added = [node.name for node in after if node not in before]
+    if partitioner == "murmur":
+        tokens = {node.rack: rng.choice(TOKENS) for node in simulation.settings.nodes}
+        before, after = with_tokens(before, tokens), with_tokens(after, tokens)
     if kind == "memory" and racks > 1 and is_whole:
         story.in_memory = {name for name in simulation.nodes if name.startswith("d1r1")}
         for name in story.in_memory:
             simulation.nodes[name].disk = None
-    simulation.note("all")("storage", kind=kind, racks=racks, has_seeds=has_seeds)
+    simulation.note("all")("storage", kind=kind, partitioner=partitioner, racks=racks, has_seeds=has_seeds)
     try:
         story.edit(before)
         story.start(*story.down)
@@ -301,7 +316,7 @@ def test_edit_loses_no_quorum_write(seed: int) -> None:
         if rng.random() < 0.6:
             story.stop(*story.up)
         story.edit(after)
-        story.new.update([node.name for node in after if node not in before])
+        story.new.update(added)
         story.storm(holder, has_seeds=has_seeds)
         if not has_seeds and rng.random() < 0.5:
             story.edit(before, may_run_on=True)
