@@ -1,12 +1,14 @@
-"""With Dynomite's partitioners, the two parts of a slot collect their tombstones without each other."""
+"""With Dynomite's partitioners, the two parts of a slot have different replicas, and one cutoff."""
 
 import pytest
 from attrs import evolve
 
 from tests.sim.test_missing_data import ABSENT, OK, SECOND, VALUE, A, B, edit, restart
+from trio_dynomite.cluster.peers import replica
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.model import Level
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -111,3 +113,31 @@ def test_added_node_gets_both_parts(parts: tuple[tuple[bytes, ...], ...], is_in_
     check(simulation, *deleted)
     restart(simulation, *simulation.nodes)
     check(simulation, *deleted)
+
+
+@pytest.mark.parametrize("racks", [[2], [2, 2, 2]])
+def test_parts_that_an_older_version_has_collected_separately_lose_no_key(racks: list[int]) -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(replica, "holders_beside", lambda view, name: {})
+        simulation = filled(racks)
+        delete(simulation, LOW[0], HIGH[0])
+    stores = [node.engine.store for node in simulation.nodes.values()]
+    slot = stores[0].slot_of(LOW[0])
+    assert len({store.cutoffs[slot] for store in stores}) > 1
+
+    restart(simulation, *simulation.nodes)
+
+    check(simulation, LOW[0], HIGH[0])
+    assert len({store.cutoffs[slot] for store in stores}) == 1
+
+
+def test_tombstones_stay_while_the_other_part_has_an_older_version() -> None:
+    simulation = filled([2])
+    simulation.nodes[B].engine.own.abilities &= ~Ability.WHOLE_SLOTS
+    simulation.run_for(1.0)
+
+    delete(simulation, LOW[0])
+
+    engine = simulation.nodes[A].engine
+    assert engine.repair.tombstones.collected == 0
+    assert engine.replica.slots_shared_with(engine.roster.peers[B]) == []

@@ -78,7 +78,7 @@ def test_they_bring_no_deleted_key_back_if_they_pass_a_cutoff_to_each_other() ->
     fill(simulation, A)
     first, second = delete_in_turn(simulation)
     assert simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS) == b":%d\r\n" % len(KEYS)
-    simulation.run_for(5.0)
+    simulation.run_for(15.0)
     assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
     edit(simulation, simulation.settings.nodes)
     restart(simulation, first, second)

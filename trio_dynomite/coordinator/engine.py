@@ -493,6 +493,7 @@ class Engine:
                 for former in route.formers:
                     yield from former.others
         yield from former_partners(self.roster)
+        yield from filter(None, map(self.roster.peers.get, self.replica.beside))
 
     def _primaries_changed(self, primaries: list[str]) -> None:
         is_new_view = self._ends_agreements(primaries)

@@ -85,6 +85,7 @@ class Ability(enum.IntEnum):
     SENTINEL = 1 << 23  # the node answers SENTINEL; no frame depends on it
     ONLY_QUORUMS = 1 << 26  # the node has made no write at DC_ONE in this run or the last
     KEEPS_TOMBSTONES = 1 << 27  # deleted replicas with writes that the node lacks may be listed again
+    WHOLE_SLOTS = 1 << 29  # the node compares a slot with those that hold other parts of it
 
 
 HANDICAPS = int(Ability.LOW_MEMORY | Ability.NO_WRITES | Ability.NO_ACKS)

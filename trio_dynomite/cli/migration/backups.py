@@ -18,7 +18,6 @@ import msgspec
 from attrs import frozen
 
 from trio_dynomite.cli.migration.entries import Entry, Item, Library
-from trio_dynomite.cluster.peers.divided import holds, part_ends
 from trio_dynomite.commands.dump.dump import payload_of
 from trio_dynomite.commands.scripting.shared import LIBRARY, Shared
 from trio_dynomite.coordinator.loans.journal import effects_in
@@ -36,6 +35,7 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology import partitioner
+from trio_dynomite.topology.divided import holds, part_ends
 from trio_dynomite.topology.view import View
 
 _DEPTH = 2
@@ -151,7 +151,7 @@ def _committed(backups: list[_Backup]) -> dict[int, list[Effect]]:
 
 
 def _merge(backups: list[_Backup], slot: int, store: Store) -> None:
-    """Merge a slot, part by part if a token divides it (`cluster/peers/divided.py`)."""
+    """Merge a slot, part by part if a token divides it (`topology/divided.py`)."""
     store.flush(slot, slot, max([one.store.floors[slot] for one in backups]))
     rings = [one.ring for one in backups if one.ring is not None]
     if len(ends := sorted(part_ends(rings, slot))) < 2:

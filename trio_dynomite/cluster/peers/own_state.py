@@ -40,6 +40,7 @@ class OwnState:
         | Ability.DELTAS
         | Ability.STAMPS
         | Ability.ONLY_QUORUMS
+        | Ability.WHOLE_SLOTS
     )
     """The protocol features that this node announces."""
 

@@ -30,6 +30,7 @@ from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import Deltas, Gap
 from trio_dynomite.storage.sizes import is_divisible, weight_of_any
+from trio_dynomite.topology.divided import holders_beside
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.own_state import OwnState
@@ -53,8 +54,9 @@ class Replica:
     keyspace: StoreKeyspace
     gaps_filled: int = 0
     """Number of records, or parts of them, that were sent because another replica had no earlier version."""
-    _shared: dict[str, list[int]] = field(factory=dict)
-    """For each peer, the slots of which both nodes have copies."""
+    _shared: dict[tuple[str, bool], list[int]] = field(factory=dict)
+    """For each peer and whether it compares whole slots, the slots of which both nodes have copies."""
+    _beside: dict[str, set[int]] | None = None
     regained: set[int] = field(factory=set)
     """Slots that became ours with the last change of the ring. Old records here may be outdated until the
     initial sync is complete."""
@@ -197,13 +199,26 @@ class Replica:
         return peer.mixes_digests and not (peer.abilities & Ability.SHORT_SUMS or self.store.short_sums)
 
     def slots_shared_with(self, peer: Peer) -> list[int]:
-        """Return the slots of which both this node and `peer` have copies."""
-        shared = self._shared.get(peer.name)
+        """Return the slots of which both this node and `peer` have copies. Both find the same ones."""
+        are_whole = self.compares_whole_slots_with(peer)
+        shared = self._shared.get((peer.name, are_whole))
         if shared is None:
-            shared = self._shared[peer.name] = self._slots(
-                lambda place: {self.node.name, peer.name} <= set(place.all)
-            )
+            shared = self._slots(lambda place: {self.node.name, peer.name} <= set(place.all))
+            if are_whole and peer.name in self.beside:
+                shared = sorted(self.beside[peer.name].union(shared))
+            self._shared[peer.name, are_whole] = shared
         return shared
+
+    def compares_whole_slots_with(self, peer: Peer) -> bool:
+        """Whether both nodes compare the slots of which they hold different parts."""
+        return bool(self.own.abilities & peer.abilities & Ability.WHOLE_SLOTS)
+
+    @property
+    def beside(self) -> dict[str, set[int]]:
+        """The nodes that hold other parts of this node's slots, each with these (`topology/divided.py`)."""
+        if self._beside is None:
+            self._beside = holders_beside(self.own.view, self.node.name)
+        return self._beside
 
     def own_slots(self) -> set[int]:
         """Return the slots of which this node has a copy, or a part of one."""
@@ -216,6 +231,7 @@ class Replica:
     def forget_shared(self) -> None:
         """Clear what depends on the ring."""
         self._shared.clear()
+        self._beside = None
 
     def _slots(self, is_wanted: Callable[[Placement], bool]) -> list[int]:
         """Return the slots of the ranges whose replicas are wanted."""

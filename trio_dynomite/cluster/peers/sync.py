@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.divided import Divided
 from trio_dynomite.cluster.peers.link import LOST, Link
 from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.cluster.peers.pull import Pull
@@ -27,6 +26,7 @@ from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, Slots
 from trio_dynomite.storage.contract import SLOTS_OPEN, hash_of
 from trio_dynomite.storage.store import OUTDATED
 from trio_dynomite.storage.tombstones import copy_afresh, drop_until
+from trio_dynomite.topology.divided import holds, part_ends
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -38,8 +38,6 @@ _AGAIN_S = 1.0
 """Between two syncs with a peer that withholds keys which this node waits for."""
 _LAST_WRITES_S = 0.5
 """The longest wait for the last writes of a former primary."""
-_Offers = list[tuple[list[bytes], dict[int, int]]]
-"""Groups of keys to pull, each with the peer's cutoffs."""
 
 
 @define(eq=False)
@@ -76,8 +74,6 @@ class Sync:
     """Whether the peer was behind at the last question. It drops deleted keys only when it reads others."""
     _asked: tuple[dict[int, int], bool] = field(factory=lambda: ({}, False))
     """The digests of the last question if it wanted cutoffs, and whether they are mixed."""
-    _gained: set[int] = field(factory=set)
-    """As in `Divided`. This node's cutoff is that of their other part, so it asks for all their records."""
     _named: list[NamedSlot] = field(factory=list)
     """Slots that differ, and whose keys are compared before the next slots."""
     _named_a_page: int = SLOTS_A_PAGE // 8
@@ -97,14 +93,9 @@ class Sync:
         """Number of slots still to be compared."""
         return max(0, len(self.slots) - self._at) + len(self._named)
 
-    @property
-    def _divided(self) -> Divided:
-        roster, is_current = self.roster, self.peer.has_all_data and self.peer.has_same_ring
-        return Divided(roster.own, roster.holdings, roster.store, self.peer.name, is_current)
-
     def start(self) -> None:
         """Ask for the first page."""
-        self._own_view, self._gained = self.roster.own.view_number, self._divided.gained_slots()
+        self._own_view = self.roster.own.view_number
         self._next()
 
     def void(self) -> None:
@@ -140,9 +131,7 @@ class Sync:
             step()
 
     def _ask_for_keys(self, slots: list[int]) -> None:
-        store, named = self.roster.store, self._named[: len(slots)]
-        known = [known_keys(store, one, has_cutoff=one.slot not in self._gained) for one in named]
-        self._ask(slots, tuple(known))
+        self._ask(slots, tuple([known_keys(self.roster.store, one) for one in self._named[: len(slots)]]))
 
     def _ask(self, slots: list[int], known: tuple[KnownKeys, ...] = ()) -> None:
         was_behind = self.peer.name in self.roster.runs.were_behind
@@ -176,7 +165,6 @@ class Sync:
             self._take_equal(unpack(cutoff), slots)
         store = self.roster.store
         higher = [one.slot for one in page.limits if unpack(one.cutoff) > store.cutoffs[one.slot]]
-        higher += sorted(self._gained.intersection([one.slot for one in page.limits]).difference(higher))
         self._when_open(higher, lambda: self._learn_limits(page))
 
     def _take_equal(self, cutoff: int, slots: list[int]) -> None:
@@ -187,7 +175,7 @@ class Sync:
         lower = [slot for slot in slots if store.cutoffs[slot] < cutoff]
         self.roster.keyspace.clock.hear(cutoff)
         for slot, digest in zip(lower, store.slot_digests(lower, is_mixed=is_mixed), strict=True):
-            if digest == asked.get(slot) and self._may_take_cutoff(slot):
+            if digest == asked.get(slot):
                 store.set_cutoff(slot, cutoff)
 
     def _learn_part(self, page: Slots, slot: int) -> None:
@@ -215,7 +203,7 @@ class Sync:
     def _early_cutoff(self, slot: int, key: bytes) -> int:
         """As in `Store.early_cutoffs`. A key of a later part is checked with that, also if it is new here."""
         parts = self._parts
-        if parts is None or slot != parts.slot or (slot in self._divided and not self._divided.covers(key)):
+        if parts is None or slot != parts.slot:
             return 0
         if hash_of(key) % parts.count < (self._cleaned or 0):
             return self._part_cutoff
@@ -250,25 +238,15 @@ class Sync:
             cutoffs |= {
                 slot: OUTDATED for slot in page.effects[1::FIELDS] if cutoffs.get(slot, 0) < own[slot]
             }
-        offers: _Offers = []
-        for effects, theirs in self._divided.sort(page.effects, cutoffs):
-            self.records += replica.merge_records(effects, theirs)
-            offers.append((replica.offered(effects), theirs))
-        self._pull(page, offers)
+        self.records += replica.merge_records(page.effects, cutoffs)
+        offered = replica.offered(page.effects)
+        Pull(replica.keyspace, self.link.fetch, offered, partial(self._pulled, page), cutoffs).start()
 
-    def _pull(self, page: Slots, offers: _Offers) -> None:
-        keys, cutoffs = offers.pop()
-        done = partial(self._pulled, page, offers)
-        Pull(self.roster.replica.keyspace, self.link.fetch, keys, done, cutoffs).start()
-
-    def _pulled(self, page: Slots, offers: _Offers, pull: Pull) -> None:
-        """Go on after a page once all of its records are here, unless the link has ended."""
+    def _pulled(self, page: Slots, pull: Pull) -> None:
+        """Go on after a page: all of its records are here, unless the link has ended."""
         self.records += pull.records
         if not pull.is_complete:
             self._fail()
-            return
-        if offers:
-            self._pull(page, offers)
             return
         if self._parts is not None:
             self._part += 1
@@ -296,8 +274,6 @@ class Sync:
         which are `packed`."""
         if may_drop := self._may_drop(slot, cutoff):
             self._drop(slot, cutoff, packed)
-        elif slot in self._gained and self._is_valid(cutoff):
-            self._drop(slot, cutoff, packed, self._divided.gained_keys(slot))
         self._take_cutoff(slot, cutoff, has_dropped=may_drop)
 
     def _drop(
@@ -307,8 +283,10 @@ class Sync:
         store = self.roster.store
         if slot in self.withheld:
             return
-        if slot in self._divided:
-            keys = list(filter(self._divided.covers, store.records[slot] if keys is None else keys))
+        if self._parts_not_theirs(slot):
+            position = self.roster.own.view.partitioner.position
+            keys = [*(store.records[slot] if keys is None else keys)]
+            keys = [key for key in keys if not self._is_only_ours(position(key))]
         # Another sync may have given some keys a higher cutoff. Then this peer could not bring them back.
         if store.early_cutoffs:
             keys = [*(store.records[slot] if keys is None else keys)]
@@ -319,6 +297,24 @@ class Sync:
             self.dropped += copy_afresh(store, slot, cutoff, theirs, keys)
         else:
             self.dropped += drop_until(store, slot, cutoff, keys, self._counts_since(slot, cutoff))
+
+    def _is_only_ours(self, position: int) -> bool:
+        ring, owner = self.roster.holdings.ring, self.roster.holdings.owner
+        return holds(ring, owner, position) and not holds(ring, self.peer.name, position)
+
+    def _parts_not_theirs(self, slot: int) -> list[tuple[str, ...]]:
+        """Return the replicas of each part of a divided slot that this node's data has without the peer.
+
+        Older versions collect each part by itself, so the peer's cutoff must remove nothing there."""
+        if (ring := self.roster.holdings.ring) is None or len(ends := part_ends([ring], slot)) < 2:
+            return []
+        return [ring.placement_at(end).all for end in ends if self._is_only_ours(end)]
+
+    def _has_unchecked_part(self, slot: int) -> bool:
+        """Whether such a part may still have deleted keys, since none of its other replicas was read."""
+        peers = self.roster.peers
+        parts = [[peers[name] for name in names if name in peers] for names in self._parts_not_theirs(slot)]
+        return any([others and not any([peer.was_learned for peer in others]) for others in parts])
 
     def _counts_since(self, slot: int, cutoff: int) -> int | None:
         """As `since` in `drop_until`. The peer may have missed counts, which look as old as their base.
@@ -335,7 +331,9 @@ class Sync:
 
     def _take_cutoff(self, slot: int, cutoff: int, *, has_dropped: bool) -> None:
         store = self.roster.store
-        if slot in self.withheld or not self._may_take_cutoff(slot):  # missing keys would count as deleted
+        if slot in self.withheld:  # its keys in doubt would count as deleted
+            return
+        if has_dropped and self._has_unchecked_part(slot):
             return
         if has_dropped and is_partial(cutoff) and cutoff > store.cutoffs[slot]:
             self.roster.keyspace.clock.hear(cutoff)
@@ -343,19 +341,13 @@ class Sync:
         else:
             self.roster.raise_cutoff(slot, cutoff)
 
-    def _may_take_cutoff(self, slot: int) -> bool:
-        return slot not in self._divided or self._divided.may_take_cutoff(slot)
-
     def _may_drop(self, slot: int, cutoff: int) -> bool:
         """Whether the peer's cutoff may remove live records here."""
         store = self.roster.store
         is_old = (store.is_restored and not self.peer.was_learned) or slot in self.roster.replica.regained
         is_old |= self.is_outdated or self.roster.runs.may_have_missed(cutoff)
-        return cutoff > store.cutoffs[slot] and self._is_valid(cutoff) and (is_old or is_partial(cutoff))
-
-    def _is_valid(self, cutoff: int) -> bool:
-        """Whether a cutoff is from after the others knew this node."""
-        return cutoff > self.roster.latecomers.until(self.roster.node.name)
+        late_until = self.roster.latecomers.until(self.roster.node.name)
+        return cutoff > max(store.cutoffs[slot], late_until) and (is_old or is_partial(cutoff))
 
 
 def knows_formers(roster: Roster) -> bool:

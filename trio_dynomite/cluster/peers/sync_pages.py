@@ -41,14 +41,14 @@ _TINY = 2
 _GROUPS_FROM, _KEYS_A_GROUP = 64, 16
 
 
-def known_keys(store: Store, named: NamedSlot, *, has_cutoff: bool = True) -> KnownKeys:
+def known_keys(store: Store, named: NamedSlot) -> KnownKeys:
     """Describe this node's keys in an open slot that a peer has named."""
     theirs = _split(named.groups)
     terms, count = _terms(store, named.slot), len(theirs) or 1
     ours = _groups(terms, count)
     differing = {at for at in range(count) if not theirs or theirs[at] != ours[at]}
     tokens = b"".join([packed_digest(term) for hashed, term in terms if hashed % count in differing])
-    return KnownKeys(pack(store.cutoffs[named.slot] if has_cutoff else 0), count, sorted(differing), tokens)
+    return KnownKeys(pack(store.cutoffs[named.slot]), count, sorted(differing), tokens)
 
 
 def known_part(parts: Parts, part: int) -> KnownKeys:

@@ -41,6 +41,7 @@ from trio_dynomite.storage.tombstones import (
     sweep,
     worth_reading,
 )
+from trio_dynomite.topology.divided import holds, part_ends
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.link import Link
@@ -215,10 +216,13 @@ class TombstoneCollection:
         # A cutoff of other slots would be decided without their replicas, and reach them later.
         garbage = {slot for slot in slots_with_garbage(store) & own if store.cutoffs[slot] < worth}
         wanted = garbage | self._disputed(own, cutoff)
+        for name, slots in roster.replica.beside.items():
+            if not roster.replica.compares_whole_slots_with(roster.peers[name]):
+                wanted -= slots
         participants: dict[str, Participant] = {}
         absent: list[str] = []
-        for peer, slots in shared.items():
-            common = wanted.intersection(slots) | self._still_to_get(peer, wanted)
+        for peer, compared in shared.items():
+            common = wanted.intersection(compared) | self._still_to_get(peer, wanted)
             may_collect = peer.is_serving and not peer.abilities & Ability.KEEPS_TOMBSTONES
             if common and may_collect and peer.has_same_ring and peer.link is not None:
                 lost = (peer.hints.refused, peer.hints.expired)
@@ -318,8 +322,7 @@ class TombstoneCollection:
         if not (is_partial(cutoff) or self.roster.runs.may_have_missed(cutoff)):
             return False
         view = self.roster.own.view
-        position = slot * (view.partitioner.ring_size // view.partitioner.slot_count)
-        return self.roster.node.name in view.range_at(position).placement.all
+        return any([holds(view, self.roster.node.name, end) for end in part_ends([view], slot)])
 
     def _hurry(self) -> None:
         is_sweeping = self._sweeps and self.roster.store.capabilities.is_in_memory  # comparisons wait

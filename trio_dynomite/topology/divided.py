@@ -1,0 +1,38 @@
+"""Divided slots: with Dynomite's partitioners, a token usually lies inside a slot.
+
+The parts of such a slot have different replicas. But a store has one cutoff for the slot, which says that it
+has all older keys. So the replicas of all parts compare the whole slot, and collect its tombstones together.
+Each keeps copies of the other parts, which no request reads.
+"""
+
+from bisect import bisect_left
+from collections.abc import Iterable
+
+from trio_dynomite.topology.view import View
+
+
+def holds(view: View | None, name: str, position: int) -> bool:
+    """Whether a node is a replica at a position of a ring, if there is one."""
+    return view is not None and name in view.placement_at(position).all
+
+
+def part_ends(views: Iterable[View], slot: int) -> set[int]:
+    """Return the last position of each part into which these rings divide a slot."""
+    ends = set[int]()
+    for view in views:
+        size = view.partitioner.ring_size // view.partitioner.slot_count
+        first, last = slot * size, (slot + 1) * size - 1
+        ends.update(view.bounds[bisect_left(view.bounds, first) : bisect_left(view.bounds, last)], [last])
+    return ends
+
+
+def holders_beside(view: View, name: str) -> dict[str, set[int]]:
+    """Return the nodes that hold only other parts of a slot than the node `name`, each with these slots."""
+    found, slot_of = dict[str, set[int]](), view.partitioner.slot_of_position
+    own = [part for part in view.ranges if name in part.placement.all]
+    for slot in sorted({slot_of(position) for part in own for position in (part.first, part.last)}):
+        parts = [view.placement_at(end).all for end in part_ends([view], slot)]
+        replicas = {other for names in parts if name in names for other in names}
+        for other in sorted(set[str]().union(*parts) - replicas):
+            found.setdefault(other, set()).add(slot)
+    return found
