@@ -138,6 +138,17 @@ def test_memory_that_was_full_for_a_moment_is_an_incident(request_: tuple[str, .
     assert problems(simulation) == {}
 
 
+@pytest.mark.parametrize("script", [b"while true do end", b"return string.rep('x', 2^30)"])
+def test_script_that_is_stopped_is_an_incident(script: bytes) -> None:
+    simulation = Simulation(layout([1]), 1)
+    simulation.start()
+    assert simulation.ask(A, Level.DC_ONE, b"EVAL", b"error('its own')", b"1", b"k").startswith(b"-")
+    assert simulation.ask(A, Level.DC_ONE, b"EVAL", script, b"1", b"k").startswith(b"-")
+    simulation.run_for(1.0)
+    (text,) = problems(simulation).values()
+    assert text.endswith("has stopped 1 script")
+
+
 def test_troubles_of_a_node_end_when_it_is_down() -> None:
     simulation = started()
     say(simulation, B, "CONFIG", "SET", "maxmemory", "1000")

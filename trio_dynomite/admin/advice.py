@@ -144,6 +144,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Raise the limit, or see who holds them:",
             "CLIENT LIST",
         ),
+        "scripts_stopped": Advice(
+            WARNING,
+            "{name} has stopped {count} script{s}",
+            "They ran longer than timeouts.script, or Lua had no memory left. Their writes were undone.",
+            "Divide their work, or raise the limit. Functions may keep memory between their calls.",
+        ),
         "clients_cut_off": Advice(
             WARNING,
             "{name} has disconnected {count} client{s}",

@@ -101,6 +101,8 @@ class ScriptHost:
     """Whether this node exceeds `maxmemory` and cannot evict anything."""
     on_no_room: Callable[[], None] = lambda: None
     """Called when a script is refused for that reason."""
+    stopped: int = field(init=False, default=0)
+    """Scripts that were stopped by their time or their memory."""
     allows_oom: bool = False
     """Whether the running script may still use more memory."""
     on_new_script: Callable[[Change], None] = _nothing
@@ -315,6 +317,8 @@ class ScriptHost:
             reply = machine.run(name, count, args[3:], ks.resp, self.time_max_s, call)
             is_stopped = self.calls.has_ended_out_of_reach(reply) or machine.was_stopped
             is_stopped |= self.calls.has_stopped
+            if is_stopped and machine.has_met_limit(reply):
+                self.stopped += 1
             return b"" if self.calls.has_stopped else reply
         finally:
             self.is_running, self.calls.must_stop = False, None

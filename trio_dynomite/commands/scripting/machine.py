@@ -90,6 +90,7 @@ class Machine:
     make_bridge: MakeBridge | None = None
     was_stopped: bool = field(init=False, default=False)
     """Whether the last run was stopped: by its time, by its memory, or by a call."""
+    _is_overdue: bool = field(init=False, default=False)
     _lua: Any = field(init=False)
     _box: Any = field(init=False)
     _bridge: object = field(init=False, default=None)
@@ -159,7 +160,7 @@ class Machine:
         `call`.
         """
         self._call, self._resp = call, 2
-        self._seconds, self._started_s = seconds, None
+        self._seconds, self._started_s, self._is_overdue = seconds, None, False
         try:
             if len(args) <= _FEW and self._has_room(sum(map(len, args))):
                 reply: bytes = self._run_few(name, client, seconds, count, *args)
@@ -179,6 +180,10 @@ class Machine:
             failure, self._failure = self._failure, None
             raise failure
         return reply
+
+    def has_met_limit(self, reply: bytes) -> bool:
+        """Whether the last run, which gave this reply, was stopped by its time or its memory."""
+        return self.was_stopped and (self._is_overdue or b"not enough memory" in reply)
 
     def start_random(self, seed: int) -> None:
         """Let math.random start from `seed`."""
@@ -281,7 +286,8 @@ class Machine:
         self._look_s = self.quick_clock() + _LOOK_S
         if self._started_s is None:
             self._started_s = now_s
-        return self.is_futile(now_s - self._started_s) or now_s - self._started_s > seconds
+        self._is_overdue = now_s - self._started_s > seconds
+        return self.is_futile(now_s - self._started_s) or self._is_overdue
 
     def _reply(self, args: list[bytes]) -> bytes:
         """Run a command."""

@@ -111,6 +111,7 @@ def incident_totals(server: Server) -> dict[str, int]:
         "flush_failed": statistics.failed_flushes,
         "clients_refused": statistics.rejected,
         "clients_cut_off": statistics.cut_off + statistics.too_much_input,
+        "scripts_stopped": server.scripts.stopped,
         "internal_errors": engine.counters.internal_errors,
         "digests_drifted": engine.repair.drifted,
     }
