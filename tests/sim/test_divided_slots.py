@@ -141,3 +141,23 @@ def test_tombstones_stay_while_the_other_part_has_an_older_version() -> None:
     engine = simulation.nodes[A].engine
     assert engine.repair.tombstones.collected == 0
     assert engine.replica.slots_shared_with(engine.roster.peers[B]) == []
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_write_in_doubt_does_not_return_from_the_other_part(is_restarted: bool) -> None:
+    simulation, (a, b, c), replies = filled([2, 2, 2]), LOW, list[bytes]()
+    primary, successor, _ = simulation.nodes[A].engine.table.of_key(a).local_names
+    beside = primary.replace("n1", "n2")
+    simulation.isolate([primary, beside])
+    simulation.transact(primary, Level.DC_QUORUM, [[b"DEL", a], [b"DEL", b]], replies.append)
+    simulation.run_for(8.0)
+    assert replies[0].startswith(b"-UNKNOWN")
+    if is_restarted:
+        restart(simulation, beside)
+    assert simulation.ask(beside, Level.DC_ONE, b"GET", HIGH[0]) == VALUE
+    assert simulation.ask(successor, Level.DC_QUORUM, b"DEL", c) == b":1\r\n"
+
+    simulation.network.heal()
+    simulation.run_for(10.0)
+
+    check(simulation, c)

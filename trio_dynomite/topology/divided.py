@@ -26,11 +26,25 @@ def part_ends(views: Iterable[View], slot: int) -> set[int]:
     return ends
 
 
+def _edge_slots(view: View, name: str) -> list[int]:
+    """Return the slots of a node that may be divided."""
+    if view.partitioner.ring_size == view.partitioner.slot_count:
+        return []
+    slot_of = view.partitioner.slot_of_position
+    own = [part for part in view.ranges if name in part.placement.all]
+    return sorted({slot_of(position) for part in own for position in (part.first, part.last)})
+
+
+def parts_beside(view: View, name: str) -> list[int]:
+    """Return the last position of each part of a node's slots of which it is no replica."""
+    ends = [end for slot in _edge_slots(view, name) for end in sorted(part_ends([view], slot))]
+    return [end for end in ends if not holds(view, name, end)]
+
+
 def holders_beside(view: View, name: str) -> dict[str, set[int]]:
     """Return the nodes that hold only other parts of a slot than the node `name`, each with these slots."""
-    found, slot_of = dict[str, set[int]](), view.partitioner.slot_of_position
-    own = [part for part in view.ranges if name in part.placement.all]
-    for slot in sorted({slot_of(position) for part in own for position in (part.first, part.last)}):
+    found = dict[str, set[int]]()
+    for slot in _edge_slots(view, name):
         parts = [view.placement_at(end).all for end in part_ends([view], slot)]
         replicas = {other for names in parts if name in names for other in names}
         for other in sorted(set[str]().union(*parts) - replicas):

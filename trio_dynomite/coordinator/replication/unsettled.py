@@ -29,6 +29,7 @@ from trio_dynomite.data.stamp import pack
 from trio_dynomite.protocol.calls import Confirm, Settle
 from trio_dynomite.protocol.frames import GUARDED, JOINT, Ability, decode_body, encode_body
 from trio_dynomite.protocol.messages import Gap, Guard, SlotLimits, Slots
+from trio_dynomite.topology.divided import parts_beside
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
@@ -254,15 +255,16 @@ class Unsettled:
 
         A replica of this datacenter may become primary by it, so it waits for the end of a doubt. That may
         take long, so other datacenters and a minority go without the doubtful keys, and the page names their
-        slots. So does a node with other `[[nodes]]`, whose verdict would never come."""
-        routes = self._shared(peer)
+        slots. So does a node with other `[[nodes]]`, whose verdict would never come, and one that holds
+        only another part of a divided slot."""
+        routes, beside = self._shared(peer), self._beside(peer)
         if doubts := self.doubts.on(routes):
             is_near = peer.node.datacenter == self.roster.node.datacenter
             may_judge = is_near and (peer.has_same_ring or self.roster.members.is_open)
             if may_judge and not self.doubts.may_be_left_out(doubts):
                 self.doubts.when_ended(again)
                 return
-            keys = {key for doubt in doubts for key in doubt.keys}
+        if keys := {key for doubt in doubts for key in doubt.keys} | self._in_doubt(beside):
             page.effects = selected(page.effects, lambda one: one[2] not in keys)
             slots = set(map(self.roster.store.slot_of, keys))
             if peer.may_guard:
@@ -272,20 +274,33 @@ class Unsettled:
                     SlotLimits(one.slot, one.floor, pack(0)) if one.slot in slots else one
                     for one in page.limits
                 ]
-        self._hold_all(routes, send, again)
+        self._hold_all(list(dict.fromkeys([*routes, *beside.values()])), send, again)
 
     def hold_answer(self, peer: Peer, answer: Callable[[Any], None], value: Any) -> None:
-        """Answer a call with any records of which `peer` is a replica, or with None if they are in doubt."""
-        routes = self._shared(peer)
-        if any([route.is_in_doubt for route in routes]):
+        """Answer a call with any records of the slots of `peer`, or with None if they are in doubt."""
+        routes, beside = self._shared(peer), self._beside(peer)
+        if any([route.is_in_doubt for route in routes]) or self._in_doubt(beside):
             answer(None)
         else:
+            routes = list(dict.fromkeys([*routes, *beside.values()]))
             self._hold_all(routes, partial(answer, value), partial(answer, None))
 
     def _shared(self, peer: Peer) -> list[Route]:
         is_moving = self.table.is_changing or not peer.has_same_ring
         routes = self.table.routes
         return [one for one in routes if is_moving or peer.name in one.placement.all or peer in one.learners]
+
+    def _beside(self, peer: Peer) -> dict[int, Route]:
+        """Return the routes of the other parts of a peer's slots, by their last positions.
+
+        The peer keeps copies of them, which would bring a withdrawn write back."""
+        return {end: self.table.of_position(end) for end in parts_beside(self.table.view, peer.name)}
+
+    def _in_doubt(self, parts: dict[int, Route]) -> set[bytes]:
+        """Return the doubtful keys in the slots of these parts."""
+        slots = set(map(self.table.view.partitioner.slot_of_position, parts))
+        doubts, slot_of = self.doubts.on(parts.values()), self.roster.store.slot_of
+        return {key for doubt in doubts for key in doubt.keys if slot_of(key) in slots}
 
     def _hold_all(self, routes: list[Route], send: Act, again: Act) -> None:
         self._hold(routes, [route for route in routes if route.has_unconfirmed], send, again)
