@@ -161,3 +161,23 @@ def test_write_in_doubt_does_not_return_from_the_other_part(is_restarted: bool) 
     simulation.run_for(10.0)
 
     check(simulation, c)
+
+
+def test_empty_node_takes_no_cutoff_from_an_older_version_of_the_other_part() -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(replica, "holders_beside", lambda view, name: {})
+        simulation = filled([2, 2, 2])
+        delete(simulation, LOW[0])
+    for node in simulation.nodes.values():
+        node.engine.own.abilities &= ~Ability.WHOLE_SLOTS
+    simulation.crash(B)
+    simulation.nodes[B].disk.restore(None)
+
+    simulation.restart(B)
+    engine = simulation.nodes[B].engine
+    while not engine.own.has_all_data:
+        simulation.run_for(0.005)
+
+    assert set(HIGH) <= set(engine.store.records[engine.store.slot_of(HIGH[0])])
+    simulation.run_for(3.0)
+    check(simulation, LOW[0])

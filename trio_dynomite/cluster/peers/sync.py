@@ -172,7 +172,7 @@ class Sync:
 
         One that has changed since the question may have got deleted keys, which would then count as valid."""
         store, (asked, is_mixed) = self.roster.store, self._asked
-        lower = [slot for slot in slots if store.cutoffs[slot] < cutoff]
+        lower = [slot for slot in slots if store.cutoffs[slot] < cutoff and not self._may_lack_part(slot)]
         self.roster.keyspace.clock.hear(cutoff)
         for slot, digest in zip(lower, store.slot_digests(lower, is_mixed=is_mixed), strict=True):
             if digest == asked.get(slot):
@@ -316,6 +316,14 @@ class Sync:
         parts = [[peers[name] for name in names if name in peers] for names in self._parts_not_theirs(slot)]
         return any([others and not any([peer.was_learned for peer in others]) for others in parts])
 
+    def _may_lack_part(self, slot: int) -> bool:
+        """Whether the peer holds only another part of a slot, and this node may still lack keys of its own.
+
+        With that part's cutoff, it would take them for deleted if their replicas have a lower one."""
+        roster = self.roster
+        may_lack_keys = not roster.own.has_all_data or roster.holdings.is_behind
+        return may_lack_keys and slot in roster.replica.beside.get(self.peer.name, ())
+
     def _counts_since(self, slot: int, cutoff: int) -> int | None:
         """As `since` in `drop_until`. The peer may have missed counts, which look as old as their base.
 
@@ -333,7 +341,7 @@ class Sync:
         store = self.roster.store
         if slot in self.withheld:  # its keys in doubt would count as deleted
             return
-        if has_dropped and self._has_unchecked_part(slot):
+        if self._may_lack_part(slot) or (has_dropped and self._has_unchecked_part(slot)):
             return
         if has_dropped and is_partial(cutoff) and cutoff > store.cutoffs[slot]:
             self.roster.keyspace.clock.hear(cutoff)
