@@ -181,3 +181,25 @@ def test_empty_node_takes_no_cutoff_from_an_older_version_of_the_other_part() ->
     assert set(HIGH) <= set(engine.store.records[engine.store.slot_of(HIGH[0])])
     simulation.run_for(3.0)
     check(simulation, LOW[0])
+
+
+@pytest.mark.parametrize(("racks", "is_wiped"), [([2], False), ([2, 2], False), ([2, 2], True)])
+def test_copies_that_an_older_version_has_left_bring_no_key_back(racks: list[int], is_wiped: bool) -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(replica, "holders_beside", lambda view, name: {})
+        simulation = filled(racks)
+        restart(simulation, *simulation.nodes)  # nodes copy the other part
+        delete(simulation, LOW[0], HIGH[0])
+    stores = [node.engine.store for node in simulation.nodes.values()]
+    slot = stores[0].slot_of(LOW[0])
+    assert any([key in store.records[slot] for store in stores for key in (LOW[0], HIGH[0])])
+
+    for name, node in simulation.nodes.items():
+        simulation.crash(name)
+        if is_wiped:
+            node.disk.restore(None)
+        restart(simulation, name)
+    simulation.run_for(5.0)
+
+    check(simulation, LOW[0], HIGH[0])
+    assert {len(node.engine.store.records[slot]) for node in simulation.nodes.values()} == {4}

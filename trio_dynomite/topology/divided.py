@@ -3,6 +3,10 @@
 The parts of such a slot have different replicas. But a store has one cutoff for the slot, which says that it
 has all older keys. So the replicas of all parts compare the whole slot, and collect its tombstones together.
 Each keeps copies of the other parts, which no request reads.
+
+Older versions collect each part by itself, and their copies miss the deletions. So what a node knows of
+another part is **second-hand**: its cutoff removes nothing there, and its copies count only if they are newer
+than the replica's cutoff.
 """
 
 from bisect import bisect_left
@@ -26,17 +30,31 @@ def part_ends(views: Iterable[View], slot: int) -> set[int]:
     return ends
 
 
+def is_divided(view: View | None, slot: int) -> bool:
+    """Whether a ring divides a slot, if there is one."""
+    if view is None or view.partitioner.ring_size == view.partitioner.slot_count:
+        return False
+    return len(part_ends([view], slot)) > 1
+
+
+def is_second_hand(view: View, key: bytes, sender: str, receiver: str) -> bool:
+    """Whether a key of a divided slot is in a part that only the receiver holds."""
+    names = view.placement_at(view.partitioner.position(key)).all
+    return receiver in names and sender not in names
+
+
 def _edge_slots(view: View, name: str) -> list[int]:
-    """Return the slots of a node that may be divided."""
-    if view.partitioner.ring_size == view.partitioner.slot_count:
-        return []
+    """Return the divided slots of a node."""
     slot_of = view.partitioner.slot_of_position
     own = [part for part in view.ranges if name in part.placement.all]
-    return sorted({slot_of(position) for part in own for position in (part.first, part.last)})
+    edges = {slot_of(position) for part in own for position in (part.first, part.last)}
+    return sorted([slot for slot in edges if is_divided(view, slot)])
 
 
 def parts_beside(view: View, name: str) -> list[int]:
     """Return the last position of each part of a node's slots of which it is no replica."""
+    if view.partitioner.ring_size == view.partitioner.slot_count:
+        return []
     ends = [end for slot in _edge_slots(view, name) for end in sorted(part_ends([view], slot))]
     return [end for end in ends if not holds(view, name, end)]
 

@@ -26,7 +26,7 @@ from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, Slots
 from trio_dynomite.storage.contract import SLOTS_OPEN, hash_of
 from trio_dynomite.storage.store import OUTDATED
 from trio_dynomite.storage.tombstones import copy_afresh, drop_until
-from trio_dynomite.topology.divided import holds, part_ends
+from trio_dynomite.topology.divided import is_divided, is_second_hand, part_ends
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -238,8 +238,10 @@ class Sync:
             cutoffs |= {
                 slot: OUTDATED for slot in page.effects[1::FIELDS] if cutoffs.get(slot, 0) < own[slot]
             }
-        self.records += replica.merge_records(page.effects, cutoffs)
-        offered = replica.offered(page.effects)
+        cutoffs |= dict.fromkeys(filter(self._may_lack_part, replica.beside.get(self.peer.name, ())), 0)
+        effects = replica.merge_second_hand(page.effects, self.roster.holdings.ring, self.peer.name)
+        self.records += replica.merge_records(effects, cutoffs)
+        offered = replica.offered(effects)
         Pull(replica.keyspace, self.link.fetch, offered, partial(self._pulled, page), cutoffs).start()
 
     def _pulled(self, page: Slots, pull: Pull) -> None:
@@ -281,12 +283,13 @@ class Sync:
     ) -> None:
         """Remove what may have been deleted before the cutoff, in a slot or of these keys."""
         store = self.roster.store
-        if slot in self.withheld:
+        if slot in self.withheld or self._may_lack_part(slot):
             return
-        if self._parts_not_theirs(slot):
-            position = self.roster.own.view.partitioner.position
+        if (ring := self.roster.holdings.ring) is not None and is_divided(ring, slot):
             keys = [*(store.records[slot] if keys is None else keys)]
-            keys = [key for key in keys if not self._is_only_ours(position(key))]
+            keys = [
+                key for key in keys if not is_second_hand(ring, key, self.peer.name, self.roster.node.name)
+            ]
         # Another sync may have given some keys a higher cutoff. Then this peer could not bring them back.
         if store.early_cutoffs:
             keys = [*(store.records[slot] if keys is None else keys)]
@@ -298,23 +301,15 @@ class Sync:
         else:
             self.dropped += drop_until(store, slot, cutoff, keys, self._counts_since(slot, cutoff))
 
-    def _is_only_ours(self, position: int) -> bool:
-        ring, owner = self.roster.holdings.ring, self.roster.holdings.owner
-        return holds(ring, owner, position) and not holds(ring, self.peer.name, position)
-
-    def _parts_not_theirs(self, slot: int) -> list[tuple[str, ...]]:
-        """Return the replicas of each part of a divided slot that this node's data has without the peer.
-
-        Older versions collect each part by itself, so the peer's cutoff must remove nothing there."""
-        if (ring := self.roster.holdings.ring) is None or len(ends := part_ends([ring], slot)) < 2:
-            return []
-        return [ring.placement_at(end).all for end in ends if self._is_only_ours(end)]
-
     def _has_unchecked_part(self, slot: int) -> bool:
-        """Whether such a part may still have deleted keys, since none of its other replicas was read."""
-        peers = self.roster.peers
-        parts = [[peers[name] for name in names if name in peers] for names in self._parts_not_theirs(slot)]
-        return any([others and not any([peer.was_learned for peer in others]) for others in parts])
+        """Whether a part that the peer does not hold may still have deleted keys: no replica was read."""
+        ring, peers = self.roster.holdings.ring, self.roster.peers
+        if ring is None or not is_divided(ring, slot):
+            return False
+        parts = [ring.placement_at(end).all for end in part_ends([ring], slot)]
+        ours = [names for names in parts if self.roster.node.name in names and self.peer.name not in names]
+        replicas = [[peers[name] for name in names if name in peers] for names in ours]
+        return any([others and not any([peer.was_learned for peer in others]) for others in replicas])
 
     def _may_lack_part(self, slot: int) -> bool:
         """Whether the peer holds only another part of a slot, and this node may still lack keys of its own.
@@ -354,6 +349,7 @@ class Sync:
         store = self.roster.store
         is_old = (store.is_restored and not self.peer.was_learned) or slot in self.roster.replica.regained
         is_old |= self.is_outdated or self.roster.runs.may_have_missed(cutoff)
+        is_old |= not self.roster.own.has_all_data and is_divided(self.roster.own.view, slot)  # second-hand
         late_until = self.roster.latecomers.until(self.roster.node.name)
         return cutoff > max(store.cutoffs[slot], late_until) and (is_old or is_partial(cutoff))
 

@@ -20,6 +20,7 @@ from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.cluster.peers.pull import Pull
 from trio_dynomite.data.digests import digests_of, joint
 from trio_dynomite.data.effect import FIELDS
+from trio_dynomite.data.record import newest
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import (
     AskMixedSlotDigests,
@@ -37,6 +38,7 @@ from trio_dynomite.protocol.calls import (
 from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.sizes import weight_of_any
 from trio_dynomite.storage.store import Store
+from trio_dynomite.topology.divided import is_divided, is_second_hand
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.link import Link
@@ -292,6 +294,7 @@ class Comparison:
         for part in answer:
             slot, cutoff = part.slot, unpack(part.cutoff)
             self.whole.take_cutoff(slot, cutoff)
+            part.effects = replica.merge_second_hand(part.effects, replica.own.view, self.peer.name)
             self.records += replica.merge_records(part.effects, {slot: cutoff})
             self._pace(part.weight)
             if part.wanted:
@@ -310,13 +313,25 @@ class Comparison:
             self.left.remove(slot)
 
     def _send_records(self, slot: int, wanted: set[int]) -> None:
-        """Send the peer the records that it lacks, as hints."""
+        """Send the peer the records that it lacks, as hints. Old second-hand ones were deleted."""
         roster, store, parts = self.whole.roster, self.whole.roster.store, self._parts
+        view, deleted = roster.own.view, list[bytes]()
+        cutoff = store.cutoffs[slot] if is_divided(view, slot) and self.peer.has_all_data else 0
         for key, record in store.walk(slot) if parts is None else store.found(slot, parts.keys(self._part)):
-            if hash_of(key) in wanted:
+            if hash_of(key) not in wanted:
+                continue
+            if (
+                cutoff
+                and newest(record) <= cutoff
+                and is_second_hand(view, key, roster.node.name, self.peer.name)
+            ):
+                deleted.append(key)
+            else:
                 self.peer.hints.add_whole(key)
                 self.records += 1
                 self._pace(weight_of_any(key, record))
+        for key in deleted:
+            store.forget(slot, key)
         roster.delivery.deliver(self.peer)
 
     def _pace(self, size: int) -> None:
