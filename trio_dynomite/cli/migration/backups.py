@@ -60,6 +60,15 @@ class _Backup:
         """Like `has`, for a part of a slot."""
         return self.slots is None or holds(self.ring, self.identity["holdings"].get("owner", ""), position)
 
+    def cutoff(self, slot: int) -> int:
+        """Its cutoff, or 0 if that may be of a part of the slot, and nothing says of which one.
+
+        Without a ring, only records on both sides show that the node's range does not end in the slot."""
+        if self.slots is not None or self.fingerprint.startswith("slots/"):
+            return self.store.cutoffs[slot]
+        is_inside = all([len(self.store.records[(slot + step) % SLOTS]) for step in (-1, 1)])
+        return self.store.cutoffs[slot] if is_inside else 0
+
 
 def backups_at(path: Path, depth: int = _DEPTH) -> list[Path]:
     """The backup at `path`, or the newest one of each node below it."""
@@ -176,8 +185,8 @@ def _merge_keys(
     is_wanted: Callable[[bytes], bool],
 ) -> None:
     """The highest cutoff comes first, because it shows which older records were deleted."""
-    sources = sorted(backups, key=lambda one: (has_them(one), one.store.cutoffs[slot]), reverse=True)
-    store.set_cutoff(slot, sources[0].store.cutoffs[slot])
+    sources = sorted(backups, key=lambda one: (has_them(one), one.cutoff(slot)), reverse=True)
+    store.set_cutoff(slot, sources[0].cutoff(slot))
     for source in [one for one in sources if len(one.store.records[slot])]:
         # A former owner has missed the deletions, whatever its cutoff says.
         cutoff = source.store.cutoffs[slot] if has_them(source) == has_them(sources[0]) else 0

@@ -111,3 +111,37 @@ def test_each_part_of_a_divided_slot_has_the_cutoff_of_its_owner(tmp_path: Path)
         store.close()
 
     assert {key for _, key in read(tmp_path)} == {*LOW[1:], *HIGH[1:]}
+
+
+def test_cutoff_of_an_older_version_removes_no_key_of_the_other_part(tmp_path: Path) -> None:
+    ring = make("murmur", "")
+    for name, keys in [("low", LOW), ("high", HIGH)]:
+        store = open_store(str(tmp_path / name), ring.slot, ring.fingerprint)
+        ks = keyspace(store)
+        for key in keys:
+            ks.put(key, b"v")
+        if keys is LOW:
+            ks.delete(keys[0])
+            ks.clock.advance(ks.now_ms + 1000)
+            raise_cutoff(store, ring.slot(keys[0]), ks.clock.next())
+        store.close()
+
+    assert {key for _, key in read(tmp_path)} == {*LOW[1:], *HIGH}
+
+
+def test_cutoff_of_an_older_version_counts_inside_its_range(tmp_path: Path) -> None:
+    ring = make("murmur", "")
+    slot, names = ring.slot(LOW[0]), (b"k%d" % number for number in range(1_000_000))
+    around = [next(key for key in names if ring.slot(key) == slot + step) for step in (-1, 1)]
+    for name in ("behind", "ahead"):
+        store = open_store(str(tmp_path / name), ring.slot, ring.fingerprint)
+        ks = keyspace(store)
+        for key in (*around, LOW[0]):
+            ks.put(key, b"v")
+        if name == "ahead":
+            ks.delete(LOW[0])
+            ks.clock.advance(ks.now_ms + 1000)
+            raise_cutoff(store, slot, ks.clock.next())
+        store.close()
+
+    assert {key for _, key in read(tmp_path)} == set(around)
