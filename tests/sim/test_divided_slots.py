@@ -203,3 +203,19 @@ def test_copies_that_an_older_version_has_left_bring_no_key_back(racks: list[int
 
     check(simulation, LOW[0], HIGH[0])
     assert {len(node.engine.store.records[slot]) for node in simulation.nodes.values()} == {4}
+
+
+def test_node_takes_over_a_part_whose_keys_are_older_than_its_cutoff_of_an_older_version() -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(replica, "holders_beside", lambda view, name: {})
+        simulation = filled([2, 2, 2])
+        delete(simulation, LOW[0])
+        simulation.crash(B)
+    edit(simulation, tuple(node for node in simulation.settings.nodes if node.name != B))
+    left = [name for name in simulation.nodes if name != B]
+
+    for name in left:
+        restart(simulation, name)
+
+    assert {simulation.ask(name, Level.DC_QUORUM, b"GET", key) for name in left for key in HIGH} == {VALUE}
+    assert {simulation.ask(name, Level.DC_QUORUM, b"GET", LOW[0]) for name in left} == {ABSENT}

@@ -26,7 +26,7 @@ from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, Slots
 from trio_dynomite.storage.contract import SLOTS_OPEN, hash_of
 from trio_dynomite.storage.store import OUTDATED
 from trio_dynomite.storage.tombstones import copy_afresh, drop_until
-from trio_dynomite.topology.divided import is_divided, is_second_hand, part_ends
+from trio_dynomite.topology.divided import holds, is_divided, is_second_hand, part_ends
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -239,6 +239,8 @@ class Sync:
                 slot: OUTDATED for slot in page.effects[1::FIELDS] if cutoffs.get(slot, 0) < own[slot]
             }
         cutoffs |= dict.fromkeys(filter(self._may_lack_part, replica.beside.get(self.peer.name, ())), 0)
+        for slot in filter(self._gains_part, set(page.effects[1::FIELDS])):
+            cutoffs[slot] = max(cutoffs.get(slot, 0), self.roster.store.cutoffs[slot])
         effects = replica.merge_second_hand(page.effects, self.roster.holdings.ring, self.peer.name)
         self.records += replica.merge_records(effects, cutoffs)
         offered = replica.offered(effects)
@@ -318,6 +320,19 @@ class Sync:
         roster = self.roster
         may_lack_keys = not roster.own.has_all_data or roster.holdings.is_behind
         return may_lack_keys and slot in roster.replica.beside.get(self.peer.name, ())
+
+    def _gains_part(self, slot: int) -> bool:
+        """Whether this node takes over another part of a slot, of which the peer was an up-to-date replica.
+
+        An older version has decided this node's cutoff without that part, so it shows no deletions there."""
+        roster, me = self.roster, self.roster.node.name
+        before, now = roster.holdings.ring, roster.own.view
+        if roster.own.has_all_data or before is None or not is_divided(before, slot):
+            return False
+        if self.peer.name in roster.runs.were_behind or is_partial(roster.store.cutoffs[slot]):
+            return False
+        new = [end for end in part_ends([before, now], slot) if not holds(before, me, end)]
+        return any([holds(now, me, end) and holds(before, self.peer.name, end) for end in new])
 
     def _counts_since(self, slot: int, cutoff: int) -> int | None:
         """As `since` in `drop_until`. The peer may have missed counts, which look as old as their base.
