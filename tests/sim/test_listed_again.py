@@ -92,3 +92,14 @@ def test_they_bring_no_deleted_key_back_if_they_pass_a_cutoff_to_each_other() ->
     restart(simulation, SECOND, THIRD)
 
     assert values(simulation, second, Level.DC_QUORUM) == {ABSENT}
+
+
+def test_those_that_run_on_refuse_quorums_once_most_racks_have_deleted_them() -> None:
+    simulation = filled(2, 2, 2)
+    deleted = [name for name in simulation.nodes if name not in OLDER]
+    edit(simulation, simulation.settings.nodes[::2])
+
+    restart(simulation, A)
+    assert VALUE in values(simulation, deleted[2], Level.DC_QUORUM)
+    restart(simulation, SECOND)
+    assert VALUE not in values(simulation, deleted[2], Level.DC_QUORUM)

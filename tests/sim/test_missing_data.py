@@ -936,6 +936,20 @@ def test_replica_that_lost_writes_reads_the_slots_that_its_former_partner_gives_
     assert sum(map(len, store.records)) == len(KEYS)
 
 
+def test_wiped_replica_that_meets_only_added_nodes_knows_that_it_has_lost_writes() -> None:
+    simulation, added = before_growth(3, 5, None), ["d1r4n1", "d1r5n1"]
+    stop_after_a_missed_write(simulation, A)
+    simulation.nodes[THIRD].disk.restore(None)
+    edit(simulation, simulation.settings.nodes)
+    restart(simulation, A, *added)
+    simulation.crash(A)
+
+    restart(simulation, THIRD)
+
+    assert simulation.nodes[THIRD].engine.roster.holdings.is_behind
+    assert simulation.ask(THIRD, Level.DC_QUORUM, b"GET", b"late").startswith(b"-")
+
+
 def test_removed_node_is_replaced_from_another_rack() -> None:
     simulation = filled(2, 2)
     stop_all(simulation)

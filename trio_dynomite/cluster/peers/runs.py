@@ -111,7 +111,12 @@ class Runs:
             self.were_behind.add(name)
         if history.saw_later_run:
             self.saw_later_run.add(name)
-        holdings.is_behind |= history.saw_later_run and not holdings.has_caught_up
+        # Added nodes have met no earlier run, but know that this empty node was a replica.
+        had_ranges = bool(history.former_ranges) and not is_left_out(holdings.me, history.former_ranges)
+        has_lost = history.saw_later_run or (
+            had_ranges and holdings.ring is None and self._runs_ms[:1] == (0,)
+        )
+        holdings.is_behind |= has_lost and not holdings.has_caught_up
         holdings.elders.update(history.elders)
         was_wiped = history.saw_later_run and self._runs_ms[:1] == (0,)  # it may have begun alone since
         # A backup's ring can be from before this node was added.

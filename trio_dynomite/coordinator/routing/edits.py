@@ -112,18 +112,17 @@ class Edits:
 
     def begin(self) -> None:
         """Give the routes the former replicas that have become known."""
-        roster, holdings = self.roster, self.roster.holdings
+        holdings = self.roster.holdings
         if not self._waits_for_formers:
             return
         for former in sorted(holdings.former_ranges - self._begun):
             self._begun.add(former)
             for route, names in self._groups(former):
                 self._add(route, names)
-        if self._is_guarded and not roster.has_served:
-            for peer in filter(self._has_unknown_ring, roster.peers.values()):  # it may have had any key
-                for route in self.table.routes:
-                    if route.is_replica and peer.node.datacenter == route.local:
-                        self._add(route, (peer.name,))
+        for peer in self._with_unknown_ring() if self._is_guarded else ():  # it may have had any key
+            for route in self.table.routes:
+                if route.is_replica:
+                    self._add(route, (peer.name,))
 
     def _groups(self, former: FormerRange) -> Iterator[tuple[Route, tuple[str, ...]]]:
         """Iterate over this node's routes in a former range, each with the replicas that made its quorums.
@@ -135,12 +134,19 @@ class Edits:
                 if datacenter == route.local or not set(names).isdisjoint(route.local_names):
                     yield route, tuple(sorted(names))
 
-    def _has_unknown_ring(self, peer: Peer) -> bool:
-        """Whether a peer runs with another list, which is none that this node's data or a peer has told."""
-        roster = self.roster
-        if roster.holdings.former_ranges or roster.holdings.former_ring:
-            return roster.identity.has_deleted_us(peer)
-        return roster.members.is_unknown_to(peer) or (peer.is_open and not peer.has_same_ring)
+    def _with_unknown_ring(self) -> list[Peer]:
+        """Return the peers of this datacenter that run with a list which neither the data nor a peer tells.
+
+        A node that serves minds them only if they are in most racks, or one wrong file would stop it."""
+        roster, me = self.roster, self.roster.node
+        near = [peer for peer in roster.peers.values() if peer.node.datacenter == me.datacenter]
+        if not (roster.has_served or roster.holdings.former_ranges or roster.holdings.former_ring):
+            is_unknown_to = roster.members.is_unknown_to
+            return [one for one in near if is_unknown_to(one) or (one.is_open and not one.has_same_ring)]
+        deleting = [peer for peer in near if peer.refusal and roster.identity.has_deleted_us(peer)]
+        racks = {peer.node.rack for peer in deleting}
+        are_most = bool(racks) and 2 * len(racks) > len({me.rack, *[peer.node.rack for peer in near]})
+        return deleting if are_most or not roster.has_served else []
 
     def _add(self, route: Route, names: tuple[str, ...]) -> None:
         if set(names) not in [set(route.local_names), *[set(former.names) for former in route.formers]]:
