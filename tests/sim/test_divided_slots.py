@@ -219,3 +219,17 @@ def test_node_takes_over_a_part_whose_keys_are_older_than_its_cutoff_of_an_older
 
     assert {simulation.ask(name, Level.DC_QUORUM, b"GET", key) for name in left for key in HIGH} == {VALUE}
     assert {simulation.ask(name, Level.DC_QUORUM, b"GET", LOW[0]) for name in left} == {ABSENT}
+
+
+def test_only_replica_that_restarts_empty_takes_no_old_copies() -> None:
+    simulation = filled([2])
+    simulation.run_for(3.0)
+    store = simulation.nodes[B].engine.store
+    assert set(LOW) <= set(store.records[store.slot_of(LOW[0])])
+    assert simulation.ask(A, Level.DC_ONE, b"DEL", LOW[0]) == b":1\r\n"
+    simulation.crash(A)
+    simulation.nodes[A].disk.restore(None)
+
+    restart(simulation, A)
+
+    check(simulation, *LOW)

@@ -4,9 +4,8 @@ The parts of such a slot have different replicas. But a store has one cutoff for
 has all older keys. So the replicas of all parts compare the whole slot, and collect its tombstones together.
 Each keeps copies of the other parts, which no request reads.
 
-Older versions collect each part by itself, and their copies miss the deletions. So what a node knows of
-another part is **second-hand**: its cutoff removes nothing there, and its copies count only if they are newer
-than the replica's cutoff.
+These copies lag, and older versions collect each part by itself. So what a node knows of another part is
+**second-hand**: its cutoff removes nothing there, and only a new owner takes its copies.
 """
 
 from bisect import bisect_left

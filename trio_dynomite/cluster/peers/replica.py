@@ -22,7 +22,6 @@ from trio_dynomite.data.effect import (
     newest_clock,
     offer_effect,
     record_effect,
-    selected,
     unpack_record,
 )
 from trio_dynomite.data.record import ABSENT, COUNTS, Record, digest, tombstone
@@ -31,7 +30,7 @@ from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import Deltas, Gap
 from trio_dynomite.storage.sizes import is_divisible, weight_of_any
-from trio_dynomite.topology.divided import holders_beside, is_divided, is_second_hand
+from trio_dynomite.topology.divided import holders_beside
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.own_state import OwnState
@@ -39,7 +38,7 @@ if TYPE_CHECKING:
     from trio_dynomite.model import Node
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.storage.store import Store
-    from trio_dynomite.topology.view import Placement, View
+    from trio_dynomite.topology.view import Placement
 
 _NO_CUTOFFS: Mapping[int, int] = MappingProxyType({})
 _LARGE = 1000
@@ -117,19 +116,6 @@ class Replica:
             if kind != OFFER:
                 news += store.merge(slot, key, unpack_record(packed), cutoffs.get(slot, 0))
         return news
-
-    def merge_second_hand(self, effects: Flat, ring: View | None, sender: str) -> Flat:
-        """Merge a peer's copies of parts that this node has in `ring` without it (`topology/divided.py`).
-        Return its other records."""
-        slots = {slot for slot in set(effects[1::FIELDS]) if is_divided(ring, slot)}
-        if ring is None or not slots:
-            return effects
-
-        def is_copy(one: Flat) -> bool:
-            return one[1] in slots and is_second_hand(ring, one[2], sender, self.node.name)
-
-        self.merge_records(selected(effects, is_copy))
-        return selected(effects, lambda one: not is_copy(one))
 
     def offered(self, effects: Flat) -> list[bytes]:
         """Return the keys that are offered among a peer's records, and that differ here."""

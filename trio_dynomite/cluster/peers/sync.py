@@ -17,6 +17,7 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.link import LOST, Link
 from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.cluster.peers.pull import Pull
+from trio_dynomite.cluster.peers.second_hand import SecondHand
 from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS, known_keys, known_part, whole_part
 from trio_dynomite.data.effect import FIELDS, unpack_record
 from trio_dynomite.data.stamp import cutoff_at, is_partial, unpack
@@ -26,7 +27,7 @@ from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, Slots
 from trio_dynomite.storage.contract import SLOTS_OPEN, hash_of
 from trio_dynomite.storage.store import OUTDATED
 from trio_dynomite.storage.tombstones import copy_afresh, drop_until
-from trio_dynomite.topology.divided import holds, is_divided, is_second_hand, part_ends
+from trio_dynomite.topology.divided import is_divided
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -92,6 +93,16 @@ class Sync:
     def slots_left(self) -> int:
         """Number of slots still to be compared."""
         return max(0, len(self.slots) - self._at) + len(self._named)
+
+    @property
+    def _second_hand(self) -> SecondHand:
+        roster, name = self.roster, self.peer.name
+        beside = roster.replica.beside.get(name, set())
+        return SecondHand(roster.own, roster.holdings, roster.runs, roster.store, name, beside)
+
+    def _was_read(self, name: str) -> bool:
+        """Whether a node was read in this run. One that has left the cluster need not be."""
+        return name not in self.roster.peers or self.roster.peers[name].was_learned
 
     def start(self) -> None:
         """Ask for the first page."""
@@ -172,7 +183,8 @@ class Sync:
 
         One that has changed since the question may have got deleted keys, which would then count as valid."""
         store, (asked, is_mixed) = self.roster.store, self._asked
-        lower = [slot for slot in slots if store.cutoffs[slot] < cutoff and not self._may_lack_part(slot)]
+        lacking = self._second_hand.lacking
+        lower = [slot for slot in slots if store.cutoffs[slot] < cutoff and slot not in lacking]
         self.roster.keyspace.clock.hear(cutoff)
         for slot, digest in zip(lower, store.slot_digests(lower, is_mixed=is_mixed), strict=True):
             if digest == asked.get(slot):
@@ -238,10 +250,8 @@ class Sync:
             cutoffs |= {
                 slot: OUTDATED for slot in page.effects[1::FIELDS] if cutoffs.get(slot, 0) < own[slot]
             }
-        cutoffs |= dict.fromkeys(filter(self._may_lack_part, replica.beside.get(self.peer.name, ())), 0)
-        for slot in filter(self._gains_part, set(page.effects[1::FIELDS])):
-            cutoffs[slot] = max(cutoffs.get(slot, 0), self.roster.store.cutoffs[slot])
-        effects = replica.merge_second_hand(page.effects, self.roster.holdings.ring, self.peer.name)
+        cutoffs = self._second_hand.cutoffs(page.effects[1::FIELDS], cutoffs)
+        effects = self._second_hand.wanted(page.effects, is_changing=self.roster.coordinator.is_changing)
         self.records += replica.merge_records(effects, cutoffs)
         offered = replica.offered(effects)
         Pull(replica.keyspace, self.link.fetch, offered, partial(self._pulled, page), cutoffs).start()
@@ -285,13 +295,9 @@ class Sync:
     ) -> None:
         """Remove what may have been deleted before the cutoff, in a slot or of these keys."""
         store = self.roster.store
-        if slot in self.withheld or self._may_lack_part(slot):
+        if slot in self.withheld:
             return
-        if (ring := self.roster.holdings.ring) is not None and is_divided(ring, slot):
-            keys = [*(store.records[slot] if keys is None else keys)]
-            keys = [
-                key for key in keys if not is_second_hand(ring, key, self.peer.name, self.roster.node.name)
-            ]
+        keys = self._second_hand.covered(slot, keys)
         # Another sync may have given some keys a higher cutoff. Then this peer could not bring them back.
         if store.early_cutoffs:
             keys = [*(store.records[slot] if keys is None else keys)]
@@ -302,37 +308,6 @@ class Sync:
             self.dropped += copy_afresh(store, slot, cutoff, theirs, keys)
         else:
             self.dropped += drop_until(store, slot, cutoff, keys, self._counts_since(slot, cutoff))
-
-    def _has_unchecked_part(self, slot: int) -> bool:
-        """Whether a part that the peer does not hold may still have deleted keys: no replica was read."""
-        ring, peers = self.roster.holdings.ring, self.roster.peers
-        if ring is None or not is_divided(ring, slot):
-            return False
-        parts = [ring.placement_at(end).all for end in part_ends([ring], slot)]
-        ours = [names for names in parts if self.roster.node.name in names and self.peer.name not in names]
-        replicas = [[peers[name] for name in names if name in peers] for names in ours]
-        return any([others and not any([peer.was_learned for peer in others]) for others in replicas])
-
-    def _may_lack_part(self, slot: int) -> bool:
-        """Whether the peer holds only another part of a slot, and this node may still lack keys of its own.
-
-        With that part's cutoff, it would take them for deleted if their replicas have a lower one."""
-        roster = self.roster
-        may_lack_keys = not roster.own.has_all_data or roster.holdings.is_behind
-        return may_lack_keys and slot in roster.replica.beside.get(self.peer.name, ())
-
-    def _gains_part(self, slot: int) -> bool:
-        """Whether this node takes over another part of a slot, of which the peer was an up-to-date replica.
-
-        An older version has decided this node's cutoff without that part, so it shows no deletions there."""
-        roster, me = self.roster, self.roster.node.name
-        before, now = roster.holdings.ring, roster.own.view
-        if roster.own.has_all_data or before is None or not is_divided(before, slot):
-            return False
-        if self.peer.name in roster.runs.were_behind or is_partial(roster.store.cutoffs[slot]):
-            return False
-        new = [end for end in part_ends([before, now], slot) if not holds(before, me, end)]
-        return any([holds(now, me, end) and holds(before, self.peer.name, end) for end in new])
 
     def _counts_since(self, slot: int, cutoff: int) -> int | None:
         """As `since` in `drop_until`. The peer may have missed counts, which look as old as their base.
@@ -351,7 +326,8 @@ class Sync:
         store = self.roster.store
         if slot in self.withheld:  # its keys in doubt would count as deleted
             return
-        if self._may_lack_part(slot) or (has_dropped and self._has_unchecked_part(slot)):
+        rules = self._second_hand
+        if slot in rules.lacking or (has_dropped and rules.has_unchecked_part(slot, self._was_read)):
             return
         if has_dropped and is_partial(cutoff) and cutoff > store.cutoffs[slot]:
             self.roster.keyspace.clock.hear(cutoff)
@@ -362,9 +338,12 @@ class Sync:
     def _may_drop(self, slot: int, cutoff: int) -> bool:
         """Whether the peer's cutoff may remove live records here."""
         store = self.roster.store
+        if slot in self._second_hand.lacking:
+            return False
         is_old = (store.is_restored and not self.peer.was_learned) or slot in self.roster.replica.regained
         is_old |= self.is_outdated or self.roster.runs.may_have_missed(cutoff)
-        is_old |= not self.roster.own.has_all_data and is_divided(self.roster.own.view, slot)  # second-hand
+        # It may have got outdated copies from the holder of another part.
+        is_old |= not self.roster.own.has_all_data and is_divided(self.roster.own.view, slot)
         late_until = self.roster.latecomers.until(self.roster.node.name)
         return cutoff > max(store.cutoffs[slot], late_until) and (is_old or is_partial(cutoff))
 

@@ -18,9 +18,10 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.link import LOST
 from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.cluster.peers.pull import Pull
+from trio_dynomite.cluster.peers.second_hand import first_hand
 from trio_dynomite.data.digests import digests_of, joint
 from trio_dynomite.data.effect import FIELDS
-from trio_dynomite.data.record import newest
+from trio_dynomite.data.record import Record, newest
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import (
     AskMixedSlotDigests,
@@ -38,7 +39,7 @@ from trio_dynomite.protocol.calls import (
 from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.sizes import weight_of_any
 from trio_dynomite.storage.store import Store
-from trio_dynomite.topology.divided import is_divided, is_second_hand
+from trio_dynomite.topology.divided import holds, is_divided, is_second_hand
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.link import Link
@@ -294,11 +295,11 @@ class Comparison:
         for part in answer:
             slot, cutoff = part.slot, unpack(part.cutoff)
             self.whole.take_cutoff(slot, cutoff)
-            part.effects = replica.merge_second_hand(part.effects, replica.own.view, self.peer.name)
+            part.effects = first_hand(part.effects, replica.own.view, self.peer.name, replica.node.name)
             self.records += replica.merge_records(part.effects, {slot: cutoff})
             self._pace(part.weight)
             if part.wanted:
-                self._send_records(slot, set(part.wanted))
+                self._send_records(part)
             if part.parts:
                 self.huge[slot] = part.parts
             elif part.is_complete:
@@ -312,27 +313,31 @@ class Comparison:
             self._parts, self._part = None, 0
             self.left.remove(slot)
 
-    def _send_records(self, slot: int, wanted: set[int]) -> None:
-        """Send the peer the records that it lacks, as hints. Old second-hand ones were deleted."""
-        roster, store, parts = self.whole.roster, self.whole.roster.store, self._parts
-        view, deleted = roster.own.view, list[bytes]()
-        cutoff = store.cutoffs[slot] if is_divided(view, slot) and self.peer.has_all_data else 0
+    def _send_records(self, part: SlotDifference) -> None:
+        """Send the peer the records that it lacks, as hints. Second-hand ones are outdated instead."""
+        roster, store, parts, slot = self.whole.roster, self.whole.roster.store, self._parts, part.slot
+        wanted, outdated = set(part.wanted), set[bytes]()
+        may_be_copies = is_divided(roster.own.view, slot) and self.peer.has_all_data
         for key, record in store.walk(slot) if parts is None else store.found(slot, parts.keys(self._part)):
             if hash_of(key) not in wanted:
                 continue
-            if (
-                cutoff
-                and newest(record) <= cutoff
-                and is_second_hand(view, key, roster.node.name, self.peer.name)
-            ):
-                deleted.append(key)
+            if may_be_copies and self._is_copy(slot, key, record):
+                outdated.add(key)
             else:
                 self.peer.hints.add_whole(key)
                 self.records += 1
                 self._pace(weight_of_any(key, record))
-        for key in deleted:
+        for key in sorted(outdated.difference(part.effects[2::FIELDS])):
             store.forget(slot, key)
         roster.delivery.deliver(self.peer)
+
+    def _is_copy(self, slot: int, key: bytes, record: Record) -> bool:
+        """Whether a record is second-hand, and none of the last writes of this node as its former owner."""
+        roster, me = self.whole.roster, self.whole.roster.node.name
+        view = roster.own.view
+        was_owner = holds(roster.holdings.former_ring, me, view.partitioner.position(key))
+        may_be_news = was_owner and newest(record) > roster.store.cutoffs[slot]
+        return is_second_hand(view, key, me, self.peer.name) and not may_be_news
 
     def _pace(self, size: int) -> None:
         """Wait until this many bytes are repair's share of the network."""

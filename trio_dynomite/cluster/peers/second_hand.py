@@ -1,0 +1,97 @@
+"""What a sync may take from a peer in a slot of which that holds another part (`topology/divided.py`)."""
+
+from collections.abc import Callable, Iterable
+
+from attrs import frozen
+
+from trio_dynomite.cluster.peers.holdings import Holdings
+from trio_dynomite.cluster.peers.own_state import OwnState
+from trio_dynomite.cluster.peers.runs import Runs
+from trio_dynomite.data.effect import FIELDS, Flat, selected
+from trio_dynomite.data.stamp import is_partial
+from trio_dynomite.storage.store import Store
+from trio_dynomite.topology.divided import holds, is_divided, is_second_hand, part_ends
+from trio_dynomite.topology.view import View
+
+
+def first_hand(effects: Flat, ring: View, sender: str, receiver: str) -> Flat:
+    """Return the sender's records without its copies of parts that the receiver has in `ring`."""
+    if not (slots := {slot for slot in set(effects[1::FIELDS]) if is_divided(ring, slot)}):
+        return effects
+    return selected(
+        effects, lambda one: not (one[1] in slots and is_second_hand(ring, one[2], sender, receiver))
+    )
+
+
+@frozen
+class SecondHand:
+    """The rules for one peer. They change nothing in a slot that is not divided."""
+
+    own: OwnState
+    holdings: Holdings
+    runs: Runs
+    store: Store
+    peer: str
+    beside: set[int]
+    """The slots of which the peer holds only other parts."""
+
+    @property
+    def _ring(self) -> View | None:
+        """The ring whose parts this node knows better than the holders of other parts do.
+
+        It has none with another node's data, or after the others have gone on without it."""
+        holdings = self.holdings
+        return holdings.ring if holdings.owner == holdings.me and not self.runs.unlisted_ms else None
+
+    def wanted(self, effects: Flat, *, is_changing: bool) -> Flat:
+        """Leave out the peer's copies of this node's parts, unless it may be their former owner."""
+        is_edited = bool(self.holdings.former_ranges)
+        if self.holdings.ring is None:
+            is_wiped = self.peer in self.runs.saw_later_run and not (is_edited or is_changing)
+            is_stale = is_wiped and self.beside
+            return selected(effects, lambda one: one[1] not in self.beside) if is_stale else effects
+        if (ring := self._ring) is None or (is_edited and self.own.has_all_data):  # it is the new ring
+            return effects
+        return first_hand(effects, ring, self.peer, self.holdings.me)
+
+    def covered(self, slot: int, keys: Iterable[bytes] | None) -> Iterable[bytes] | None:
+        """Return the keys to which the peer's cutoff applies. None stands for all of the slot."""
+        if (ring := self._ring) is None or not is_divided(ring, slot):
+            return keys
+        known = self.store.records[slot] if keys is None else keys
+        return [key for key in known if not is_second_hand(ring, key, self.peer, self.holdings.me)]
+
+    def has_unchecked_part(self, slot: int, was_read: Callable[[str], bool]) -> bool:
+        """Whether a part that the peer does not hold may still have deleted keys: no replica was read."""
+        ring, me = self._ring, self.holdings.me
+        if ring is None or not is_divided(ring, slot):
+            return False
+        parts = [ring.placement_at(end).all for end in part_ends([ring], slot)]
+        ours = [set(names) - {me} for names in parts if me in names and self.peer not in names]
+        return any([others and not any(map(was_read, others)) for others in ours])
+
+    @property
+    def lacking(self) -> set[int]:
+        """The slots of which the peer holds only other parts, while this node may lack keys of its own.
+
+        With the peer's cutoff, it would take them for deleted if their replicas have a lower one."""
+        may_lack_keys = not self.own.has_all_data or self.holdings.is_behind
+        return self.beside if may_lack_keys else set()
+
+    def cutoffs(self, slots: Iterable[int], told: dict[int, int]) -> dict[int, int]:
+        """Return the cutoffs for merging the peer's records of these slots."""
+        told, own = told | dict.fromkeys(self.lacking, 0), self.store.cutoffs
+        gained = () if self.own.has_all_data else filter(self._gains_part, set(slots))
+        return told | {slot: max(told.get(slot, 0), own[slot]) for slot in gained}
+
+    def _gains_part(self, slot: int) -> bool:
+        """Whether this node takes over another part of a slot, of which the peer was an up-to-date replica.
+
+        An older version has decided this node's cutoff without that part, so it shows no deletions there."""
+        before, now, me = self.holdings.ring, self.own.view, self.holdings.me
+        if before is None or not is_divided(before, slot):
+            return False
+        if self.peer in self.runs.were_behind or is_partial(self.store.cutoffs[slot]):
+            return False
+        new = [end for end in part_ends([before, now], slot) if not holds(before, me, end)]
+        return any([holds(now, me, end) and holds(before, self.peer, end) for end in new])
