@@ -120,11 +120,19 @@ def _check(backups: list[_Backup], warn: Callable[[str], object]) -> None:
             raise MigrationError(f"{first.path} and {other.path} are backups of different clusters")
         if other.slots is None:
             warn(f"{other.path} does not say which slots it has: make sure that a whole rack is there")
-    if missing := [slot for slot in range(SLOTS) if not any(one.has(slot) for one in backups)]:
+    if missing := [slot for slot in range(SLOTS) if not _is_covered(backups, slot)]:
         raise MigrationError(
             f"no backup has slot {missing[0]}, or {len(missing) - 1} others: name a directory with the"
             " backups of all nodes, or at least of one rack; if the ring was changing, take other backups"
         )
+
+
+def _is_covered(backups: list[_Backup], slot: int) -> bool:
+    """Whether the backups have every part of a slot. With crc32, one slot has all keys."""
+    ends = part_ends([one.ring for one in backups if one.ring is not None], slot)
+    if len(ends) < 2:
+        return any([one.has(slot) for one in backups])
+    return all([any([one.has_at(end) for one in backups]) for end in ends])
 
 
 def _items(backups: list[_Backup], now_ms: int) -> Iterator[Item]:

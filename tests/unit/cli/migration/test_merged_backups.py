@@ -145,3 +145,14 @@ def test_cutoff_of_an_older_version_counts_inside_its_range(tmp_path: Path) -> N
         store.close()
 
     assert {key for _, key in read(tmp_path)} == set(around)
+
+
+def test_a_missing_part_of_a_slot_is_noticed(tmp_path: Path) -> None:
+    ring = make("crc32", "")
+    members = [encode_member(Member.of(node(*one), 0)) for one in [("low", 16000), ("high", 32767)]]
+    store = open_store(str(tmp_path / "low"), ring.slot, ring.fingerprint)
+    store.keep_identity(msgspec.msgpack.encode({"holdings": {"owner": "low", "ring": members}}))
+    store.close()
+
+    with pytest.raises(MigrationError, match="no backup has slot 0"):
+        read(tmp_path)
