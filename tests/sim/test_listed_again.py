@@ -1,5 +1,7 @@
 """Nodes that are listed again with their old data neither miss nor undo the writes made without them."""
 
+import pytest
+
 from tests.sim.test_missing_data import (
     ABSENT,
     KEYS,
@@ -103,3 +105,48 @@ def test_those_that_run_on_refuse_quorums_once_most_racks_have_deleted_them() ->
     assert VALUE in values(simulation, deleted[2], Level.DC_QUORUM)
     restart(simulation, SECOND)
     assert VALUE not in values(simulation, deleted[2], Level.DC_QUORUM)
+
+
+@pytest.mark.parametrize("racks", [1, 3])
+def test_a_deleted_datacenter_that_runs_on_keeps_its_quorum_writes(racks: int) -> None:
+    settings = layout([1] * racks, [1] * 3, repair=Repair(interval=0.5, tombstone_grace=0.3))
+    simulation = Simulation(settings, seed=1)
+    simulation.give_disks()
+    simulation.start()
+    near, far = OLDER[:racks], [node.name for node in settings.nodes[racks:]]
+    edit(simulation, settings.nodes[:racks])
+    restart(simulation, *near)
+    fill(simulation, far[0])
+    for key in KEYS:  # tombstones in the same slots
+        assert simulation.ask(A, Level.DC_QUORUM, b"SET", b"{%s}x" % key, b"v", b"PX", b"100") == OK
+    simulation.run_for(70.0)
+    for name in far:  # their next calls come late
+        simulation.network.cut(name, A)
+    restart(simulation, A)
+    simulation.run_for(5.0)
+    simulation.network.heal()
+    held_by = simulation.nodes[A].engine.repair.tombstones.held_by
+
+    edit(simulation, settings.nodes)
+    restart(simulation, *near)
+    simulation.run_for(5.0)
+
+    for name in (A, far[0]):
+        assert values(simulation, name, Level.DC_QUORUM) == {VALUE}
+    assert held_by == far
+
+
+def test_a_deleted_datacenter_that_has_stopped_holds_no_tombstones() -> None:
+    settings = layout([1], [1], repair=Repair(interval=0.5, tombstone_grace=0.3))
+    simulation = Simulation(settings, seed=1)
+    simulation.start()
+    fill(simulation, A)
+    edit(simulation, settings.nodes[:1])
+    restart(simulation, A)
+    fill(simulation, A)
+    assert simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS) == b":%d\r\n" % len(KEYS)
+
+    simulation.crash("d2r1n1")
+    simulation.run_for(70.0)
+
+    assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)

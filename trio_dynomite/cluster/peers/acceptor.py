@@ -402,7 +402,9 @@ class Acceptor:
             reason = roster.members.why_outdated(hello.abilities) or roster.members.introduce(members)
             reason = reason or roster.members.why_refuse(name, datacenter, rack)
             reason = reason or roster.loan_gate.why_wait(roster.peers[name], hello.abilities)
-            refusal = Refuse(reason) if reason else None
+            if reason:
+                refusal = Refuse(reason)
+                roster.identity.note_refused(name, datacenter)
         if refusal is not None:
             self._refuse(name, refusal)
             return

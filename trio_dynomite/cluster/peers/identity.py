@@ -19,7 +19,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import TYPE_CHECKING, Any
 
 import msgspec
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.cluster.peers.holdings import is_left_out
 from trio_dynomite.membership.member import decode_member
@@ -42,6 +42,9 @@ _FOREIGN_S = 60.0
 """A node of another cluster that has not called for this time has stopped."""
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 Founders = frozenset[int]
+
+_STILL_CALLS_S = 60.0
+"""How long after its last call a refused node counts as running."""
 
 
 @define(eq=False)
@@ -66,6 +69,8 @@ class Identity:
     """The data was begun by a version before 0.3.0."""
     _foreign: tuple[str, str, float] | None = None
     """The last caller of another cluster, why it was refused, and when. With seeds, it may be no peer."""
+    _far_calls_s: dict[str, float] = field(factory=dict)
+    """When the nodes of `unlisted_far` last called. The names are stored: a round begins at the start."""
 
     def begin(self) -> None:
         """Read from the open store whose data it has, the members of its cluster, and its holdings."""
@@ -86,6 +91,8 @@ class Identity:
             now_ms = roster.turn.now_ms
             roster.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
+        far = () if is_copy or roster.members.is_open else kept.get("unlisted_far", ())
+        self._far_calls_s = {name: roster.turn.mono_s for name in far if name not in roster.peers}
         self.keep()
 
     def why_no_seeds(self) -> str:
@@ -120,6 +127,8 @@ class Identity:
                 stored["awaited"] = sorted(self.roster.holdings.deleted(self.roster.own.view))
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
             stored |= self.roster.runs.stored(self.roster.peers)
+        if far := self.unlisted_far():
+            stored["unlisted_far"] = far
         if self.run and (identity := _encode(stored)) != store.identity:
             store.keep_identity(identity)
 
@@ -196,6 +205,23 @@ class Identity:
                 f"this node has yet to meet its own cluster, in which {name!r} is at another address"
             )
         return self._why_second(name, peer, claim.run, is_expected=is_expected)
+
+    def note_refused(self, name: str, datacenter: str) -> None:
+        """Note a caller of this cluster that was refused."""
+        roster = self.roster
+        is_listed = any([node.datacenter == datacenter for node in roster.own.view.nodes.values()])
+        if not (is_listed or roster.members.is_open or name in roster.peers):
+            is_new, self._far_calls_s[name] = name not in self._far_calls_s, roster.turn.mono_s
+            if is_new:
+                self.keep()
+
+    def unlisted_far(self) -> list[str]:
+        """The nodes that still call from a datacenter which `[[nodes]]` lacks.
+
+        They have quorums of their own. A cutoff from here would drop their writes once they are listed."""
+        since_s = self.roster.turn.mono_s - _STILL_CALLS_S
+        self._far_calls_s = {name: at_s for name, at_s in self._far_calls_s.items() if at_s > since_s}
+        return sorted(self._far_calls_s)
 
     def why_foreign(self, claim: Claim, *, is_expected: bool) -> str | None:
         """Why a node belongs to another cluster of the same name; None if it does not.

@@ -204,7 +204,7 @@ class TombstoneCollection:
 
     def _begin(self) -> Round | None:
         roster, store, own = self.roster, self.roster.store, self.roster.replica.own_slots()
-        outsiders = self.with_other_list
+        outsiders = self.with_other_list + roster.identity.unlisted_far()
         if outsiders or roster.own.abilities & Ability.KEEPS_TOMBSTONES:
             self._log_held(outsiders or roster.holdings.unread)
             return None

@@ -200,7 +200,7 @@ class EarlyCollection:
         abilities = [self.roster.own.abilities, *[peer.abilities for peer in replicas]]
         are_kept = any([one & Ability.KEEPS_TOMBSTONES for one in abilities])
         others = [self.roster.peers[name] for name in self.tombstones.with_other_list]
-        are_kept |= any([peer.is_up for peer in others])
+        are_kept |= any([peer.is_up for peer in others]) or bool(self.roster.identity.unlisted_far())
         if are_kept and not (may_leave_out and self._must_evict_unseen_keys):  # as in a minority
             return None
         links = {
