@@ -136,6 +136,28 @@ def test_a_deleted_datacenter_that_runs_on_keeps_its_quorum_writes(racks: int) -
     assert held_by == far
 
 
+def test_cutoff_of_one_far_node_with_a_wrong_file_drops_no_write() -> None:
+    settings = layout([1], [1] * 3, repair=Repair(interval=0.5, tombstone_grace=0.3))
+    simulation, far = Simulation(settings, seed=1), "d2r1n1"
+    simulation.give_disks()
+    simulation.start()
+    simulation.run_for(4.0)
+    edit(simulation, settings.nodes[:1])
+    restart(simulation, A)
+    simulation.isolate([A])
+    fill(simulation, far)
+    for key in KEYS:
+        assert simulation.ask(A, Level.DC_QUORUM, b"SET", b"{%s}x" % key, b"v", b"PX", b"100") == OK
+    simulation.run_for(70.0)
+    assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
+
+    simulation.network.heal()
+    edit(simulation, settings.nodes)
+    restart(simulation, A)
+
+    assert values(simulation, far, Level.DC_QUORUM) == {VALUE}
+
+
 def test_a_deleted_datacenter_that_has_stopped_holds_no_tombstones() -> None:
     settings = layout([1], [1], repair=Repair(interval=0.5, tombstone_grace=0.3))
     simulation = Simulation(settings, seed=1)

@@ -39,12 +39,9 @@ UNPROVEN = 2
 LATER_S = 1.0
 """How long other nodes wait for the one with the lowest id to found the cluster."""
 _FOREIGN_S = 60.0
-"""A node of another cluster that has not called for this time has stopped."""
+"""A refused node that has not called for this time has stopped."""
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 Founders = frozenset[int]
-
-_STILL_CALLS_S = 60.0
-"""How long after its last call a refused node counts as running."""
 
 
 @define(eq=False)
@@ -166,7 +163,8 @@ class Identity:
     def _note_history(self, peer: Peer, history: History | None) -> None:
         if history is None:
             return
-        is_news = self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms)
+        is_near = peer.node.datacenter == self.roster.node.datacenter
+        is_news = self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
         for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):
             self.roster.conflicts.wiped(node, began_ms)
         if is_news:
@@ -219,7 +217,7 @@ class Identity:
         """The nodes that still call from a datacenter which `[[nodes]]` lacks.
 
         They have quorums of their own. A cutoff from here would drop their writes once they are listed."""
-        since_s = self.roster.turn.mono_s - _STILL_CALLS_S
+        since_s = self.roster.turn.mono_s - _FOREIGN_S
         self._far_calls_s = {name: at_s for name, at_s in self._far_calls_s.items() if at_s > since_s}
         return sorted(self._far_calls_s)
 
@@ -304,11 +302,12 @@ class Identity:
     def _note_if_deleted(self, peer: Peer) -> None:
         """Note that this node misses deletions, if a peer has run without it until now.
 
-        A minority keeps its tombstones only if a node has a disk. Otherwise, its cutoff must not drop records
-        here: the rest may have acknowledged them."""
+        A minority keeps its tombstones only within a datacenter, and if a node has a disk. Otherwise, its
+        cutoff must not drop records here: the rest may have acknowledged them."""
         roster, peers = self.roster, self.roster.peers.values()
+        is_safe = self.durable_nodes and peer.node.datacenter == roster.node.datacenter
         if self.has_deleted_us(peer) and (
-            self.durable_nodes or 2 * sum(map(roster.members.is_unknown_to, peers)) > len(peers)
+            is_safe or 2 * sum(map(roster.members.is_unknown_to, peers)) > len(peers)
         ):
             roster.runs.unlisted_ms = roster.turn.now_ms
 

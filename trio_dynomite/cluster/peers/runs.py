@@ -97,7 +97,7 @@ class Runs:
             return ()
         return tuple(n.name for n in former.values() if n.name in members or (n.datacenter, n.rack) == rack)
 
-    def hear(self, name: str, history: History, now_ms: int) -> bool:
+    def hear(self, name: str, history: History, now_ms: int, *, is_near: bool) -> bool:
         """Note a peer's history, and what it knows of this node. Return whether anything must be stored."""
         holdings, runs_ms, before = self.holdings, history.runs_ms, self._known_of(name)
         if self._runs_ms and runs_ms:
@@ -119,9 +119,9 @@ class Runs:
         holdings.is_behind |= has_lost and not holdings.has_caught_up
         holdings.elders.update(history.elders)
         was_wiped = history.saw_later_run and self._runs_ms[:1] == (0,)  # it may have begun alone since
-        # A backup's ring can be from before this node was added.
+        # A backup's ring can be from before this node was added. Another datacenter shares no quorums.
         is_current = name in self._restarted and not (history.is_behind or name in self._lost_ms)
-        if was_deleted := is_current and is_left_out(holdings.me, history.former_ranges):
+        if was_deleted := is_near and is_current and is_left_out(holdings.me, history.former_ranges):
             self._restarted.remove(name)
             self.unlisted_ms = now_ms
         if holdings.ring is None or was_wiped or was_deleted:
