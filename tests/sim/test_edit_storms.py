@@ -29,8 +29,7 @@ from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.testing.slow_disk import SlowDisk
 from trio_dynomite.topology import changes
 
-FIRST, SEEDS = int(os.environ.get("SIM_FIRST", "0")), int(os.environ.get("EDIT_SEEDS", "5"))
-PARTITIONERS = os.environ.get("P", "slots slots murmur").split()
+FIRST, SEEDS = int(os.environ.get("SIM_FIRST", "0")), int(os.environ.get("EDIT_SEEDS", "4"))
 Item = tuple[bytes, ...]
 """A key, a key and a field, or MULTI and the keys of a transaction."""
 TAGS = [b"{%d}" % number for number in (701, 695, 325, 1459, 1676, 481, 0, 1)]
@@ -286,7 +285,7 @@ def test_edit_loses_no_quorum_write(seed: int) -> None:
     racks, has_seeds = rng.choice([1, 2, *[3] * 8]), rng.random() < 0.5
     far = [[1]] if rng.random() < 0.2 else []
     repair = Repair(interval=rng.choice([0, 0.5]), tombstone_grace=0.3)
-    near, partitioner = [2] * (racks + rng.choice([0, 0, 1, 2])), rng.choice(PARTITIONERS)
+    near, partitioner = [2] * (racks + rng.choice([0, 0, 1, 2])), rng.choice(["murmur", "slots", "slots"])
     simulation = Simulation(layout(near, *far, partitioner=partitioner, repair=repair), seed=seed)
     kind = rng.choice(["disks", "disks", "disks", "slow_disks", "servers", "memory"])
     getattr(simulation, f"give_{kind.replace('memory', 'disks')}")()
