@@ -50,7 +50,8 @@ class SecondHand:
             is_wiped = self.peer in self.runs.saw_later_run and not (is_edited or is_changing)
             is_stale = is_wiped and self.beside
             return selected(effects, lambda one: one[1] not in self.beside) if is_stale else effects
-        if (ring := self._ring) is None or (is_edited and self.own.has_all_data):  # it is the new ring
+        # Once an edit's ranges are copied, the ring no longer shows their former owners.
+        if (ring := self._ring) is None or (is_edited and self.own.has_all_data):
             return effects
         return first_hand(effects, ring, self.peer, self.holdings.me)
 
