@@ -371,7 +371,9 @@ def test_guides_deploy_grow_and_shrink_a_cluster(tmp_path: Path, hold_ports: Hol
         for name in ("node1", "node2", "node3"):  # one for each machine
             stack.enter_context(reader.running(f"{reader.take('trio-dynomite')} --node {name}"))
         reader.wait_well(".", port, port + 10, port + 20)
-        for part in ("status --at", "trio-dynomite status", "--adopt", "--primaries spread", "--cancel"):
+        for part in ("status --at", "trio-dynomite status", "repair now"):
+            reader.run(part)
+        for part in ("--adopt", "--primaries spread", "--cancel"):
             reader.run(part)
         for part, name, first in (("join", "node4", port + 30), ("replace", "node5", port + 40)):
             stack.enter_context(reader.running(f"{reader.take(part)} --name {name} --base-port {first}"))
