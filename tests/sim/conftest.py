@@ -1,6 +1,11 @@
 """Simulations have few slots: much of their time would go into what is done for each of 16384."""
 
+from collections.abc import Iterator
+from typing import Any
+
 import pytest
+
+from trio_dynomite.testing.slow_disk import SlowDisk
 
 
 @pytest.fixture
@@ -19,3 +24,19 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     items.sort(
         key=lambda item: not item.nodeid.startswith(("tests/sim/test_storms", "tests/sim/test_planted"))
     )
+
+
+@pytest.fixture(autouse=True)
+def closed_slow_disks() -> Iterator[None]:
+    """Their files would stay open, and `select` in later tests fails with descriptors from 1024 on."""
+    disks, made = list[SlowDisk](), SlowDisk.open_store
+
+    def open_store(disk: SlowDisk, *args: Any) -> Any:
+        disks.append(disk)
+        return made(disk, *args)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(SlowDisk, "open_store", open_store)
+        yield
+    for disk in disks:
+        disk.close()

@@ -60,9 +60,7 @@ class SlowDisk(SimDisk):
 
     def open_store(self, make: Callable[[Partitioner], object], partitioner: Partitioner) -> RocksStore:
         """Open what the previous run has committed."""
-        if self._rocks is not None:
-            self._rocks.fetcher.ranges.stop()
-            self._rocks.disk.database.close()
+        self.close()
         self._store = self._rocks = store = open_store(
             self._path,
             partitioner.slot,
@@ -73,6 +71,13 @@ class SlowDisk(SimDisk):
         )
         store.fetcher.reader, store.name_lists = self, partial(DiskNameLists, self._path)
         return store
+
+    def close(self) -> None:
+        """Close the database of the last run, which holds several files."""
+        if (rocks := self._rocks) is not None:
+            self._rocks = None
+            rocks.fetcher.ranges.stop()
+            rocks.disk.database.close()
 
     def peek(self, name: bytes) -> tuple[bool, bytes | None]:
         """As in `Reader`."""
