@@ -18,9 +18,18 @@ def start(cluster: LocalCluster) -> tuple[LocalNode, list[LocalNode]]:
     return victim, [node for node in cluster if node is not victim]
 
 
-def blocked(nodes: list[LocalNode]) -> int:
-    """How many clients of some nodes wait."""
-    return sum(int(node.info("clients")["blocked_clients"]) for node in nodes)
+def blocked(node: LocalNode) -> int:
+    return int(node.info("clients")["blocked_clients"])
+
+
+def wait_queued(nodes: list[LocalNode], count: int) -> None:
+    """Wait until so many clients of these nodes have their places at the primary of the queues.
+
+    A client counts as blocked while its first attempt is on its way, which a kill would make UNKNOWN."""
+    wait_until(lambda: sum(map(blocked, nodes)) == count, "all wait")
+    for node in nodes:  # the primary answers in order
+        with client(node, QUORUM) as connected:
+            assert connected.blpop(["{queue}:empty"], timeout=0.001) is None
 
 
 def test_blocked_client_outlasts_the_death_of_the_primary(make_cluster: MakeCluster) -> None:
@@ -28,7 +37,7 @@ def test_blocked_client_outlasts_the_death_of_the_primary(make_cluster: MakeClus
     victim, others = start(cluster)
     works = prepare(cluster, others[0])
     with all_waiting(works, others * 2):
-        wait_until(lambda: blocked(others) == 4 * len(works) + 2, "all wait")
+        wait_queued(others, 4 * len(works) + 2)
         victim.kill()
         wait_missed(cluster, victim)
         with client(others[1], QUORUM) as connected:
