@@ -3,10 +3,10 @@
 import pytest
 from attrs import evolve
 
+from tests.sim.test_equal_slots import SOON
 from tests.sim.test_missing_data import ABSENT, OK, SECOND, VALUE, A, B, edit, restart
 from trio_dynomite.cluster.peers import replica
 from trio_dynomite.config.nodes import NodeSettings
-from trio_dynomite.config.settings import Repair
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.layouts import layout
@@ -22,7 +22,7 @@ def with_token(nodes: tuple[NodeSettings, ...], token: int) -> tuple[NodeSetting
 
 
 def filled(racks: list[int], token: int = TOKEN) -> Simulation:
-    settings = layout(racks, partitioner="murmur", repair=Repair(interval=0.5, tombstone_grace=0.3))
+    settings = layout(racks, partitioner="murmur", repair=SOON)
     simulation = Simulation(evolve(settings, nodes=with_token(settings.nodes, token)), seed=1)
     simulation.give_disks()
     simulation.start()
@@ -95,7 +95,7 @@ def test_restored_node_gets_both_keys_and_deletions(racks: list[int], is_wiped: 
 @pytest.mark.parametrize("parts", [(LOW, HIGH), (HIGH, LOW)])
 @pytest.mark.parametrize("is_in_turn", [False, True])
 def test_added_node_gets_both_parts(parts: tuple[tuple[bytes, ...], ...], is_in_turn: bool) -> None:
-    settings = layout([3], partitioner="murmur", repair=Repair(interval=0.5, tombstone_grace=0.3))
+    settings = layout([3], partitioner="murmur", repair=SOON)
     *old, new = settings.nodes
     nodes = (*with_token(tuple(old), TOKEN // 2), evolve(new, tokens=(TOKEN * 2,)))
     simulation = Simulation(evolve(settings, nodes=nodes), seed=1)

@@ -349,7 +349,8 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             NOTICE,
             "{name} cannot collect tombstones",
             "{nodes} must receive the deletions first. Until then, tombstones use memory.",
-            "Start {them}, or take {them} out of the cluster permanently.",
+            "Start {them}, or take {them} out of the cluster permanently. For a datacenter that you have"
+            " deleted from [[nodes]], stop it and restart each node once with storage.accept_loss=true.",
         ),
     }
 )

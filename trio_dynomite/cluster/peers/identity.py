@@ -19,7 +19,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import TYPE_CHECKING, Any
 
 import msgspec
-from attrs import define, field
+from attrs import define
 
 from trio_dynomite.cluster.peers.holdings import is_left_out
 from trio_dynomite.membership.member import decode_member
@@ -66,8 +66,6 @@ class Identity:
     """The data was begun by a version before 0.3.0."""
     _foreign: tuple[str, str, float] | None = None
     """The last caller of another cluster, why it was refused, and when. With seeds, it may be no peer."""
-    _far_calls_s: dict[str, float] = field(factory=dict)
-    """When the nodes of `unlisted_far` last called. The names are stored: a round begins at the start."""
 
     def begin(self) -> None:
         """Read from the open store whose data it has, the members of its cluster, and its holdings."""
@@ -88,8 +86,10 @@ class Identity:
             now_ms = roster.turn.now_ms
             roster.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
-        far = () if is_copy or roster.members.is_open else kept.get("unlisted_far", ())
-        self._far_calls_s = {name: roster.turn.mono_s for name in far if name not in roster.peers}
+        if not (is_copy or roster.members.is_open):
+            roster.unlisted.recall(kept, roster.own.view.nodes, roster.turn.mono_s)
+            if self._is_database and not roster.settings.accepts_loss:
+                roster.unlisted.await_deleted(kept, roster.own.view.nodes, roster.holdings.former_nodes)
         self.keep()
 
     def why_no_seeds(self) -> str:
@@ -124,8 +124,7 @@ class Identity:
                 stored["awaited"] = sorted(self.roster.holdings.deleted(self.roster.own.view))
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
             stored |= self.roster.runs.stored(self.roster.peers)
-        if far := self.unlisted_far():
-            stored["unlisted_far"] = far
+        stored |= self.roster.unlisted.stored(self.roster.turn.mono_s)
         if self.run and (identity := _encode(stored)) != store.identity:
             store.keep_identity(identity)
 
@@ -147,6 +146,12 @@ class Identity:
     def is_durable(self) -> bool:
         """Whether this node's records are there when it starts again."""
         return self.roster.node.name in self.durable_nodes
+
+    @property
+    def _is_database(self) -> bool:
+        """Whether writes count for more than the memory that tombstones take."""
+        roster = self.roster
+        return self.is_durable and (roster.store.capabilities.is_on_disk or roster.settings.writes_quorums)
 
     def keeps_data(self, peer: Peer) -> bool:
         """Whether a peer's data outlives it. Nodes that the configuration does not list are like this one."""
@@ -207,19 +212,9 @@ class Identity:
     def note_refused(self, name: str, datacenter: str) -> None:
         """Note a caller of this cluster that was refused."""
         roster = self.roster
-        is_listed = any([node.datacenter == datacenter for node in roster.own.view.nodes.values()])
-        if not (is_listed or roster.members.is_open or name in roster.peers):
-            is_new, self._far_calls_s[name] = name not in self._far_calls_s, roster.turn.mono_s
-            if is_new:
-                self.keep()
-
-    def unlisted_far(self) -> list[str]:
-        """The nodes that still call from a datacenter which `[[nodes]]` lacks.
-
-        They have quorums of their own. A cutoff from here would drop their writes once they are listed."""
-        since_s = self.roster.turn.mono_s - _FOREIGN_S
-        self._far_calls_s = {name: at_s for name, at_s in self._far_calls_s.items() if at_s > since_s}
-        return sorted(self._far_calls_s)
+        listed, now_s = roster.own.view.nodes, roster.turn.mono_s
+        if not roster.members.is_open and roster.unlisted.note_call(name, datacenter, listed, now_s):
+            self.keep()
 
     def why_foreign(self, claim: Claim, *, is_expected: bool) -> str | None:
         """Why a node belongs to another cluster of the same name; None if it does not.

@@ -41,6 +41,7 @@ from trio_dynomite.cluster.peers.runs import Runs
 from trio_dynomite.cluster.peers.settings import RosterSettings
 from trio_dynomite.cluster.peers.strangers import STRANGERS_MAX, Strangers
 from trio_dynomite.cluster.peers.sync import Syncs
+from trio_dynomite.cluster.peers.unlisted import Unlisted
 from trio_dynomite.cluster.peers.unsaved import Unsaved
 from trio_dynomite.data.stamp import cutoff_at, milliseconds
 from trio_dynomite.model import Node, NodeState
@@ -99,6 +100,7 @@ class Roster:
     holdings: Holdings = field(init=False)
     runs: Runs = field(init=False)
     latecomers: Latecomers = field(init=False)
+    unlisted: Unlisted = field(factory=Unlisted)
     _began_ms: int = field(default=0, init=False)
     """The time of commands when the turn began."""
     busy_s: float = -inf

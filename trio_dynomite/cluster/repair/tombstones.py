@@ -180,6 +180,13 @@ class TombstoneCollection:
         peers = () if self.roster.members.is_open else self.roster.peers.values()
         return [peer.name for peer in peers if not peer.has_same_ring]
 
+    @property
+    def awaited_unlisted(self) -> list[str]:
+        """The nodes that `[[nodes]]` lacks, and whose writes a cutoff would drop if they are listed again."""
+        roster = self.roster
+        unread = roster.holdings.unread if roster.own.abilities & Ability.KEEPS_TOMBSTONES else ()
+        return sorted({*unread, *roster.unlisted.awaited, *roster.unlisted.callers(roster.turn.mono_s)})
+
     def tick(self) -> None:
         """Do the next step."""
         self._work()
@@ -204,9 +211,8 @@ class TombstoneCollection:
 
     def _begin(self) -> Round | None:
         roster, store, own = self.roster, self.roster.store, self.roster.replica.own_slots()
-        outsiders = self.with_other_list + roster.identity.unlisted_far()
-        if outsiders or roster.own.abilities & Ability.KEEPS_TOMBSTONES:
-            self._log_held(outsiders or roster.holdings.unread)
+        if outsiders := self.with_other_list + self.awaited_unlisted:
+            self._log_held(outsiders)
             return None
         shared = {peer: roster.replica.slots_shared_with(peer) for peer in roster.peers.values()}
         others = [peer.name for peer, slots in shared.items() if slots]
@@ -259,7 +265,7 @@ class TombstoneCollection:
         if absent != self.held_by:
             self.held_by = absent
             if absent:
-                why = "they are down or deleted, have another [[nodes]], or report replicas_deleted"
+                why = "they are down or deleted, have another [[nodes]], or wait for deleted nodes"
                 self.roster.log("collection.held", by=",".join(absent), why=why)
 
     def _end(self, ended: Round) -> None:

@@ -197,10 +197,9 @@ class EarlyCollection:
     ) -> Question | None:
         """Decide which replicas must agree. Return None if one of them cannot be asked."""
         replicas, mixes = list(route.everywhere()), self.roster.replica.mixes_slots_with
-        abilities = [self.roster.own.abilities, *[peer.abilities for peer in replicas]]
-        are_kept = any([one & Ability.KEEPS_TOMBSTONES for one in abilities])
+        are_kept = any([peer.abilities & Ability.KEEPS_TOMBSTONES for peer in replicas])
         others = [self.roster.peers[name] for name in self.tombstones.with_other_list]
-        are_kept |= any([peer.is_up for peer in others]) or bool(self.roster.identity.unlisted_far())
+        are_kept |= any([peer.is_up for peer in others]) or bool(self.tombstones.awaited_unlisted)
         if are_kept and not (may_leave_out and self._must_evict_unseen_keys):  # as in a minority
             return None
         links = {

@@ -174,7 +174,7 @@ class Edits:
         roster.holdings.unread = deleted
         roster.own.abilities &= ~_KEEPS_TOMBSTONES
         # The cutoff of any replica would drop their writes, and outlasts the next edit on any disk.
-        if deleted and (roster.identity.is_durable or roster.identity.durable_nodes):
+        if roster.unlisted.awaited or (deleted and roster.identity.durable_nodes):
             roster.own.abilities |= _KEEPS_TOMBSTONES
         return ""
 
