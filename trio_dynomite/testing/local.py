@@ -167,7 +167,9 @@ class LocalNode:
         """Wait until the node serves clients. Raises DynomiteError with its log after the timeout."""
         if self._ready_fd < 0:
             return
-        readable, _, _ = select.select([self._ready_fd], [], [], timeout_s)
+        pipe = select.poll()  # select fails in a program with over 1024 open files
+        pipe.register(self._ready_fd, select.POLLIN)
+        readable = pipe.poll(max(0.0, timeout_s) * 1000)
         message = os.read(self._ready_fd, 64) if readable else b""
         self._forget_ready()
         if not message:
