@@ -99,8 +99,27 @@ class Runs:
 
     def hear(self, name: str, history: History, now_ms: int, *, is_near: bool) -> bool:
         """Note a peer's history, and what it knows of this node. Return whether anything must be stored."""
-        holdings, runs_ms, before = self.holdings, history.runs_ms, self._known_of(name)
-        if self._runs_ms and runs_ms:
+        holdings, before = self.holdings, self._known_of(name)
+        self._note_runs(name, history)
+        holdings.is_behind |= self._has_lost_writes(history) and not holdings.has_caught_up
+        holdings.elders.update(history.elders)
+        was_wiped = history.saw_later_run and self._began_empty  # it may have begun alone since
+        # Another datacenter shares no quorums.
+        if was_deleted := is_near and self._ran_without_us(name, history):
+            self._restarted.remove(name)
+            self.unlisted_ms = now_ms
+        if holdings.ring is None or was_wiped or was_deleted:
+            holdings.former_ranges.update(history.former_ranges)
+        return before != self._known_of(name)
+
+    @property
+    def _began_empty(self) -> bool:
+        """Whether this node's data is new, and has not caught up since."""
+        return self._runs_ms[:1] == (0,)
+
+    def _note_runs(self, name: str, history: History) -> None:
+        """Note a peer's last run, and which of the two has gone back in time."""
+        if self._runs_ms and (runs_ms := history.runs_ms):
             met = self._met_ms.get(name, 0), self._lost_ms.pop(name, 0)
             if lost := [ms for ms in met if ms not in runs_ms and ms > min(runs_ms)]:
                 self._lost_ms[name] = max(lost)
@@ -111,22 +130,19 @@ class Runs:
             self.were_behind.add(name)
         if history.saw_later_run:
             self.saw_later_run.add(name)
-        # Added nodes have met no earlier run, but know that this empty node was a replica.
-        had_ranges = bool(history.former_ranges) and not is_left_out(holdings.me, history.former_ranges)
-        has_lost = history.saw_later_run or (
-            had_ranges and holdings.ring is None and self._runs_ms[:1] == (0,)
-        )
-        holdings.is_behind |= has_lost and not holdings.has_caught_up
-        holdings.elders.update(history.elders)
-        was_wiped = history.saw_later_run and self._runs_ms[:1] == (0,)  # it may have begun alone since
-        # A backup's ring can be from before this node was added. Another datacenter shares no quorums.
+
+    def _has_lost_writes(self, history: History) -> bool:
+        """Whether a peer's history shows that this node lacks writes of an earlier run.
+
+        Added nodes have met no earlier run, but know that this empty node was a replica."""
+        ranges, holdings = history.former_ranges, self.holdings
+        had_ranges = bool(ranges) and not is_left_out(holdings.me, ranges)
+        return history.saw_later_run or (had_ranges and holdings.ring is None and self._began_empty)
+
+    def _ran_without_us(self, name: str, history: History) -> bool:
+        """Whether a peer had deleted this node. A backup's ring can be from before this node was added."""
         is_current = name in self._restarted and not (history.is_behind or name in self._lost_ms)
-        if was_deleted := is_near and is_current and is_left_out(holdings.me, history.former_ranges):
-            self._restarted.remove(name)
-            self.unlisted_ms = now_ms
-        if holdings.ring is None or was_wiped or was_deleted:
-            holdings.former_ranges.update(history.former_ranges)
-        return before != self._known_of(name)
+        return is_current and is_left_out(self.holdings.me, history.former_ranges)
 
     def wiped(self, own: Node, peer: Node, history: History) -> list[tuple[Node, int]]:
         """Which of the two have lost their data, by a history that was heard, and when they began anew."""

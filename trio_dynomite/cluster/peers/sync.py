@@ -516,7 +516,7 @@ class Syncs:
     def _slots_of(self, peer: Peer) -> list[int]:
         """Return the slots to copy from `peer`: after the ring has changed, all of ours that it may have.
 
-        That lasts while this node is behind, since a former partner may have the only copy of a lost write.
+        That lasts while there are former ranges: a former partner may have the only copy of a lost write.
         The slots start at a different one for each peer. So each sends a part, and the rest is already there
         when it is compared."""
         roster = self.roster
