@@ -1,5 +1,6 @@
 """The admin port of real nodes: health, changes with the token, and who is kept out."""
 
+import resource
 import socket
 from collections.abc import Iterator
 
@@ -201,6 +202,25 @@ def test_shard_port_that_is_taken_is_a_problem(make_cluster: MakeCluster) -> Non
     with socket.create_server((HOST, node.shard_port)):
         cluster.start()
         assert 'problem{kind="shard_port_closed"' in get(node, "/metrics").text
+
+
+def test_node_that_had_no_file_descriptor_for_a_client_reports_it(make_cluster: MakeCluster) -> None:
+    node = make_cluster({"dc1": [1]})["node1"]
+    with socket.create_connection((HOST, node.port), PATIENCE_S) as connected:
+        assert_pongs(connected)
+        limits = resource.prlimit(node.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+        with socket.create_connection((HOST, node.port), PATIENCE_S) as waiting:
+            for _ in range(2):  # the second reply leaves after the turn that tried to accept
+                assert_pongs(connected)
+            resource.prlimit(node.pid, resource.RLIMIT_NOFILE, limits)
+            assert_pongs(waiting)
+    assert 'problem{kind="accept_failed"' in get(node, "/metrics").text
+
+
+def assert_pongs(connected: socket.socket) -> None:
+    connected.sendall(b"PING\r\n")
+    assert connected.recv(7) == b"+PONG\r\n"
 
 
 def test_a_port_that_is_taken_is_served_once_it_is_free(own_cluster: LocalCluster) -> None:

@@ -144,6 +144,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Raise the limit, or see who holds them:",
             "CLIENT LIST",
         ),
+        "accept_failed": Advice(
+            WARNING,
+            "{name} could not accept connections",
+            "The system had no file descriptor or memory for them, so clients and peers had to wait.",
+            "Raise ulimit -n and fs.file-max, or lower limits.clients.",
+        ),
         "scripts_stopped": Advice(
             WARNING,
             "{name} has stopped {count} script{s}",

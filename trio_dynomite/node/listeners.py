@@ -59,6 +59,7 @@ class Listeners:
         def listen(port: int, serve: Callable[[Channel, str], None]) -> Listener:
             listener = Listener(self.hub, own.host, port, serve, limits.client_output, store.gate)
             listener.traffic, listener.keepalive_s = server.statistics.traffic, lambda: server.keepalive_s
+            listener.on_no_room = self._count_no_room
             return listener
 
         def add(
@@ -110,6 +111,9 @@ class Listeners:
         finally:
             for listener in [*self.clients, *self.shards]:
                 listener.close()
+
+    def _count_no_room(self) -> None:
+        self.server.statistics.failed_accepts += 1
 
     def _agree(self, accept: Accept, refusal: bytes, channel: Channel, address: str) -> None:
         """Start the TLS handshake with a client. It is served afterwards."""

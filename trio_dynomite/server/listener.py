@@ -49,6 +49,8 @@ class Listener:
     traffic: Traffic = field(factory=Traffic, kw_only=True)
     keepalive_s: Callable[[], int] = field(kw_only=True, default=lambda: 0)
     """After how many seconds of silence the system asks whether the other side is there; 0: never."""
+    on_no_room: Callable[[], None] = field(kw_only=True, default=lambda: None)
+    """Called when a connection must wait, because the system has no descriptor or memory for it."""
     fd: int = -1
     _keeps_s: int = -1
     """The `keepalive_s` that the socket passes on to connections, if it does."""
@@ -96,10 +98,11 @@ class Listener:
             except BlockingIOError:
                 return
             except OSError as error:
-                # Out of descriptors: those that wait stay in the backlog until one is free.
-                if error.errno in _NO_ROOM or error.errno == errno.ECONNABORTED:
-                    return
-                raise
+                if error.errno in _NO_ROOM:  # it stays in the backlog until there is room
+                    self.on_no_room()
+                elif error.errno != errno.ECONNABORTED:
+                    raise
+                return
             self._serve(sock, endpoint(address))
 
     def _serve(self, sock: socket.socket, address: str) -> None:

@@ -110,6 +110,7 @@ def incident_totals(server: Server) -> dict[str, int]:
         "name_conflicts": engine.roster.gossip_view.name_conflicts,
         "flush_failed": statistics.failed_flushes,
         "clients_refused": statistics.rejected,
+        "accept_failed": statistics.failed_accepts,
         "clients_cut_off": statistics.cut_off + statistics.too_much_input,
         "scripts_stopped": server.scripts.stopped,
         "internal_errors": engine.counters.internal_errors,

@@ -38,6 +38,8 @@ class Statistics:
     """Clients that were disconnected for more unfinished input than `limits.client_input`."""
     cut_off: int = 0
     """Clients that were disconnected because they left too much unread."""
+    failed_accepts: int = 0
+    """Attempts to accept a connection for which the system had no room."""
     failed_flushes: int = 0
     """Delayed flushes of memcached's clients, who were told OK."""
     protocol_errors: int = 0
