@@ -17,6 +17,8 @@ from math import inf
 
 from attrs import define
 
+from trio_dynomite.errors import ProtocolError
+from trio_dynomite.storage.redis.layout import NOTES
 from trio_dynomite.storage.servers.handshake import packed
 from trio_dynomite.storage.usage import NO_EVICTION
 
@@ -47,6 +49,8 @@ class Room:
     """The limit and policy of a managed server that is not told this limit, so that it never evicts."""
     on_measured: Callable[[], None] = lambda: None
     on_lost: Callable[[], None] = lambda: None
+    witness: bytes = b""
+    """The name of a note that the server has confirmed."""
     used: int = 0
     counted: int = 0
     """The part of it that counts for eviction."""
@@ -147,6 +151,16 @@ class Room:
             self.evicted, self._is_known = int(found[1]), True
         if self.lost:
             self.on_lost()
+
+    def witness_request(self) -> bytes | None:
+        """Return the request for whether the witness is still there, unless the server may evict it."""
+        may_be_evicted = self.evicts and self.managed is None and not self.only_volatile
+        return packed("HEXISTS", NOTES, self.witness) if self.witness and not may_be_evicted else None
+
+    def check_witness(self, reply: bytes) -> None:
+        """Raise ProtocolError if the witness is gone. An error reply means nothing."""
+        if reply == b":0\r\n":
+            raise ProtocolError("another program has flushed or swapped the server's database")
 
     def received(self, reply: bytes) -> None:
         """Take the reply. An error means nothing, since the user may not be allowed to call INFO."""

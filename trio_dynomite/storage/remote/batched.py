@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 
 from attrs import define, field
@@ -51,6 +51,8 @@ class BatchedStore(RemoteStore):
             read = partial(self.driver.strings_in, keys)
             if (check := self._evictions_request()) is not None:
                 request, count, read = request + check, count + 1, partial(self._checked_strings, keys)
+            if self.room is not None and (check := self.room.witness_request()) is not None:
+                request, count, read = request + check, count + 1, partial(self._unless_flushed, read)
             self.connection.send_all(request, count, self._reader(read, partial(self._found_strings, keys)))
 
     def _evictions_request(self) -> bytes | None:
@@ -61,6 +63,14 @@ class BatchedStore(RemoteStore):
         assert self.room is not None
         self.room.note_evictions(replies[-1])
         return self.driver.strings_in(keys, replies[:-1])
+
+    def _unless_flushed(
+        self, read: Callable[[list[Reply]], dict[bytes, Record | None]], replies: list[Reply]
+    ) -> dict[bytes, Record | None]:
+        """A primary that took flushed keys for absent would overwrite them on all replicas."""
+        assert self.room is not None
+        self.room.check_witness(replies[-1])
+        return read(replies[:-1])
 
     def _found(self, key: bytes, found: Entry) -> None:
         """As in `RemoteStore`. The server may have evicted a part since the key was read as a string."""

@@ -143,6 +143,8 @@ class Room(Protocol):
     """Whether deleted keys still take some of it."""
     on_lost: Callable[[], None]
     """Called when the server has evicted keys by itself."""
+    witness: bytes
+    """The name of a note that the server has confirmed, and that only a flush removes; b"" if none."""
 
     @property
     def step(self) -> float:
@@ -172,6 +174,12 @@ class Room(Protocol):
 
     def note_evictions(self, reply: Reply) -> None:
         """Take the reply."""
+
+    def witness_request(self) -> bytes | None:
+        """Return the request for whether the witness is still there, if that tells anything."""
+
+    def check_witness(self, reply: Reply) -> None:
+        """Take the reply. Raises ProtocolError if another program has flushed the server."""
 
     def figures(self) -> dict[str, object]:
         """Return the fields for INFO."""

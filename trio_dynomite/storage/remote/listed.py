@@ -19,7 +19,7 @@ from trio_dynomite.data.stamp import milliseconds, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
 from trio_dynomite.storage.remote.batched import BatchedStore
-from trio_dynomite.storage.remote.cache import Entry
+from trio_dynomite.storage.remote.cache import Commit, Entry
 from trio_dynomite.storage.remote.calendar import ServerCalendar
 from trio_dynomite.storage.remote.driver import Head, Reply, Was
 from trio_dynomite.storage.remote.slots import NO_KEYS, ListedSlot, Look, counted_as
@@ -104,8 +104,12 @@ class ListedStore(BatchedStore):
         self.libraries = notes.get(_LIBRARIES, b"")
         self.may_lack_writes |= notes.get(_SERVER_RUN, self.server_run) != self.server_run
         self.unsettled = partial(bytes, notes.get(_UNSETTLED, b""))
+        if self.identity and self.room is not None:
+            self.room.witness = _IDENTITY
+        # Cutoffs that were written after another program's flush would make the lost keys look deleted.
+        was_flushed = self.may_lack_writes and not self.identity
         for name, value in notes.items():
-            if name[:1] == _CUTOFF:
+            if name[:1] == _CUTOFF and not was_flushed:
                 Store.set_cutoff(self, int.from_bytes(name[1:]), unpack(value))
             elif name[:1] == _FLOOR:
                 for slot in range(int.from_bytes(name[1:3]), int.from_bytes(name[3:]) + 1):
@@ -385,6 +389,11 @@ class ListedStore(BatchedStore):
         super().keep_identity(identity)
         self._notes[_IDENTITY] = identity
         self._notes[_SERVER_RUN] = self.server_run  # not before the identity, which says if data is behind
+
+    def _written(self, about: bytes, commits: list[Commit]) -> None:
+        if about == _IDENTITY and self.room is not None:
+            self.room.witness = about
+        super()._written(about, commits)
 
     def keep_partitioner(self) -> None:
         """As in `Store`. Not before: a start with a wrong setting must not mark an older version's data."""

@@ -355,6 +355,8 @@ class RemoteStore(Store):
         """Check now and then how much room the server has, and whether it accepts what it refused."""
         if self.room is not None and (request := self.room.request(now_s)) is not None:
             self.ask(request, self.room.received, lambda _: None)
+            if (request := self.room.witness_request()) is not None:
+                self.ask(request, self.room.check_witness, lambda _: None)
         self._judge()
         trial = self.unwritten.to_try(now_s)
         if trial is None:
