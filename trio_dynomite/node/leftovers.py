@@ -36,6 +36,12 @@ def directory_engine(settings: Settings) -> str:
     return EXTERNAL if is_external and not is_cache(settings) else settings.storage.engine
 
 
+def place_of(settings: Settings) -> str:
+    """Where the node's data is, if in an external Redis; otherwise ""."""
+    redis = settings.redis
+    return f"database {redis.database} of {redis.address}" if directory_engine(settings) == EXTERNAL else ""
+
+
 def uses_files(settings: Settings) -> bool:
     """Whether the engine's files are not turned off."""
     if settings.storage.engine == kinds.REDIS:
@@ -52,6 +58,10 @@ def leftovers_of(settings: Settings, name: str) -> Leftovers:
         text = f"{path} belongs to a node whose data is in an external Redis"
         setting = "redis.address" if engine == kinds.REDIS else "storage.engine"
         return Leftovers(text, setting, are_newer=True, need_replica=True)
+    if is_checked and last and last.place not in ("", place_of(settings)):
+        # It may be the same server, or have the same data. Then the node lacks no range, and waits for none.
+        text = f"its data was in {last.place}, but the settings name {place_of(settings)}"
+        return Leftovers(text, "redis.address", are_newer=False, need_replica=False)
     text = other_data(path, engine, uses_files=uses_files(settings)) if is_checked else ""
     has_own = has_data(path, engine) and uses_files(settings)
     are_newer = bool(text and last and last.engine != engine and has_data(path, last.engine))

@@ -29,7 +29,14 @@ from trio_dynomite.native import compiled
 from trio_dynomite.network.hub.clock import wall_ms
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.events import log_event
-from trio_dynomite.node.leftovers import check_leftovers, directory_engine, is_cache, leftovers_of, uses_files
+from trio_dynomite.node.leftovers import (
+    check_leftovers,
+    directory_engine,
+    is_cache,
+    leftovers_of,
+    place_of,
+    uses_files,
+)
 from trio_dynomite.storage import last_run
 from trio_dynomite.storage.files import free_bytes
 from trio_dynomite.storage.folder import EXTERNAL, read_damage, write_damage
@@ -92,7 +99,7 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool) -> None:
         # Otherwise it is killed with its node, and while the disk syncs, it replies before it writes.
         # The store notices the restart of an external server by itself.
         state = last_run.COMPLETE
-    last_run.update_last_run(path, engine, state)
+    last_run.update_last_run(path, engine, state, place_of(settings))
 
 
 def _use_one_arena() -> None:

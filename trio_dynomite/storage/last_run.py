@@ -1,6 +1,7 @@
 """A note in a node's directory on how its last run ended, so that the next knows whether writes are missing.
 
-The file has one line: the engine, the state, and for a running node the id of the machine's boot.
+The first line has the engine, the state, and for a running node the id of the machine's boot. With an
+external Redis, a second line has its address and database.
 """
 
 from __future__ import annotations
@@ -8,7 +9,7 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
-from attrs import frozen
+from attrs import field, frozen
 
 from trio_dynomite.storage.files import write_whole
 
@@ -29,6 +30,8 @@ class LastRun:
     engine: str
     state: str
     boot: str = ""
+    place: str = field(default="", kw_only=True)
+    """Where the data is, if not in the directory."""
 
     def may_lack_writes(self, engine: str, boot: str) -> bool:
         """Whether the files of `engine` may lack writes of this run, now that the machine is in `boot`."""
@@ -47,24 +50,25 @@ def boot_id() -> str:
 def read_last_run(folder: Path) -> LastRun | None:
     """Read the note. Return None if there is none, as in the directories of older versions."""
     try:
-        return LastRun(*(folder / LAST_RUN).read_text().split())
+        first, _, place = (folder / LAST_RUN).read_text("utf-8").partition("\n")
+        return LastRun(*first.split(), place=place.strip())
     except (FileNotFoundError, NotADirectoryError):
         return None
     except (OSError, TypeError, ValueError):
         return LastRun("", BEHIND)
 
 
-def write_last_run(folder: Path, engine: str, state: str) -> None:
+def write_last_run(folder: Path, engine: str, state: str, place: str = "") -> None:
     """Write the note. Raises OSError."""
     boot = boot_id() if state == WRITTEN else ""
-    write_whole(folder / LAST_RUN, [f"{engine} {state} {boot}".strip().encode() + b"\n"])
+    write_whole(folder / LAST_RUN, [f"{engine} {state} {boot}\n{place}".strip().encode() + b"\n"])
 
 
-def update_last_run(folder: Path, engine: str, state: str) -> None:
+def update_last_run(folder: Path, engine: str, state: str, place: str) -> None:
     """Write the note if the directory exists. On a full disk, empty it: that needs no room, and means
     BEHIND."""
     try:
-        write_last_run(folder, engine, state)
+        write_last_run(folder, engine, state, place)
     except OSError:
         with suppress(OSError):
             (folder / LAST_RUN).write_bytes(b"")

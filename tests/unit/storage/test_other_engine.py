@@ -89,6 +89,24 @@ def test_a_node_remembers_that_its_data_is_in_an_external_redis(tmp_path: Path, 
     assert store.is_superseded
 
 
+@pytest.mark.parametrize(("database", "port"), [(1, 6379), (0, 6380)])
+def test_a_node_remembers_in_which_external_redis_its_data_is(
+    tmp_path: Path, database: int, port: int
+) -> None:
+    before = external(with_storage(1, Storage(path=str(tmp_path))))
+    redis = evolve(before.redis, database=database, address=Endpoint(host="127.0.0.1", port=port))
+    after = evolve(before, redis=redis)
+    note_run(before, NODE, has_stopped=True)
+
+    store = store_maker(after, NODE)(SLOTS)
+
+    assert "was in database 0 of 127.0.0.1:6379" in store.other_data
+    assert not store.is_superseded, "the data may have moved, too"
+    assert not store_maker(before, NODE)(SLOTS).other_data
+    note_run(after, NODE, has_stopped=False)
+    assert not store_maker(after, NODE)(SLOTS).other_data
+
+
 def test_snapshot_is_behind_after_a_run_without_snapshots(tmp_path: Path) -> None:
     settings = with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))
     (tmp_path / NODE).mkdir()
