@@ -221,6 +221,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Raise the limit, add nodes, or let old keys be evicted:",
             "CONFIG SET maxmemory-policy allkeys-lru",
         ),
+        "server_nearly_full": Advice(
+            WARNING,
+            "The storage server of {name} is nearly full",
+            "It takes {share} of its maxmemory; beyond 15/16, writes are refused.",
+            "Delete keys, add nodes, or raise redis.memory or an external server's maxmemory.",
+        ),
         "out_of_memory": Advice(
             WARNING,
             "{name} has refused {count} write{s} for lack of memory",

@@ -174,6 +174,8 @@ class Store(Listing):
     """Why writes should be refused now."""
     shortage: str | None = None
     """Why writes that need memory should be refused now."""
+    server_fullness: float = 0.0
+    """The used part of a storage server's memory limit; 0 if keys are evicted."""
     is_congested: bool = False
     """Whether writes should wait now (`when_writable`), since storage does not keep up."""
     _writers: list[Callable[[], None]] = field(factory=list, init=False)

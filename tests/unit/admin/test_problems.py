@@ -187,6 +187,7 @@ TROUBLES = [
     (Trouble("certificate_expires", NOW, figure=1.5), "critical", "A certificate of a1 expires in 1 day"),
     (Trouble("certificate_expires", NOW, figure=-2), "critical", "A certificate of a1 has expired"),
     (Trouble("memory_nearly_full", NOW - 60, figure=0.93), "warning", "The memory of a1 is nearly full"),
+    (Trouble("server_nearly_full", NOW, figure=0.91), "warning", "The storage server of a1 is nearly full"),
     (Trouble("requests_fail", NOW - 60, figure=0.004), "warning", "Requests fail on a1"),
 ]
 

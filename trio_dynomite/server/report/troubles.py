@@ -171,6 +171,8 @@ def _of_storage(engine: Engine) -> Iterator[Trouble]:
         yield Trouble("memory_full", reason="its keys exceed limits.max_memory, and none can be evicted")
     elif eviction.policy == NO_EVICTION and 0 < FULL_RATIO * eviction.limit <= eviction.used:
         yield Trouble("memory_nearly_full", figure=eviction.used / eviction.limit)
+    elif store.server_fullness >= FULL_RATIO:
+        yield Trouble("server_nearly_full", figure=store.server_fullness)
 
 
 def _of_copies(server: Server) -> Iterator[Trouble]:

@@ -116,6 +116,11 @@ class Room:
         """The bytes that may be written between two measurements."""
         return self.limit / _WRITTEN if self.evicts else inf
 
+    @property
+    def fullness(self) -> float:
+        """The used part of the limit; 0 without one, or if keys are evicted."""
+        return self.used / self.limit if self.limit and not self.evicts else 0.0
+
     def wrote(self, size: int) -> bytes | None:
         """Count a write. Return the request for the server's memory if much was written."""
         self._written += size

@@ -150,6 +150,10 @@ class Room(Protocol):
     def step(self) -> float:
         """The bytes that may be written between two measurements."""
 
+    @property
+    def fullness(self) -> float:
+        """The used part of the memory limit; 0 without one, or if keys are evicted."""
+
     def wrote(self, size: int) -> bytes | None:
         """Count a write. Return the request that asks for the room, if much was written."""
 

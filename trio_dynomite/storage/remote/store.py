@@ -370,6 +370,7 @@ class RemoteStore(Store):
         """Update the reason for refusing writes."""
         if self.room is not None:
             self.failure, self.shortage = self.room.failure, self.room.shortage
+            self.server_fullness = self.room.fullness
         if self.unwritten.why is not None:
             self.failure = f"its storage server says: {self.unwritten.why}"
         elif self.room is None:

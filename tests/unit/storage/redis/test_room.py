@@ -79,3 +79,8 @@ def test_the_disk_is_looked_at() -> None:
     room.request(1.0)
     assert room.failure is not None
     assert "49 bytes are free" in room.failure
+
+
+def test_only_a_server_without_eviction_gets_full() -> None:
+    assert Room(used=91, limit=100).fullness == 0.91
+    assert Room(used=91, limit=100, policy="allkeys-lru").fullness == Room(used=91).fullness == 0
