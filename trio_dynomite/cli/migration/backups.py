@@ -15,7 +15,7 @@ from random import Random
 from typing import Any
 
 import msgspec
-from attrs import frozen
+from attrs import evolve, frozen
 
 from trio_dynomite.cli.migration.entries import Entry, Item, Library
 from trio_dynomite.commands.dump.dump import payload_of
@@ -52,6 +52,8 @@ class _Backup:
     slots: set[int] | None
     """The slots that it has completely; None: an older version has made it, which stored no ring."""
     ring: View | None
+    is_apart: bool = False
+    """Its node had not met the cluster of the other backups. It may have been wiped."""
 
     def has(self, slot: int) -> bool:
         return self.slots is None or slot in self.slots
@@ -64,6 +66,8 @@ class _Backup:
         """Its cutoff, or 0 if that may be of a part of the slot, and nothing says of which one.
 
         Without a ring, only records on both sides show that the node's range does not end in the slot."""
+        if self.is_apart:  # decided without the others, whose keys it may never have had
+            return 0
         if self.slots is not None or self.fingerprint.startswith("slots/"):
             return self.store.cutoffs[slot]
         is_inside = all([len(self.store.records[(slot + step) % SLOTS]) for step in (-1, 1)])
@@ -85,7 +89,7 @@ def merged(paths: list[Path], now_ms: int, warn: Callable[[str], object]) -> Ite
     """The items of some backups, which are not changed. Raises MigrationError if they are not those of one
     whole cluster."""
     with ExitStack() as stack:
-        backups = [_opened(path, stack) for path in paths]
+        backups = _with_apart([_opened(path, stack) for path in paths])
         _check(backups, warn)
         yield _items(backups, now_ms)
 
@@ -106,6 +110,14 @@ def _opened(path: Path, stack: ExitStack) -> _Backup:
     return _Backup(path, store, fingerprint, identity, _held(ring, holdings["owner"]), ring)
 
 
+def _with_apart(backups: list[_Backup]) -> list[_Backup]:
+    if not any([one.identity.get("founders") for one in backups]):
+        return backups
+    return [
+        evolve(one, is_apart=one.ring is not None and not one.identity.get("founders")) for one in backups
+    ]
+
+
 def _held(ring: View, owner: str) -> set[int]:
     parts = [part for part in ring.ranges if owner in part.placement.all]
     slot_of = ring.partitioner.slot_of_position
@@ -120,6 +132,8 @@ def _check(backups: list[_Backup], warn: Callable[[str], object]) -> None:
             raise MigrationError(f"{first.path} and {other.path} are backups of different clusters")
         if other.slots is None:
             warn(f"{other.path} does not say which slots it has: make sure that a whole rack is there")
+        elif other.is_apart:
+            warn(f"{other.path} is of a node that had not met the others: it may lack keys of its slots")
     if missing := [slot for slot in range(SLOTS) if not _is_covered(backups, slot)]:
         raise MigrationError(
             f"no backup has slot {missing[0]}, or {len(missing) - 1} others: name a directory with the"

@@ -96,6 +96,23 @@ def test_backups_of_two_clusters_are_refused(tmp_path: Path) -> None:
         read(tmp_path)
 
 
+def test_cutoff_of_a_wiped_node_that_ran_alone_removes_no_key(tmp_path: Path) -> None:
+    def identify(name: str, *founders: int) -> Callable[[StoreKeyspace], None]:
+        holdings = {"owner": name, "ring": [encode_member(Member.of(node(name, 16383), 0))]}
+        return lambda ks: ks.store.keep_identity(
+            msgspec.msgpack.encode({"founders": founders, "holdings": holdings})
+        )
+
+    def collect(ks: StoreKeyspace) -> None:
+        ks.put(b"{key}alone", b"v")
+        raise_cutoff(ks.store, redis_slot(b"key"), ks.clock.next())
+
+    back_up(tmp_path / "kept", lambda ks: ks.put(b"key", b"v"), identify("kept", 1))
+    back_up(tmp_path / "wiped", identify("wiped"), collect)
+
+    assert read(tmp_path) == {(0, b"key"): b"v", (0, b"{key}alone"): b"v"}
+
+
 def test_each_part_of_a_divided_slot_has_the_cutoff_of_its_owner(tmp_path: Path) -> None:
     ring, tokens = make("murmur", ""), {"low": TOKEN, "high": FAR}
     members = [encode_member(Member.of(node(name, token), 0)) for name, token in tokens.items()]
