@@ -145,6 +145,40 @@ def test_wiped_node_is_no_quorum_while_its_seeds_are_stopped() -> None:
     assert_whole(simulation)
 
 
+@pytest.mark.parametrize("alone_s", [5.0, 0.0])
+def test_node_that_joins_a_wiped_one_removes_no_stopped_owner(alone_s: float) -> None:
+    simulation = on_disks()
+    stop_around_writes(simulation)
+    simulation.nodes["a"].disk = None
+    simulation.add(evolve(a_node("d", "rack-a"), joins=True), seeds=list("abc"))
+    simulation.give_disks()
+    start(simulation, "a", alone_s)
+    start(simulation, "d", 10.0)
+    if alone_s:
+        assert simulation.ask("a", Level.DC_QUORUM, b"GET", KEYS[0]).startswith(b"-NOREPLICAS")
+        assert simulation.nodes["a"].engine.roster.members.plans.plan is None
+
+    start(simulation, "bc", 20.0)
+
+    assert_whole(simulation)
+    assert all(node.tokens for node in simulation.nodes["a"].engine.table.view.nodes.values())
+
+
+def test_backup_that_knows_no_other_node_is_no_quorum_while_its_seeds_are_stopped() -> None:
+    simulation = on_disks(seeds="a", names="a")
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"old", b"v") == OK
+    simulation.crash("a")
+    node = simulation.nodes["a"]
+    assert node.disk is not None
+    node.disk.restore(node.disk.back_up())
+    node.seeds = ["a", "b"]
+
+    for _ in range(2):
+        start(simulation, "a", 5.0)
+        assert b"cluster.seeds" in simulation.ask("a", Level.DC_QUORUM, b"GET", b"k")
+        simulation.crash("a")
+
+
 @pytest.mark.parametrize("remedy", ["a seed starts", "the seeds are deleted", "the loss is accepted"])
 def test_first_node_of_a_new_cluster_gets_its_quorum(remedy: str) -> None:
     simulation = on_disks(names="a")

@@ -77,6 +77,8 @@ class Plan(msgspec.Struct, array_like=True, frozen=True):
     """New racks that wait for more nodes before they copy."""
     forgotten: tuple[tuple[str, int], ...] = ()
     """The members that this version forgets, with their incarnations."""
+    may_lack_owners: bool = False
+    """It was begun by nodes that may have been wiped. Owners that it lacks were not removed."""
 
     @classmethod
     def of(cls, nodes: Iterable[Node], origin: int, *, spreads: bool) -> Plan:

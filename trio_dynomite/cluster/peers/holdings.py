@@ -77,7 +77,7 @@ class Holdings:
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     is_guess: bool = False
-    """The node has begun `ring` alone, and no seed has answered since. It may be a wiped member."""
+    """The node has begun `ring` alone, and no seed has answered since. It may be wiped or restored."""
     is_behind: bool = False
     """The node may lack writes that it has acknowledged in an earlier run."""
     has_caught_up: bool = False

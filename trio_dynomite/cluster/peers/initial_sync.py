@@ -50,9 +50,9 @@ def _finish(roster: Roster) -> None:
     roster.replica.regained.clear()
     roster.holdings.waits_for = ""
     missing = roster.holdings.missing(roster.own.view)
-    if roster.holdings.ring is None:
+    if roster.holdings.ring is None or roster.holdings.is_behind:  # a backup may be older than the others
         # Its seeds are taken to be like this node: if they are stopped, only a disk keeps their data.
-        roster.holdings.is_guess = roster.identity.is_durable and roster.members.may_lack_others
+        roster.holdings.is_guess |= roster.identity.is_durable and roster.members.may_lack_others
     roster.holdings.complete(roster.own.view)
     check_quorums(roster)
     roster.identity.keep()
@@ -68,7 +68,7 @@ def _finish(roster: Roster) -> None:
 def check_quorums(roster: Roster) -> None:
     """Decide whether this node counts for quorums, and report a change to its peers."""
     own, holdings = roster.own, roster.holdings
-    if holdings.is_guess and (roster.settings.accepts_loss or not roster.members.may_lack_others):
+    if holdings.is_guess and (roster.settings.accepts_loss or not roster.members.may_lack_owners):
         holdings.is_guess = False
         roster.identity.keep()
     reason, is_catching_up = roster.members.no_quorum, False

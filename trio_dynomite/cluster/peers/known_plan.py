@@ -50,6 +50,7 @@ class KnownPlan:
         if before is None:
             owners = {name for name, node in last_ring.items() if node.tokens}
             was_in = self.me in owners and any([share.name in owners for share in plan.shares])
+            was_in &= not plan.may_lack_owners
         else:
             was_in = before.origin == plan.origin and (self.has_left or before.share(self.me) is not None)
         self.has_left = was_in and plan.share(self.me) is None

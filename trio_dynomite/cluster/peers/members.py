@@ -47,8 +47,8 @@ UNKNOWN_CLUSTER = (
     " start this node once without cluster.seeds if there are none"
 )
 UNANSWERED_SEEDS = (
-    "needs the other nodes of cluster.seeds, which may have data that this new or wiped node lacks: start one"
-    " of them, or delete them from cluster.seeds"
+    "needs the other nodes of cluster.seeds, which may have data that this new, wiped or restored node lacks:"
+    " start one of them, or delete them from cluster.seeds"
 )
 Address = tuple[str, int]
 """Host and peer port."""
@@ -86,6 +86,8 @@ class Members:
     """Called with a peer that has left the cluster."""
     has_nobody: bool = False
     """All known addresses were connected at the last check."""
+    has_unmet_seeds: bool = False
+    """At that check, a seed was at no member's address."""
     silent: Collection[Address | str] = ()
     """Seeds that did not answer the last question, and SOURCE if their list could not be read."""
     _has_begun: bool = False
@@ -352,6 +354,13 @@ class Members:
         if not self.is_open or len(self.known) > 1:
             return False
         return not self.has_nobody or (self._lacks_members and bool(self.roster.identity.founders))
+
+    @property
+    def may_lack_owners(self) -> bool:
+        """Like `may_lack_others`, also if it has met nodes that own nothing: they may know no more."""
+        owners = {node.name for node in self.roster.own.view.nodes.values() if node.tokens}
+        is_only_owner = owners == {self.own.name} and self.plans.plan is None
+        return self.may_lack_others or (is_only_owner and self.has_unmet_seeds)
 
     @property
     def no_quorum(self) -> str | None:
@@ -671,6 +680,7 @@ class Members:
         away = [(peer.node.host, peer.node.peer_port) for peer in peers if not peer.is_up]
         found = [address for address in dict.fromkeys([*seeds, *self.met, *away]) if address not in known]
         self.has_nobody = not found
+        self.has_unmet_seeds = not set(away).issuperset(found)
         self._refusals = {one: self._refusals[one] for one in found if one in self._refusals}
         return found
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 from msgspec.structs import replace
 
+from trio_dynomite.cluster.peers.members import UNANSWERED_SEEDS
 from trio_dynomite.coordinator.moves.voting import Voting, call_member
 from trio_dynomite.protocol.calls import AskProgress, Progress
 from trio_dynomite.topology.changes import PlanError, forget
@@ -76,6 +77,8 @@ class Proposals:
         if plans.plan is not None:
             return plans.plan
         plan = Plan.of(roster.own.view.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads)
+        is_unsure = roster.members.has_unmet_seeds or len(plan.shares) == 1  # it may be its own only seed
+        plan = replace(plan, may_lack_owners=is_unsure and not roster.identity.founders)
         return plan.with_shares([replace(one, weight=self.weights.get(one.name, 1)) for one in plan.shares])
 
     def updated(self, base: Plan) -> Plan:
@@ -141,6 +144,8 @@ class Proposals:
             self._attempt(proposal)
         elif not proposal.adopts and any([one.has_tokens and not one.version for one in answers.values()]):
             self._end(HAS_TOKENS)
+        elif unsure := sorted([name for name, one in answers.items() if UNANSWERED_SEEDS in one.obstacle]):
+            self._failed(proposal, f"the first plan waits for {unsure[0]}, which {UNANSWERED_SEEDS}")
         elif missing := sorted(set(owners) - agreeing - excused):
             self._failed(proposal, f"the first plan needs all owners: start or upgrade {', '.join(missing)}")
         elif awaited:
