@@ -375,4 +375,6 @@ def open_session(
     owner = f"{settings.cluster.name}/{name}"
     wishes = Wishes(on_up=service.up, on_down=service.down, steps=steps, owner=owner)
     service.connection = connection_to(settings, managed, hub, wishes)
+    if isinstance(store, ListedStore):
+        service.connection.work_s = store.work_s
     return service

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 _BUNDLE_MAX = 3
+_SMALL_BYTES = 1000
 _REFUSED = b"refused"
 _ANY = b"any"
 """In place of the version of a record from the core's table."""
@@ -134,6 +135,14 @@ class SimListingDriver(SimDriver):
     def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:
         """A request for several records."""
         return _encode([b"records", *keys]), 1
+
+    def read_small(self, key: bytes, most: int) -> bytes:
+        """As `read`."""
+        return self.read(key)
+
+    def size_in(self, reply: Any) -> int:
+        """The length of a reply that counts as large, so that its key is read again."""
+        return len(reply) if len(reply) > _SMALL_BYTES else 0
 
     def strings_in(self, keys: list[bytes], replies: Any) -> dict[bytes, Record | None]:
         """The records in a reply that have no collection."""

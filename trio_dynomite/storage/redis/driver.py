@@ -23,15 +23,13 @@ from trio_dynomite.storage.redis.layout import (
     CALENDAR,
     NOTES,
     OWN,
-    cells_at,
     get_head_start,
-    groups_at,
     heads_at,
 )
 from trio_dynomite.storage.redis.library import NAME
 from trio_dynomite.storage.redis.reads import lacks_cells, record_in, string_in
 from trio_dynomite.storage.redis.shelf import NATIVE_CELLS
-from trio_dynomite.storage.redis.writes import Held
+from trio_dynomite.storage.redis.writes import Held, keys_of
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.driver import Head, Reply
 from trio_dynomite.storage.servers.handshake import failed, packed
@@ -61,8 +59,15 @@ class RedisDriver:
 
     def read(self, key: bytes) -> bytes:
         """Return the request for a key's head and value."""
-        keys = (key, heads_at(self.slot_of(key)), cells_at(key), groups_at(key))
-        return bulk_array((b"FCALL_RO", _READ, b"4", *keys))
+        return bulk_array((b"FCALL_RO", _READ, b"4", *keys_of(key, self.slot_of(key))))
+
+    def read_small(self, key: bytes, most: int) -> bytes:
+        """Return the request for a key's head and value, or for its size if that is larger."""
+        return bulk_array((b"FCALL_RO", _READ, b"4", *keys_of(key, self.slot_of(key)), b"%d" % most))
+
+    def size_in(self, reply: Reply) -> int:
+        """Return the number in the reply, if it is one."""
+        return int(reply[1:]) if reply[:1] == b":" else 0
 
     def found(self, key: bytes, reply: Reply) -> Entry:
         """Return the record. Without a head, another program has written the key."""

@@ -86,8 +86,15 @@ local function changes(keys, args)
   return results
 end
 
-local function native(key)
-  local kind = redis.call('TYPE', key).ok
+local LENGTH = {hash = 'HLEN', set = 'SCARD', zset = 'ZCARD', list = 'LLEN', stream = 'XLEN'}
+
+-- Return the number of a collection's elements and cells; 0 where the user may not ask.
+local function size(keys, kind)
+  local elements = LENGTH[kind] and redis.pcall(LENGTH[kind], keys[1])
+  return (tonumber(elements) or 0) + (tonumber(redis.pcall('HLEN', keys[3])) or 0)
+end
+
+local function native(key, kind)
   if kind == 'hash' then
     return kind, redis.call('HGETALL', key)
   elseif kind == 'set' then
@@ -104,13 +111,18 @@ local function native(key)
 end
 
 -- Read a key: its head, its type, its value and, for collections, cells and groups. Without a head, the
--- value is followed by its expiry time.
-local function read(keys)
+-- value is followed by its expiry time. ARGV may have a size; of a larger collection, only the size is returned.
+local function read(keys, args)
   local head = redis.call('HGET', keys[2], keys[1])
   local text = redis.pcall('GET', keys[1])
   local kind, value = 'string', text
   if type(text) ~= 'string' then
-    kind, value = native(keys[1])
+    kind = redis.call('TYPE', keys[1]).ok
+    local count = args[1] and size(keys, kind)
+    if count and count > tonumber(args[1]) then
+      return count
+    end
+    kind, value = native(keys[1], kind)
   end
   if not head and value then
     return {head, kind, value, redis.call('PEXPIRETIME', keys[1])}

@@ -11,11 +11,15 @@ from trio_dynomite.data.record import Record, newest
 from trio_dynomite.protocol.frames import MISTAKES
 from trio_dynomite.storage.remote.cache import Commit, Entry
 from trio_dynomite.storage.remote.driver import Bundle, Change, FullError, ListingDriver, Reply, Was
-from trio_dynomite.storage.remote.store import RemoteStore, cut
+from trio_dynomite.storage.remote.store import Read, RemoteStore, cut
 from trio_dynomite.storage.servers.pipe import LOST
 
 UNANSWERED_MAX = 16 << 20
 """With more bytes of unanswered writes, writers wait: the node keeps several copies of them."""
+_LONG = 20_000
+"""A request for more elements or keys may keep the server silent."""
+_ELEMENT_S = 1e-5
+"""The time that a server gets for each of them: about ten times what it needs."""
 
 
 @define(eq=False)
@@ -41,6 +45,24 @@ class BatchedStore(RemoteStore):
     _unanswered: int = 0
     """Bytes of the parcels that are on their way."""
     _is_paused: bool = False
+    _long_work: int = 0
+    """The elements of the long requests that are on their way."""
+
+    def work_s(self) -> float:
+        """Return how long the server may be silent because of this store's requests."""
+        return self._long_work * _ELEMENT_S
+
+    def _taking(self, elements: int, then: Callable[[Read], None]) -> Callable[[Read], None]:
+        """Count a request's elements until the function that is returned passes its result to `then`."""
+        if elements <= _LONG:
+            return then
+        self._long_work += elements
+
+        def ended(result: Read) -> None:
+            self._long_work -= elements
+            then(result)
+
+        return ended
 
     # Fetching
 
@@ -71,6 +93,18 @@ class BatchedStore(RemoteStore):
         assert self.room is not None
         self.room.check_witness(replies[-1])
         return read(replies[:-1])
+
+    def _read(self, key: bytes) -> None:
+        """Learn the size of a large collection first. Otherwise, the server would seem to hang."""
+        found = self._reader(partial(self.driver.found, key), partial(self._found, key))
+
+        def replied(reply: Reply) -> None:
+            if reply is not LOST and (size := self.driver.size_in(reply)):
+                self.connection.send(self.driver.read(key), self._taking(size, found))
+            else:
+                found(reply)
+
+        self.connection.send(self.driver.read_small(key, _LONG), replied)
 
     def _found(self, key: bytes, found: Entry) -> None:
         """As in `RemoteStore`. The server may have evicted a part since the key was read as a string."""
@@ -128,7 +162,10 @@ class BatchedStore(RemoteStore):
             request, count = parcel.bundle.request()
             self._unanswered += len(request)
             self.is_congested |= self._unanswered > self._unanswered_max
-            self.connection.send_all(request, count, partial(self._replied, parcel, len(request)))
+            # Each argument has two line ends, and at least six bytes.
+            arguments = request.count(b"\r\n") // 2 if len(request) > 6 * _LONG else 0
+            replied = self._taking(arguments, partial(self._replied, parcel, len(request)))
+            self.connection.send_all(request, count, replied)
             if self.room is not None and (measure := self.room.wrote(len(request))) is not None:
                 self.ask(measure, self.room.received, lambda _: None)
 

@@ -238,6 +238,12 @@ class ListingDriver(CalendarDriver, Protocol):
     def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:
         """Return a request for some keys that is cheaper than `read`, and its number of replies."""
 
+    def read_small(self, key: bytes, most: int) -> bytes:
+        """Like `read`. For a collection with more elements, the reply has only their number."""
+
+    def size_in(self, reply: Reply) -> int:
+        """Return that number; 0 if the reply is one for `found`."""
+
     def strings_in(self, keys: list[bytes], replies: Any) -> dict[bytes, Record | None]:
         """Return the records of those keys that are a string, a tombstone or unknown, as this node has left
         them. Raises ProtocolError."""

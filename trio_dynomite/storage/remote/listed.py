@@ -231,7 +231,8 @@ class ListedStore(BatchedStore):
             return
         self._waiting[slot] = [look]
         self.records[slot].changes, self._has_listed = {}, True
-        self.ask(self.driver.heads(slot), self.driver.listed, partial(self._listed, slot))
+        listed = self._taking(self.records[slot].size, partial(self._listed, slot))
+        self.ask(self.driver.heads(slot), self.driver.listed, listed)
 
     def _note_unsent(self) -> None:
         """Add to the listings that were just requested what reaches the server after them."""
@@ -445,7 +446,7 @@ class ListedStore(BatchedStore):
         for key in flushed:
             self.expiry_index.discard(key)
         if not records.heads:
-            self._wipe(slot)
+            self._wipe(slot, len(flushed))
             self._recount(slot)
             return
         for key in flushed:
@@ -457,10 +458,11 @@ class ListedStore(BatchedStore):
             self.cache.changed(key, entry)
         self.look([slot], lambda: self._rewrite(slot), is_full=True)
 
-    def _wipe(self, slot: int) -> None:
+    def _wipe(self, slot: int, count: int) -> None:
         self._unwiped[slot] = None
         wiped = partial(self._unwiped.pop, slot, None)
-        self.ask(self.driver.wipe(slot), self.driver.done, lambda _: wiped(), partial(self._not_wiped, slot))
+        replied = self._reader(self.driver.done, lambda _: wiped(), partial(self._not_wiped, slot))
+        self.connection.send(self.driver.wipe(slot), self._taking(count, replied))
 
     def _not_wiped(self, slot: int, why: str) -> None:
         self._unwiped[slot] = None  # an earlier wipe may have ended meanwhile

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Awaitable, Callable, Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 import trio
@@ -71,6 +72,8 @@ class Connection:
     silent_after_s: float
     """How long a server may take for a reply without sending anything."""
     output_max: int
+    work_s: Callable[[], float] = lambda: 0.0
+    """Returns how much longer it may take for the large requests that are under way."""
     advice: str = ""
     """A hint for the log if the server does not answer as expected."""
     pipe: ServerPipe | None = None
@@ -160,8 +163,9 @@ class Connection:
                 return
             if not pipe.waiting:
                 self.turn(lambda: pipe.send(self.ping, lambda reply: None))
-            elif silent >= _LOOKS:
-                self.turn(lambda: pipe.close(f"the server was silent for {self.silent_after_s:g} s"))
+            elif silent >= _LOOKS * (1 + self.work_s() / self.silent_after_s):
+                silent_s = silent * self.silent_after_s / _LOOKS
+                self.turn(partial(pipe.close, f"the server was silent for {silent_s:g} s"))
 
     async def _pause(self) -> None:
         self.wake = trio.Event()

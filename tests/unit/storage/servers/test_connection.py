@@ -160,6 +160,17 @@ async def test_silence_ends_the_connection_and_fails_waiting_requests(autojump_c
         assert server.heard[-1] == "up"
 
 
+async def test_a_server_may_be_silent_for_the_work_that_it_was_given(autojump_clock: MockClock) -> None:
+    server = Server()
+    async with kept(server) as connection:
+        await until_up(connection)
+        server.answers, connection.work_s = False, lambda: 10.0
+        await trio.sleep(12)
+        assert server.heard == ["up"]
+        await trio.sleep(1)
+        assert server.heard == ["up", "down: the server was silent for 12 s"]
+
+
 @pytest.mark.parametrize("unsent", [0, 101])
 async def test_a_long_turn_of_the_node_does_not_count_against_the_server(
     autojump_clock: MockClock, unsent: int
