@@ -73,7 +73,13 @@ def values(simulation: Simulation, name: str, level: Level = Level.DC_ONE) -> se
     while reason(simulation, name):
         assert simulation.timeline.now_s < end_s, reason(simulation, name)
         simulation.run_for(0.001)
-    return {simulation.ask(name, level, b"GET", key) for key in KEYS}
+    replies, end_s = list[bytes](), simulation.timeline.now_s + 5.0
+    for key in KEYS:  # together, since each may wait for its deadline
+        simulation.call(name, level, [b"GET", key], replies.append)
+    while len(replies) < len(KEYS):
+        assert simulation.timeline.now_s < end_s, f"{name} does not answer"
+        simulation.run_for(0.002)
+    return set(replies)
 
 
 @pytest.mark.parametrize("partitioner", ["slots", "murmur"])

@@ -60,7 +60,7 @@ def test_a_part_that_was_written_is_reported(name: str) -> None:
         simulation.call(asked, QUORUM, WRITES[name], replies.append)
         simulation.run_for(after_ms / 1000)
         simulation.isolate(lost)
-        simulation.run_for(8.0)
+        simulation.run_for(4.0)
         left = kept(simulation, asked)
         if b"nothing was" in replies[0]:
             assert left == len(KEYS), f"{after_ms} ms: {replies}"
