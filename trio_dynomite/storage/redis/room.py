@@ -19,7 +19,8 @@ from attrs import define
 
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.storage.redis.layout import NOTES
-from trio_dynomite.storage.servers.handshake import packed
+from trio_dynomite.storage.remote.driver import WITNESS
+from trio_dynomite.storage.servers.handshake import failed, packed
 from trio_dynomite.storage.usage import NO_EVICTION
 
 _LOOK_EVERY_S = 0.25
@@ -34,6 +35,7 @@ _WRITTEN = 64
 _DATE_BYTES = 110
 """A member of a sorted set, without its name."""
 _MEMORY, _STATISTICS = packed("INFO", "memory", "stats"), packed("INFO", "stats")
+_REPLACED = "another program has flushed, swapped or reloaded the server's database"
 _EVICTED = re.compile(rb"\nevicted_keys:(\d+)")
 
 
@@ -49,8 +51,8 @@ class Room:
     """The limit and policy of a managed server that is not told this limit, so that it never evicts."""
     on_measured: Callable[[], None] = lambda: None
     on_lost: Callable[[], None] = lambda: None
-    witness: bytes = b""
-    """The name of a note that the server has confirmed."""
+    witness: int = 0
+    """The value of the note `WITNESS` that the server has confirmed last; 0 if none."""
     used: int = 0
     counted: int = 0
     """The part of it that counts for eviction."""
@@ -157,15 +159,30 @@ class Room:
         if self.lost:
             self.on_lost()
 
+    @property
+    def _keeps_notes(self) -> bool:
+        """Whether the server cannot evict them."""
+        return not self.evicts or self.managed is not None or self.only_volatile
+
     def witness_request(self) -> bytes | None:
-        """Return the request for whether the witness is still there, unless the server may evict it."""
-        may_be_evicted = self.evicts and self.managed is None and not self.only_volatile
-        return packed("HEXISTS", NOTES, self.witness) if self.witness and not may_be_evicted else None
+        """Return the request for the witness, unless the server may evict it."""
+        return packed("HGET", NOTES, WITNESS) if self.witness and self._keeps_notes else None
 
     def check_witness(self, reply: bytes) -> None:
-        """Raise ProtocolError if the witness is gone. An error reply means nothing."""
-        if reply == b":0\r\n":
-            raise ProtocolError("another program has flushed or swapped the server's database")
+        """Raise ProtocolError if the witness is gone or has another value. An error reply means nothing."""
+        if not failed(reply) and not reply.endswith(b"\n%d\r\n" % self.witness):
+            raise ProtocolError(_REPLACED)
+
+    def advance_request(self) -> bytes | None:
+        """Return the request that increments the witness, unless the server may evict it."""
+        return packed("HINCRBY", NOTES, WITNESS, 1) if self._keeps_notes else None
+
+    def note_advance(self, reply: bytes) -> None:
+        """Take the new value. Raises ProtocolError if it does not follow the last one."""
+        if not failed(reply):
+            before, self.witness = self.witness, int(reply[1:])
+            if before and self.witness != before + 1:
+                raise ProtocolError(_REPLACED)
 
     def received(self, reply: bytes) -> None:
         """Take the reply. An error means nothing, since the user may not be allowed to call INFO."""

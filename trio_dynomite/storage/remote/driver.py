@@ -132,6 +132,11 @@ class Outcome:
     """A request that cleans up after it."""
 
 
+WITNESS = b"W"
+"""The name of a note with a number that rises with the writes. A flushed server lacks it, and an older copy
+of the data has a lower one."""
+
+
 class Room(Protocol):
     """Whether a server has room for writes."""
 
@@ -143,8 +148,8 @@ class Room(Protocol):
     """Whether deleted keys still take some of it."""
     on_lost: Callable[[], None]
     """Called when the server has evicted keys by itself."""
-    witness: bytes
-    """The name of a note that the server has confirmed, and that only a flush removes; b"" if none."""
+    witness: int
+    """The value of the note `WITNESS` that the server has confirmed last; 0 if none."""
 
     @property
     def step(self) -> float:
@@ -180,10 +185,16 @@ class Room(Protocol):
         """Take the reply."""
 
     def witness_request(self) -> bytes | None:
-        """Return the request for whether the witness is still there, if that tells anything."""
+        """Return the request for the witness, if that tells anything."""
 
     def check_witness(self, reply: Reply) -> None:
-        """Take the reply. Raises ProtocolError if another program has flushed the server."""
+        """Take the reply. Raises ProtocolError if another program has replaced the server's data."""
+
+    def advance_request(self) -> bytes | None:
+        """Return the request that increments the witness, if that tells anything."""
+
+    def note_advance(self, reply: Reply) -> None:
+        """Take the reply. Raises ProtocolError like `check_witness`."""
 
     def figures(self) -> dict[str, object]:
         """Return the fields for INFO."""

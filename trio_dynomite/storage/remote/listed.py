@@ -19,9 +19,9 @@ from trio_dynomite.data.stamp import milliseconds, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
 from trio_dynomite.storage.remote.batched import BatchedStore
-from trio_dynomite.storage.remote.cache import Commit, Entry
+from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.calendar import ServerCalendar
-from trio_dynomite.storage.remote.driver import Head, Reply, Was
+from trio_dynomite.storage.remote.driver import WITNESS, Head, Reply, Was
 from trio_dynomite.storage.remote.slots import NO_KEYS, ListedSlot, Look, counted_as
 from trio_dynomite.storage.store import Store
 
@@ -104,8 +104,8 @@ class ListedStore(BatchedStore):
         self.libraries = notes.get(_LIBRARIES, b"")
         self.may_lack_writes |= notes.get(_SERVER_RUN, self.server_run) != self.server_run
         self.unsettled = partial(bytes, notes.get(_UNSETTLED, b""))
-        if self.identity and self.room is not None:
-            self.room.witness = _IDENTITY
+        if self.room is not None:
+            self.room.witness = int(notes.get(WITNESS, 0))
         # Cutoffs that were written after another program's flush would make the lost keys look deleted.
         was_flushed = self.may_lack_writes and not self.identity
         for name, value in notes.items():
@@ -230,6 +230,8 @@ class ListedStore(BatchedStore):
             waiting.append(look)
             return
         self._waiting[slot] = [look]
+        if not self._has_listed:  # a peer may drop the keys that a listing lacks
+            self._check_witness()
         self.records[slot].changes, self._has_listed = {}, True
         listed = self._taking(self.records[slot].size, partial(self._listed, slot))
         self.ask(self.driver.heads(slot), self.driver.listed, listed)
@@ -391,11 +393,6 @@ class ListedStore(BatchedStore):
         self._notes[_IDENTITY] = identity
         self._notes[_SERVER_RUN] = self.server_run  # not before the identity, which says if data is behind
 
-    def _written(self, about: bytes, commits: list[Commit]) -> None:
-        if about == _IDENTITY and self.room is not None:
-            self.room.witness = about
-        super()._written(about, commits)
-
     def keep_partitioner(self) -> None:
         """As in `Store`. Not before: a start with a wrong setting must not mark an older version's data."""
         self._notes[PARTITIONER] = self.partitioner
@@ -423,6 +420,8 @@ class ListedStore(BatchedStore):
         self._note_unsent()
         if self._notes:
             notes, self._notes = self._notes, {}
+            if _IDENTITY in notes:  # so every session has a witness, even one without writes
+                self._advance_witness()
             self._requests |= {name: self.driver.note(name, value) for name, value in notes.items()}
             if self.unwritten.keeps:
                 self.unwritten.subjects |= dict.fromkeys(notes)

@@ -72,6 +72,8 @@ class RemoteStore(Store):
     """The last request of each subject, such as a flush. An earlier one is never sent again."""
     _commits: deque[Commit] = field(factory=deque)
     """Commits that the server has not confirmed, in order."""
+    _witnessed: int = 0
+    """The value of `sent` when the witness was last advanced."""
 
     def __attrs_post_init__(self) -> None:
         super().__attrs_post_init__()
@@ -355,8 +357,9 @@ class RemoteStore(Store):
         """Check now and then how much room the server has, and whether it accepts what it refused."""
         if self.room is not None and (request := self.room.request(now_s)) is not None:
             self.ask(request, self.room.received, lambda _: None)
-            if (request := self.room.witness_request()) is not None:
-                self.ask(request, self.room.check_witness, lambda _: None)
+            if self.sent > self._witnessed:
+                self._advance_witness()
+            self._check_witness()
         self._judge()
         trial = self.unwritten.to_try(now_s)
         if trial is None:
@@ -365,6 +368,17 @@ class RemoteStore(Store):
             self._write(trial, [])
         else:
             self._send_all([(trial, self.unwritten.entries[trial])])
+
+    def _advance_witness(self) -> None:
+        """Make the server's data differ from all earlier copies of it."""
+        self._witnessed = self.sent
+        if self.room is not None and (request := self.room.advance_request()) is not None:
+            self.ask(request, self.room.note_advance, lambda _: None)
+
+    def _check_witness(self) -> None:
+        """End the session before any later reply, if another program has replaced the server's data."""
+        if self.room is not None and (request := self.room.witness_request()) is not None:
+            self.ask(request, self.room.check_witness, lambda _: None)
 
     def _judge(self) -> None:
         """Update the reason for refusing writes."""

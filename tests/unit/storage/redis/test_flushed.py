@@ -1,9 +1,10 @@
-"""Another program flushes the server of a running node."""
+"""Another program flushes the server of a running node, or gives it older data."""
 
 import pytest
 
 from tests.unit.storage.redis.node import RemoteNode
 from tests.unit.storage.redis.sync_connection import SyncConnection
+from trio_dynomite.storage.redis.layout import NOTES
 from trio_dynomite.storage.redis.room import Room
 from trio_dynomite.storage.remote.listed import ListedStore
 
@@ -42,6 +43,59 @@ def test_the_session_ends_before_a_key_reads_as_absent(
         wire.pump()
     wire.ask_anew("PING")
     assert served == [b"before"]
+
+
+def test_the_session_ends_before_a_slot_is_listed_as_empty(wire: SyncConnection) -> None:
+    store, served = begun(wire), list[int]()
+    store.keep_identity(b"cluster")
+    store.commit()
+    wire.pump()
+    store.records[0].size = 1
+
+    wire.ask("FLUSHDB")
+    store.look([0], lambda: served.append(0), is_full=False)
+
+    with pytest.raises(AssertionError, match="has flushed"):
+        wire.pump()
+    wire.ask_anew("PING")
+
+
+@pytest.mark.parametrize("is_idle", [False, True])
+def test_an_older_copy_ends_the_session(wire: SyncConnection, is_idle: bool) -> None:
+    store = begun(wire)
+    store.keep_identity(b"cluster")
+    store.commit()
+    wire.pump()
+    older = wire.ask("DUMP", NOTES)
+    store.sent += 1
+    store.recover(1.0)
+    wire.pump()
+
+    wire.ask("RESTORE", NOTES, 0, older, "REPLACE")
+    if is_idle:
+        store.recover(2.0)
+    else:
+        store.fetch([b"key"], lambda: None)
+
+    with pytest.raises(AssertionError, match="swapped or reloaded"):
+        wire.pump()
+    wire.ask_anew("PING")
+
+
+def test_a_new_identity_does_not_hide_a_flush(wire: SyncConnection) -> None:
+    store = begun(wire)
+    store.keep_identity(b"cluster")
+    store.commit()
+    wire.pump()
+
+    wire.ask("FLUSHDB")
+    store.keep_identity(b"cluster with news")
+    store.commit()
+    store.recover(1.0)
+
+    with pytest.raises(AssertionError, match="has flushed"):
+        wire.pump()
+    wire.ask_anew("PING")
 
 
 def test_cutoffs_from_after_the_flush_are_ignored(wire: SyncConnection) -> None:
