@@ -31,7 +31,7 @@ _EXTERNAL = 3 / 4
 ASK_AT = 9 / 8
 """The part of the target above which a node asks other primaries to evict. So it gets at least that low."""
 _WRITTEN = 64
-"""While keys may be evicted, the server is measured whenever this part of the limit was written."""
+"""The server is measured whenever this part of its limit was written."""
 _DATE_BYTES = 110
 """A member of a sorted set, without its name."""
 _MEMORY, _STATISTICS = packed("INFO", "memory", "stats"), packed("INFO", "stats")
@@ -116,7 +116,7 @@ class Room:
     @property
     def step(self) -> float:
         """The bytes that may be written between two measurements."""
-        return self.limit / _WRITTEN if self.evicts else inf
+        return self.limit / _WRITTEN if self.limit else inf
 
     @property
     def fullness(self) -> float:

@@ -161,7 +161,7 @@ class BatchedStore(RemoteStore):
             self.sent += len(parcel.entries) + len(parcel.changes)
             request, count = parcel.bundle.request()
             self._unanswered += len(request)
-            self.is_congested |= self._unanswered > self._unanswered_max
+            self.is_congested |= self._unanswered > self._unanswered_max or self._is_newly_full
             # Each argument has two line ends, and at least six bytes.
             arguments = request.count(b"\r\n") // 2 if len(request) > 6 * _LONG else 0
             replied = self._taking(arguments, partial(self._replied, parcel, len(request)))
@@ -173,6 +173,17 @@ class BatchedStore(RemoteStore):
     def _unanswered_max(self) -> float:
         return UNANSWERED_MAX if self.room is None else min(UNANSWERED_MAX, 2 * self.room.step)
 
+    @property
+    def _is_newly_full(self) -> bool:
+        """Whether the server is nearly full, and writes are not refused yet. They would use up the room for
+        deletes."""
+        return self.room is not None and self.room.shortage is not None and self.shortage is None
+
+    def recover(self, now_s: float) -> None:
+        """As in `RemoteStore`. Writers go on first: the node acts on a new shortage only after this call."""
+        self._release_writers()
+        super().recover(now_s)
+
     def pause(self, *, is_paused: bool) -> None:
         """Let writers wait until keys are evicted, or go on."""
         self._is_paused = is_paused
@@ -180,7 +191,8 @@ class BatchedStore(RemoteStore):
         self._release_writers()
 
     def _release_writers(self) -> None:
-        if self.is_congested and not self._is_paused and self._unanswered <= self._unanswered_max // 2:
+        must_wait = self._is_paused or self._is_newly_full
+        if self.is_congested and not must_wait and self._unanswered <= self._unanswered_max // 2:
             for go_on in self._end_congestion():
                 go_on()
 

@@ -111,8 +111,8 @@ def test_a_session_makes_it_from_the_heads(
     node.wire.ask("ZREM", CALENDAR, *keys)
     again = Dating(node.wire)
     again.store.room = again.calendar.room = Room()
-    replies, received = iter([memory(15_500, freeing=1), memory(used)]), Room.received
-    monkeypatch.setattr(Room, "received", lambda room, _: received(room, next(replies)))
+    replies, received = iter([memory(15_500, freeing=1)]), Room.received
+    monkeypatch.setattr(Room, "received", lambda room, _: received(room, next(replies, memory(used))))
     again.store.begin(lambda: None)
     node.wire.pump()
     assert node.wire.ask("ZCARD", CALENDAR) == min(room_for, len(keys) - IN_MEMORY)
