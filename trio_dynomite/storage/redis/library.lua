@@ -88,10 +88,13 @@ end
 
 local LENGTH = {hash = 'HLEN', set = 'SCARD', zset = 'ZCARD', list = 'LLEN', stream = 'XLEN'}
 
--- Return the number of a collection's elements and cells; 0 where the user may not ask.
+-- Return the number of a collection's elements and cells, or of its hundreds of bytes if that is larger. What the
+-- user may not ask for counts as 0.
 local function size(keys, kind)
   local elements = LENGTH[kind] and redis.pcall(LENGTH[kind], keys[1])
-  return (tonumber(elements) or 0) + (tonumber(redis.pcall('HLEN', keys[3])) or 0)
+  local count = (tonumber(elements) or 0) + (tonumber(redis.pcall('HLEN', keys[3])) or 0)
+  local bytes = tonumber(redis.pcall('MEMORY', 'USAGE', keys[1], 'SAMPLES', 100)) or 0
+  return math.max(count, math.floor(bytes / 100))
 end
 
 local function native(key, kind)

@@ -20,6 +20,8 @@ _LONG = 20_000
 """A request for more elements or keys may keep the server silent."""
 _ELEMENT_S = 1e-5
 """The time that a server gets for each of them: about ten times what it needs."""
+_ELEMENT_BYTES = 100
+"""Large values count as one element for so many bytes, as in `library.lua`."""
 
 
 @define(eq=False)
@@ -164,7 +166,8 @@ class BatchedStore(RemoteStore):
             self.is_congested |= self._unanswered > self._unanswered_max or self._is_newly_full
             # Each argument has two line ends, and at least six bytes.
             arguments = request.count(b"\r\n") // 2 if len(request) > 6 * _LONG else 0
-            replied = self._taking(arguments, partial(self._replied, parcel, len(request)))
+            elements = max(arguments, len(request) // _ELEMENT_BYTES)
+            replied = self._taking(elements, partial(self._replied, parcel, len(request)))
             self.connection.send_all(request, count, replied)
             if self.room is not None and (measure := self.room.wrote(len(request))) is not None:
                 self.ask(measure, self.room.received, lambda _: None)

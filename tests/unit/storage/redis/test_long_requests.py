@@ -15,6 +15,7 @@ FILLS = {
     "hash": [[b"HSET", b"k", *WORDS]],
     "sorted set": [[b"ZADD", b"k", *WORDS]],
     "stream": [[b"XADD", b"k", b"*", b"f", word] for word in WORDS],
+    "large values": [[b"RPUSH", b"k", *[b"x" * 50 * LONG] * 10]],
     "tombstones": [[b"SADD", b"k", *WORDS], [b"SREM", b"k", *WORDS[1:]]],
 }
 
