@@ -92,6 +92,22 @@ def test_restored_node_gets_both_keys_and_deletions(racks: list[int], is_wiped: 
     check(simulation, LOW[0], HIGH[0])
 
 
+def test_backup_from_before_its_partners_swapped_their_parts_brings_no_key_back() -> None:
+    simulation = filled([2, 2, 2])
+    backup = simulation.nodes[SECOND].disk.back_up()
+    nodes = simulation.settings.nodes
+    swapped = [evolve(node, tokens=nodes[at ^ 1].tokens) for at, node in enumerate(nodes)]
+    edit(simulation, (*swapped[:2], *nodes[2:4], *swapped[4:]))
+    restart(simulation, *simulation.nodes)
+    delete(simulation, LOW[0])
+    simulation.crash(SECOND)
+    simulation.nodes[SECOND].disk.restore(backup)
+
+    restart(simulation, SECOND)
+
+    check(simulation, LOW[0])
+
+
 @pytest.mark.parametrize("parts", [(LOW, HIGH), (HIGH, LOW)])
 @pytest.mark.parametrize("is_in_turn", [False, True])
 def test_added_node_gets_both_parts(parts: tuple[tuple[bytes, ...], ...], is_in_turn: bool) -> None:

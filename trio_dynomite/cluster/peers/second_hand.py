@@ -1,6 +1,7 @@
 """What a sync may take from a peer in a slot of which that holds another part (`topology/divided.py`)."""
 
 from collections.abc import Callable, Iterable
+from functools import partial
 
 from attrs import frozen
 
@@ -14,13 +15,11 @@ from trio_dynomite.topology.divided import holds, is_divided, is_second_hand, pa
 from trio_dynomite.topology.view import View
 
 
-def first_hand(effects: Flat, ring: View, sender: str, receiver: str) -> Flat:
-    """Return the sender's records without its copies of parts that the receiver has in `ring`."""
+def first_hand(effects: Flat, ring: View, is_copy: Callable[[bytes], bool]) -> Flat:
+    """Return a peer's records without its copies of other parts, in the slots that `ring` divides."""
     if not (slots := {slot for slot in set(effects[1::FIELDS]) if is_divided(ring, slot)}):
         return effects
-    return selected(
-        effects, lambda one: not (one[1] in slots and is_second_hand(ring, one[2], sender, receiver))
-    )
+    return selected(effects, lambda one: not (one[1] in slots and is_copy(one[2])))
 
 
 @frozen
@@ -34,6 +33,8 @@ class SecondHand:
     peer: str
     beside: set[int]
     """The slots of which the peer holds only other parts."""
+    served: View | None
+    """The present ring, if the peer had all its parts of it when the sync began."""
 
     @property
     def _ring(self) -> View | None:
@@ -42,6 +43,11 @@ class SecondHand:
         It has none with another node's data, or after the others have gone on without it."""
         holdings = self.holdings
         return holdings.ring if holdings.owner == holdings.me and not self.runs.unlisted_ms else None
+
+    def _is_copy(self, ring: View, key: bytes) -> bool:
+        """Whether the peer has a key second-hand. It may have taken that part over since `ring`."""
+        is_new_owner = holds(self.served, self.peer, ring.partitioner.position(key))
+        return not is_new_owner and is_second_hand(ring, key, self.peer, self.holdings.me)
 
     def wanted(self, effects: Flat, *, is_changing: bool) -> Flat:
         """Leave out the peer's copies of this node's parts, unless it may be their former owner."""
@@ -53,23 +59,27 @@ class SecondHand:
         # Once an edit's ranges are copied, the ring no longer shows their former owners.
         if (ring := self._ring) is None or (is_edited and self.own.has_all_data):
             return effects
-        return first_hand(effects, ring, self.peer, self.holdings.me)
+        return first_hand(effects, ring, partial(self._is_copy, ring))
 
     def covered(self, slot: int, keys: Iterable[bytes] | None) -> Iterable[bytes] | None:
         """Return the keys to which the peer's cutoff applies. None stands for all of the slot."""
         if (ring := self._ring) is None or not is_divided(ring, slot):
             return keys
         known = self.store.records[slot] if keys is None else keys
-        return [key for key in known if not is_second_hand(ring, key, self.peer, self.holdings.me)]
+        return [key for key in known if not self._is_copy(ring, key)]
 
     def has_unchecked_part(self, slot: int, was_read: Callable[[str], bool]) -> bool:
-        """Whether a part that the peer does not hold may still have deleted keys: no replica was read."""
+        """Whether a part that the peer does not hold may still have deleted keys: no replica was read.
+
+        One that has given the part up may not have counted (`lacking`)."""
         ring, me = self._ring, self.holdings.me
         if ring is None or not is_divided(ring, slot):
             return False
-        parts = [ring.placement_at(end).all for end in part_ends([ring], slot)]
-        ours = [set(names) - {me} for names in parts if me in names and self.peer not in names]
-        return any([others and not any(map(was_read, others)) for others in ours])
+        now, peer = self.own.view, self.peer
+        ours = [end for end in part_ends([ring, now], slot) if holds(ring, me, end)]
+        left = [end for end in ours if not (holds(ring, peer, end) or holds(self.served, peer, end))]
+        replicas = [set(now.placement_at(end).all) - {me, peer} for end in left]
+        return any([others and not any(map(was_read, others)) for others in replicas])
 
     @property
     def lacking(self) -> set[int]:

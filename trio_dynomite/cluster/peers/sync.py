@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.topology.spans import Spans
+    from trio_dynomite.topology.view import View
 
 SLOTS_A_PAGE = 2048
 _AGAIN_S = 1.0
@@ -71,6 +72,8 @@ class Sync:
     """Slots of which the peer has left out keys, because their writes are in doubt."""
     _at: int = 0
     _own_view: int = 0
+    _served: View | None = None
+    """As in `SecondHand`."""
     _is_peer_behind: bool = False
     """Whether the peer was behind at the last question. It drops deleted keys only when it reads others."""
     _asked: tuple[dict[int, int], bool] = field(factory=lambda: ({}, False))
@@ -98,7 +101,7 @@ class Sync:
     def _second_hand(self) -> SecondHand:
         roster, name = self.roster, self.peer.name
         beside = roster.replica.beside.get(name, set())
-        return SecondHand(roster.own, roster.holdings, roster.runs, roster.store, name, beside)
+        return SecondHand(roster.own, roster.holdings, roster.runs, roster.store, name, beside, self._served)
 
     def _was_read(self, name: str) -> bool:
         """Whether a node was read in this run. One that has left the cluster need not be."""
@@ -106,7 +109,9 @@ class Sync:
 
     def start(self) -> None:
         """Ask for the first page."""
-        self._own_view = self.roster.own.view_number
+        own, peer = self.roster.own, self.peer
+        self._own_view = own.view_number
+        self._served = own.view if peer.is_serving and peer.has_all_data and peer.has_same_ring else None
         self._next()
 
     def void(self) -> None:

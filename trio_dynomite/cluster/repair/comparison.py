@@ -290,12 +290,13 @@ class Comparison:
         self.whole.roster.turn.soon(self.go_on)
 
     def _merge(self, answer: list[SlotDifference]) -> None:
-        replica = self.whole.roster.replica
+        replica, view = self.whole.roster.replica, self.whole.roster.own.view
+        is_copy = partial(is_second_hand, view, sender=self.peer.name, receiver=replica.node.name)
         replica.merge_floors([(part.slot, unpack(part.floor)) for part in answer])
         for part in answer:
             slot, cutoff = part.slot, unpack(part.cutoff)
             self.whole.take_cutoff(slot, cutoff)
-            part.effects = first_hand(part.effects, replica.own.view, self.peer.name, replica.node.name)
+            part.effects = first_hand(part.effects, view, is_copy)
             self.records += replica.merge_records(part.effects, {slot: cutoff})
             self._pace(part.weight)
             if part.wanted:
