@@ -159,30 +159,32 @@ class Room:
         if self.lost:
             self.on_lost()
 
-    @property
-    def _keeps_notes(self) -> bool:
-        """Whether the server cannot evict them."""
-        return not self.evicts or self.managed is not None or self.only_volatile
-
     def witness_request(self) -> bytes | None:
-        """Return the request for the witness, unless the server may evict it."""
-        return packed("HGET", NOTES, WITNESS) if self.witness and self._keeps_notes else None
+        """Return the request for the witness, if there is one."""
+        return packed("HGET", NOTES, WITNESS) if self.witness else None
 
     def check_witness(self, reply: bytes) -> None:
-        """Raise ProtocolError if the witness is gone or has another value. An error reply means nothing."""
+        """Take the reply. Raises ProtocolError if the witness is not the last one. An error means nothing."""
         if not failed(reply) and not reply.endswith(b"\n%d\r\n" % self.witness):
-            raise ProtocolError(_REPLACED)
+            self._miss_witness()
 
-    def advance_request(self) -> bytes | None:
-        """Return the request that increments the witness, unless the server may evict it."""
-        return packed("HINCRBY", NOTES, WITNESS, 1) if self._keeps_notes else None
+    def advance_request(self) -> bytes:
+        """Return the request that increments the witness."""
+        return packed("HINCRBY", NOTES, WITNESS, 1)
 
     def note_advance(self, reply: bytes) -> None:
         """Take the new value. Raises ProtocolError if it does not follow the last one."""
         if not failed(reply):
             before, self.witness = self.witness, int(reply[1:])
             if before and self.witness != before + 1:
-                raise ProtocolError(_REPLACED)
+                self._miss_witness()
+
+    def _miss_witness(self) -> None:
+        """End the session. If the server may have evicted the note, it ends as after any eviction."""
+        if not self.evicts or self.managed is not None or self.only_volatile:
+            raise ProtocolError(_REPLACED)
+        self.lost = self.lost or 1
+        self.on_lost()
 
     def received(self, reply: bytes) -> None:
         """Take the reply. An error means nothing, since the user may not be allowed to call INFO."""

@@ -185,13 +185,13 @@ class Room(Protocol):
         """Take the reply."""
 
     def witness_request(self) -> bytes | None:
-        """Return the request for the witness, if that tells anything."""
+        """Return the request for the witness, if there is one."""
 
     def check_witness(self, reply: Reply) -> None:
         """Take the reply. Raises ProtocolError if another program has replaced the server's data."""
 
-    def advance_request(self) -> bytes | None:
-        """Return the request that increments the witness, if that tells anything."""
+    def advance_request(self) -> bytes:
+        """Return the request that increments the witness."""
 
     def note_advance(self, reply: Reply) -> None:
         """Take the reply. Raises ProtocolError like `check_witness`."""

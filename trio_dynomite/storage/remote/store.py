@@ -372,8 +372,8 @@ class RemoteStore(Store):
     def _advance_witness(self) -> None:
         """Make the server's data differ from all earlier copies of it."""
         self._witnessed = self.sent
-        if self.room is not None and (request := self.room.advance_request()) is not None:
-            self.ask(request, self.room.note_advance, lambda _: None)
+        if self.room is not None:
+            self.ask(self.room.advance_request(), self.room.note_advance, lambda _: None)
 
     def _check_witness(self) -> None:
         """End the session before any later reply, if another program has replaced the server's data."""

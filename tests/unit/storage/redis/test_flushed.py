@@ -106,3 +106,13 @@ def test_cutoffs_from_after_the_flush_are_ignored(wire: SyncConnection) -> None:
 
     assert begun(wire).cutoffs[0], "older versions store no identity"
     assert not begun(wire, may_lack_writes=True).cutoffs[0]
+
+
+def test_a_server_that_may_evict_the_witness_gets_room_before_the_session_ends() -> None:
+    room = Room(limit=100, policy="allkeys-lru", witness=1)
+
+    room.check_witness(b"$-1\r\n")
+
+    assert not room.needs_new_session
+    room.received(b"used_memory:1\r\nmaxmemory:100\r\nmaxmemory_policy:allkeys-lru\r\n")
+    assert room.needs_new_session
