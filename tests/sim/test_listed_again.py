@@ -243,3 +243,40 @@ def test_a_database_collects_tombstones_once_all_replicas_have_given_up_a_datace
     simulation.run_for(7.0)
 
     assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
+
+
+@pytest.mark.parametrize("how", ["wiped", "added"])
+def test_nodes_with_new_data_keep_the_writes_of_a_deleted_datacenter(how: str) -> None:
+    settings = layout([2, 2], [1], repair=SOON)
+    settings = evolve(settings, consistency=Consistency(write=Level.DC_QUORUM))
+    *near, far = settings.nodes
+    first = near[::2] if how == "added" else near
+    simulation = Simulation(settings, seed=1)
+    simulation.give_disks()
+    edit(simulation, [*first, far])
+    start(simulation, *[node.name for node in (*first, far)])
+    simulation.run_for(4.0)
+    simulation.isolate([far.name])
+    fill(simulation, far.name)
+    edit(simulation, first)
+    restart(simulation, *[node.name for node in first])
+
+    edit(simulation, near)
+    if how == "added":
+        start(simulation, *[node.name for node in near[1::2]])
+    for node in first:
+        simulation.crash(node.name)
+        if how == "wiped":
+            simulation.nodes[node.name].disk = None
+            simulation.give_disks()
+        start(simulation, node.name)
+        simulation.run_for(3.0)
+    leave_tombstones(simulation)
+    simulation.run_for(COLLECTED_S)
+
+    simulation.network.heal()
+    edit(simulation, settings.nodes)
+    restart(simulation, *[node.name for node in settings.nodes])
+
+    for name in (A, far.name):
+        assert values(simulation, name, Level.DC_QUORUM) == {VALUE}

@@ -71,6 +71,8 @@ class History(Fields):
     """In a WELCOME: the nodes of the sender's former ring, if the caller was not in it."""
     former_ranges: tuple[tuple[int, int, tuple[tuple[str, tuple[str, ...]], ...]], ...] = ()
     """In a WELCOME: the ranges of a ring before the caller's (`FormerRange` in `peers/holdings.py`)."""
+    deleted_far: tuple[str, ...] = ()
+    """The nodes of deleted datacenters, for which the sender keeps tombstones (`peers/unlisted.py`)."""
 
 
 @frozen

@@ -88,7 +88,7 @@ class Identity:
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
         if not (is_copy or roster.members.is_open):
             roster.unlisted.recall(kept, roster.own.view.nodes, roster.turn.mono_s)
-            if self._is_database and not roster.settings.accepts_loss:
+            if self._awaits_deleted:
                 roster.unlisted.await_deleted(kept, roster.own.view.nodes, roster.holdings.former_nodes)
         self.keep()
 
@@ -148,9 +148,11 @@ class Identity:
         return self.roster.node.name in self.durable_nodes
 
     @property
-    def _is_database(self) -> bool:
-        """Whether writes count for more than the memory that tombstones take."""
+    def _awaits_deleted(self) -> bool:
+        """Whether the writes of a deleted datacenter count for more than the memory that tombstones take."""
         roster = self.roster
+        if roster.members.is_open or roster.settings.accepts_loss:
+            return False
         return self.is_durable and (roster.store.capabilities.is_on_disk or roster.settings.writes_quorums)
 
     def keeps_data(self, peer: Peer) -> bool:
@@ -163,6 +165,7 @@ class Identity:
         if not (self.run and self.roster.own.abilities):
             return None
         history = self.roster.runs.history(caller, self.roster.own.view.nodes, ring)
+        history.deleted_far = tuple(self.roster.unlisted.awaited)
         return Claim(self.run, self.data, self.founders, history).packed()
 
     def _note_history(self, peer: Peer, history: History | None) -> None:
@@ -172,6 +175,9 @@ class Identity:
         is_news = self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
         for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):
             self.roster.conflicts.wiped(node, began_ms)
+        # Data that has lived through the edit knows the datacenter itself, or has given it up.
+        if self._awaits_deleted and (self.roster.holdings.ring is None or history.saw_later_run):
+            is_news |= self.roster.unlisted.inherit(history.deleted_far, self.roster.own.view.nodes)
         if is_news:
             self.keep()
 

@@ -4,7 +4,7 @@ Such a datacenter has quorums of its own. If it is listed again, a cutoff from h
 only it has. No node can know whether one that is silent has any, or takes more behind a cut.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any
 
 from attrs import define, field
@@ -37,6 +37,13 @@ class Unlisted:
         self._deleted = set(stored.get("deleted_far", ())) - former.keys()
         self._deleted |= {name for name, node in former.items() if not _is_listed(node.datacenter, listed)}
         self.awaited = sorted(self._deleted - listed.keys())
+
+    def inherit(self, told: Collection[str], listed: Mapping[str, Node]) -> bool:
+        """Wait for the nodes for which a peer waits. Return whether that must be stored."""
+        news = set(told).difference(listed, self.awaited)
+        self._deleted |= news
+        self.awaited = sorted(news.union(self.awaited))
+        return bool(news)
 
     def stored(self, now_s: float) -> dict[str, list[str]]:
         """Both kinds of nodes, in the form that is read at a start."""
