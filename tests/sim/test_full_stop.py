@@ -179,6 +179,41 @@ def test_backup_that_knows_no_other_node_is_no_quorum_while_its_seeds_are_stoppe
         simulation.crash("a")
 
 
+@pytest.mark.parametrize("seeds", ["abc", "ax"])
+def test_backup_of_the_last_node_waits_only_for_seeds_that_it_has_never_known(seeds: str) -> None:
+    simulation = on_disks(seeds="a", names="ax")
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"old", b"v") == OK
+    simulation.crash("x")
+    simulation.run_for(3.0)
+    node = simulation.nodes["a"]
+    node.turn(lambda: node.engine.roster.members.forget("x"))
+    simulation.run_for(1.0)
+    simulation.crash("a")
+    assert node.disk is not None
+    node.disk.restore(node.disk.back_up())
+    node.seeds = list(seeds)
+
+    for _ in range(2):
+        start(simulation, "a", 5.0)
+        reply = simulation.ask("a", Level.DC_QUORUM, b"GET", b"old")
+        assert b"cluster.seeds" in reply if seeds == "abc" else reply == b"$1\r\nv\r\n"
+        simulation.crash("a")
+
+
+def test_seed_under_another_host_name_can_be_the_first_to_join() -> None:
+    simulation = nobody_yet()
+    simulation.add(a_node("a", "rack-a"), seeds=["a", "b"])
+    simulation.add(evolve(a_node("b", "rack-b"), joins=True, announce_host="b.example"), seeds=["a", "b"])
+    simulation.give_disks()
+    start(simulation, "a", 5.0)
+    assert b"cluster.seeds" in simulation.ask("a", Level.DC_QUORUM, b"SET", b"k", b"v")
+
+    start(simulation, "b", 20.0)
+
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"k", b"v") == OK
+    assert simulation.nodes["a"].engine.table.view.nodes["b"].tokens
+
+
 @pytest.mark.parametrize("remedy", ["a seed starts", "the seeds are deleted", "the loss is accepted"])
 def test_first_node_of_a_new_cluster_gets_its_quorum(remedy: str) -> None:
     simulation = on_disks(names="a")

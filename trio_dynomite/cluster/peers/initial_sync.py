@@ -52,7 +52,11 @@ def _finish(roster: Roster) -> None:
     missing = roster.holdings.missing(roster.own.view)
     if roster.holdings.ring is None or roster.holdings.is_behind:  # a backup may be older than the others
         # Its seeds are taken to be like this node: if they are stopped, only a disk keeps their data.
-        roster.holdings.is_guess |= roster.identity.is_durable and roster.members.may_lack_others
+        members = roster.members
+        # After a shrink, seeds that have left may have other host names. A mere kill must not wait for them.
+        is_last = not (roster.peers or _is_often_behind(roster))
+        is_unsure = members.may_lack_others or (is_last and members.may_lack_owners)
+        roster.holdings.is_guess |= roster.identity.is_durable and is_unsure
     roster.holdings.complete(roster.own.view)
     check_quorums(roster)
     roster.identity.keep()
@@ -231,13 +235,17 @@ def _why_shed(roster: Roster, formers: frozenset[str]) -> str:
     They delete a range when its new owners have it. If these return to older backups, nobody has it. Ranges
     without keys look the same, so snapshots and storage servers are trusted: any kill leaves them behind."""
     store, missing = roster.store, roster.holdings.missing(roster.own.view)
-    is_often_behind = roster.unsaved.save is not None or store.capabilities.is_remote
-    if not store.may_lack_writes or is_often_behind or roster.has_served:
+    if not store.may_lack_writes or _is_often_behind(roster) or roster.has_served:
         return ""
     if any(len(store.records[slot]) for part in missing for slot in part.slots) or not any(store.records):
         return ""
     names = ", ".join(sorted(formers))
     return f"this node's data is older than their move, and their former nodes have none ({names})"
+
+
+def _is_often_behind(roster: Roster) -> bool:
+    """Whether any kill leaves the data behind, so that it looks like a backup."""
+    return roster.unsaved.save is not None or roster.store.capabilities.is_remote
 
 
 def _why_moved(roster: Roster, formers: list[str]) -> str:

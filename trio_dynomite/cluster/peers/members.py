@@ -87,7 +87,7 @@ class Members:
     has_nobody: bool = False
     """All known addresses were connected at the last check."""
     has_unmet_seeds: bool = False
-    """At that check, a seed was at no member's address."""
+    """At that check, a seed was no member, present or forgotten."""
     silent: Collection[Address | str] = ()
     """Seeds that did not answer the last question, and SOURCE if their list could not be read."""
     _has_begun: bool = False
@@ -103,6 +103,8 @@ class Members:
     """Its data shows that it was new in a running cluster."""
     _ourselves: set[Address] = field(factory=set)
     """Seed addresses that turned out to be this node's."""
+    _answered: dict[Address, str] = field(factory=dict)
+    """Who has answered at each seed address. A member may announce another name for its host."""
     _since_s: float | None = None
     _exchanged_s: float = 0.0
     _withheld_s: float = 0.0
@@ -357,10 +359,9 @@ class Members:
 
     @property
     def may_lack_owners(self) -> bool:
-        """Like `may_lack_others`, also if it has met nodes that own nothing: they may know no more."""
+        """Like `may_lack_others`, also if it knows nodes that own nothing or have left."""
         owners = {node.name for node in self.roster.own.view.nodes.values() if node.tokens}
-        is_only_owner = owners == {self.own.name} and self.plans.plan is None
-        return self.may_lack_others or (is_only_owner and self.has_unmet_seeds)
+        return self.may_lack_others or (owners == {self.own.name} and self.has_unmet_seeds)
 
     @property
     def no_quorum(self) -> str | None:
@@ -680,7 +681,10 @@ class Members:
         away = [(peer.node.host, peer.node.peer_port) for peer in peers if not peer.is_up]
         found = [address for address in dict.fromkeys([*seeds, *self.met, *away]) if address not in known]
         self.has_nobody = not found
-        self.has_unmet_seeds = not set(away).issuperset(found)
+        self._answered = {one: self._answered[one] for one in found if one in self._answered}
+        met = {(one.host, one.peer_port) for one in self.known.values()}
+        met.update([address for address, name in self._answered.items() if name in self.known])
+        self.has_unmet_seeds = not met.issuperset(found)
         self._refusals = {one: self._refusals[one] for one in found if one in self._refusals}
         return found
 
@@ -691,7 +695,7 @@ class Members:
         if name == self.own.name:
             self._ourselves.add(address)
             return None
-        told = list(map(decode_member, members))
+        told, self._answered[address] = list(map(decode_member, members)), name
         self.hear(told, plan)
         if reason := self._find_out(name, told):
             self.refused(address, reason)
