@@ -96,19 +96,22 @@ def test_backups_of_two_clusters_are_refused(tmp_path: Path) -> None:
         read(tmp_path)
 
 
-def test_cutoff_of_a_wiped_node_that_ran_alone_removes_no_key(tmp_path: Path) -> None:
-    def identify(name: str, *founders: int) -> Callable[[StoreKeyspace], None]:
+@pytest.mark.parametrize("kept", [{"founders": [1]}, {"peers_started_ms": {"wiped": 5}}])
+def test_cutoff_of_a_wiped_node_that_ran_alone_removes_no_key(
+    tmp_path: Path, kept: dict[str, object]
+) -> None:
+    def identify(name: str, facts: dict[str, object]) -> Callable[[StoreKeyspace], None]:
         holdings = {"owner": name, "ring": [encode_member(Member.of(node(name, 16383), 0))]}
         return lambda ks: ks.store.keep_identity(
-            msgspec.msgpack.encode({"founders": founders, "holdings": holdings})
+            msgspec.msgpack.encode({"node": name, "holdings": holdings, **facts})
         )
 
     def collect(ks: StoreKeyspace) -> None:
         ks.put(b"{key}alone", b"v")
         raise_cutoff(ks.store, redis_slot(b"key"), ks.clock.next())
 
-    back_up(tmp_path / "kept", lambda ks: ks.put(b"key", b"v"), identify("kept", 1))
-    back_up(tmp_path / "wiped", identify("wiped"), collect)
+    back_up(tmp_path / "kept", lambda ks: ks.put(b"key", b"v"), identify("kept", kept))
+    back_up(tmp_path / "wiped", identify("wiped", {"runs_ms": [0, 9]}), collect)
 
     assert read(tmp_path) == {(0, b"key"): b"v", (0, b"{key}alone"): b"v"}
 
