@@ -200,6 +200,27 @@ def test_backup_of_the_last_node_waits_only_for_seeds_that_it_has_never_known(se
         simulation.crash("a")
 
 
+def test_backup_from_before_racks_were_added_is_no_quorum_alone() -> None:
+    simulation = on_disks(seeds="a", names="a")
+    simulation.add(evolve(a_node("x", "rack-a"), joins=True), seeds=["a"])
+    simulation.give_disks()
+    start(simulation, "x", 10.0)
+    for key in KEYS:
+        assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"paid") == OK
+    for name in "ax":
+        simulation.crash(name)
+    node = simulation.nodes["a"]
+    assert node.disk is not None
+    node.disk.restore(node.disk.back_up())
+    node.seeds = list("abc")
+
+    start(simulation, "a", 5.0)
+    assert PAID not in [simulation.ask("a", Level.DC_QUORUM, b"GET", key) for key in KEYS]
+
+    start(simulation, "x", 5.0)  # it would know of other racks
+    assert_whole(simulation)
+
+
 def test_seed_under_another_host_name_can_be_the_first_to_join() -> None:
     simulation = nobody_yet()
     simulation.add(a_node("a", "rack-a"), seeds=["a", "b"])

@@ -53,9 +53,9 @@ def _finish(roster: Roster) -> None:
     if roster.holdings.ring is None or roster.holdings.is_behind:  # a backup may be older than the others
         # Its seeds are taken to be like this node: if they are stopped, only a disk keeps their data.
         members = roster.members
-        # After a shrink, seeds that have left may have other host names. A mere kill must not wait for them.
-        is_last = not (roster.peers or _is_often_behind(roster))
-        is_unsure = members.may_lack_others or (is_last and members.may_lack_owners)
+        # Seeds that have left may have had other host names. A mere kill must not wait for them.
+        may_be_backup = roster.holdings.ring is not None and not _is_often_behind(roster)
+        is_unsure = members.may_lack_others or (may_be_backup and members.may_lack_owners)
         roster.holdings.is_guess |= roster.identity.is_durable and is_unsure
     roster.holdings.complete(roster.own.view)
     check_quorums(roster)

@@ -359,9 +359,11 @@ class Members:
 
     @property
     def may_lack_owners(self) -> bool:
-        """Like `may_lack_others`, also if it knows nodes that own nothing or have left."""
-        owners = {node.name for node in self.roster.own.view.nodes.values() if node.tokens}
-        return self.may_lack_others or (owners == {self.own.name} and self.has_unmet_seeds)
+        """Like `may_lack_others`, also if it knows others, but no owner confirms its ring."""
+        nodes = self.roster.own.view.nodes
+        agreeing = [peer.name for peer in self.roster.peers.values() if peer.is_up and peer.has_same_ring]
+        is_confirmed = any([nodes[name].tokens for name in agreeing if name in nodes])
+        return self.may_lack_others or (self.has_unmet_seeds and not is_confirmed)
 
     @property
     def no_quorum(self) -> str | None:
