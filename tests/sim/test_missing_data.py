@@ -545,6 +545,30 @@ def test_replica_that_lost_writes_does_not_speak_for_a_range_that_moves(rack: in
     assert values(simulation, B, Level.DC_QUORUM) == {NEW}
 
 
+def test_added_nodes_hear_of_the_former_quorum_from_a_node_that_has_restarted_twice() -> None:
+    simulation = Simulation(layout([2, 2, 2]), seed=1)
+    simulation.give_disks()
+    nodes, added = simulation.settings.nodes, [B, "d1r2n2", "d1r3n2"]
+    edit(simulation, nodes[::2])
+    restart(simulation, A, SECOND, THIRD)
+    fill(simulation, A)
+    simulation.run_for(2.0)  # no write stays in doubt
+    simulation.crash(THIRD)
+    simulation.run_for(2.0)
+    assert {simulation.ask(A, Level.DC_QUORUM, b"SET", key, b"new") for key in KEYS} == {OK}
+    simulation.run_for(2.0)
+    stop_all(simulation)
+    edit(simulation, nodes)
+    for _ in range(2):
+        restart(simulation, THIRD)
+
+    restart(simulation, *added)
+
+    assert VALUE not in {reply for name in added for reply in values(simulation, name, Level.DC_QUORUM)}
+    restart(simulation, A)
+    assert values(simulation, B, Level.DC_QUORUM) == {NEW}
+
+
 def drain(simulation: Simulation, name: str) -> None:
     node = simulation.nodes[name]
     node.turn(lambda: node.engine.set_state(NodeState.STANDBY))

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.holdings import is_left_out
 from trio_dynomite.coordinator.routing.levels import quorum
 from trio_dynomite.coordinator.routing.transition import Former
 from trio_dynomite.protocol.frames import Ability
@@ -207,10 +208,19 @@ class Edits:
         )
 
     def end(self) -> None:
-        """Forget the former ranges once no route waits for their replicas."""
+        """Forget the former ranges once no route waits for their replicas, and the added nodes know them."""
         roster = self.roster
         has_all_writes = roster.own.has_all_data and not roster.holdings.is_behind
-        if roster.holdings.former_ranges and has_all_writes and not self.table.is_changing:
+        if not roster.holdings.former_ranges or not has_all_writes or self.table.is_changing:
+            return
+        if not (self._waits_for_formers and any(map(self._may_be_untold, roster.peers.values()))):
             self._begun.clear()
             roster.holdings.former_ranges.clear()
             roster.identity.keep()
+
+    def _may_be_untold(self, peer: Peer) -> bool:
+        """Whether an added owner may still need the former ranges. It has no stored ring that shows them."""
+        roster = self.roster
+        is_owner = peer.node.datacenter == roster.node.datacenter and bool(peer.node.tokens)
+        has_copied = roster.identity.has_met(peer) and peer.is_up and peer.has_all_data
+        return is_owner and not has_copied and is_left_out(peer.name, roster.holdings.former_ranges)
