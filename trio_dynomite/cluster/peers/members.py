@@ -48,7 +48,7 @@ UNKNOWN_CLUSTER = (
 )
 UNANSWERED_SEEDS = (
     "needs the other nodes of cluster.seeds, which may have data that this new, wiped or restored node lacks:"
-    " start one of them, or delete them from cluster.seeds"
+    " start them, or delete them from cluster.seeds"
 )
 Address = tuple[str, int]
 """Host and peer port."""
