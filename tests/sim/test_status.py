@@ -103,6 +103,14 @@ def test_replica_that_stores_nothing_is_no_spare() -> None:
     assert metric(simulation, A, "spare_replicas") == 1
 
 
+@pytest.mark.parametrize("asked", [A, B])
+def test_quorums_have_no_spare_while_a_replica_stores_nothing(asked: str) -> None:
+    simulation = started()
+    become(simulation, "failing", [B])
+    levels = Levels(Level.DC_QUORUM, Level.DC_QUORUM)
+    assert availability_of(simulation.nodes[asked].engine, "dc1", levels, {}).all()["spare_replicas"] == 0
+
+
 def test_full_memory_makes_keys_unwritable() -> None:
     simulation = started()
     say(simulation, B, "CONFIG", "SET", "maxmemory", "1000")

@@ -132,7 +132,7 @@ def availability_of(
     kin = [report for report in local if report.ring == table.view.ring]
     others = next((report.standings for report in kin if len(report.standings) == len(table.routes)), None)
     if datacenter == own:
-        found: Sequence[Standing] = [standing(route, own) for route in table.routes]
+        found: Sequence[Standing] = [standing(route, engine.own) for route in table.routes]
     else:
         found = others or list(_seen_from_here(engine, datacenter))
     unready = {number for report in kin for number in report.unready}

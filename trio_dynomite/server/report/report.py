@@ -17,6 +17,7 @@ from trio_dynomite.data.stamp import pack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import AskReport
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.server.answers.info.node import resident_bytes
 from trio_dynomite.server.redaction import REDACTED
 from trio_dynomite.server.report.events import Event, events_of
@@ -25,6 +26,7 @@ from trio_dynomite.server.report.work import Job
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.own_state import OwnState
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.statistics.history import Point
@@ -190,7 +192,7 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         write_level=server.write_level,
         ring=engine.table.view.ring,
         unready=[route.number for route in routes if route.is_primary and (is_full or not route.is_ready)],
-        standings=[standing(route, engine.node.datacenter) for route in routes] if with_standings else [],
+        standings=[standing(route, engine.own) for route in routes] if with_standings else [],
         jobs=server.work.jobs(),
         peer_hints=_peer_hints(server),
         troubles=server.troubles.look(),
@@ -204,7 +206,7 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
     )
 
 
-def standing(route: Route, datacenter: str) -> Standing:
+def standing(route: Route, own: OwnState) -> Standing:
     """Return the state of the replicas of a route in this node's datacenter."""
     if route.is_primary:
         primary, has_primary = route.order.index(None), route.is_ready
@@ -213,7 +215,8 @@ def standing(route: Route, datacenter: str) -> Standing:
         has_primary &= not route.primary.handicap
     else:
         primary, has_primary = NO_PRIMARY, False
-    serving = int(route.serves) + sum([route.may_know(peer) and peer.acknowledges for peer in route.copies])
+    serves = route.serves and own.handicap != Ability.NO_ACKS
+    serving = int(serves) + sum([route.may_know(peer) and peer.acknowledges for peer in route.copies])
     return Standing(
         primary,
         serving,
