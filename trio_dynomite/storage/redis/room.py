@@ -121,7 +121,8 @@ class Room:
     @property
     def fullness(self) -> float:
         """The used part of the limit; 0 without one, or if keys are evicted."""
-        return self.used / self.limit if self.limit and not self.evicts else 0.0
+        fills_up = not self.evicts or (self.is_stuck and self.managed is None)
+        return self.used / self.limit if self.limit and fills_up else 0.0
 
     def wrote(self, size: int) -> bytes | None:
         """Count a write. Return the request for the server's memory if much was written."""

@@ -84,3 +84,11 @@ def test_the_disk_is_looked_at() -> None:
 def test_only_a_server_without_eviction_gets_full() -> None:
     assert Room(used=91, limit=100).fullness == 0.91
     assert Room(used=91, limit=100, policy="allkeys-lru").fullness == Room(used=91).fullness == 0
+
+
+def test_an_external_server_without_keys_to_evict_gets_full() -> None:
+    room = Room(is_stuck=True)
+
+    room.received(b"used_memory:91\r\nmaxmemory:100\r\nmaxmemory_policy:volatile-lru\r\n")
+
+    assert (room.fullness, room.shortage) == (0.91, None)
