@@ -200,6 +200,27 @@ def test_backup_of_the_last_node_waits_only_for_seeds_that_it_has_never_known(se
         simulation.crash("a")
 
 
+def test_last_node_waits_for_no_former_member_that_its_seeds_name_differently() -> None:
+    simulation = nobody_yet()
+    simulation.add(a_node("a", "rack-a"), seeds=["a", "x"])
+    simulation.add(evolve(a_node("x", "rack-x"), announce_host="x.example"), seeds=["a", "x"])
+    simulation.give_disks()
+    start(simulation, "xa", 5.0)
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"old", b"v") == OK
+    simulation.crash("x")
+    simulation.run_for(3.0)
+    node = simulation.nodes["a"]
+    node.turn(lambda: node.engine.roster.members.forget("x"))
+    simulation.run_for(1.0)
+    assert node.disk is not None
+
+    for _ in range(2):
+        simulation.crash("a")
+        node.disk.restore(node.disk.back_up())  # as after a power cut
+        start(simulation, "a", 5.0)
+        assert simulation.ask("a", Level.DC_QUORUM, b"GET", b"old") == b"$1\r\nv\r\n"
+
+
 def test_backup_from_before_racks_were_added_is_no_quorum_alone() -> None:
     simulation = on_disks(seeds="a", names="a")
     simulation.add(evolve(a_node("x", "rack-a"), joins=True), seeds=["a"])

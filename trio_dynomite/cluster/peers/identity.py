@@ -81,6 +81,7 @@ class Identity:
             self.data = kept["data"] if is_own else self.run
         self._is_upgraded = kept.get("is_upgraded", store.is_restored)
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
+        roster.members.recall_seeds(() if is_copy else kept.get("seeds", ()))
         roster.members.begin(had_no_seeds="awaited" in kept)
         if self.run:
             now_ms = roster.turn.now_ms
@@ -122,6 +123,8 @@ class Identity:
             stored["holdings"] = self.roster.holdings.stored()
             if not self.roster.members.is_open:
                 stored["awaited"] = sorted(self.roster.holdings.deleted(self.roster.own.view))
+            elif seeds := self.roster.members.stored_seeds():
+                stored["seeds"] = seeds
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
             stored |= self.roster.runs.stored(self.roster.peers)
         stored |= self.roster.unlisted.stored(self.roster.turn.mono_s)

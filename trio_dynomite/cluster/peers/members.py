@@ -673,6 +673,14 @@ class Members:
         self.met[address] = None
         self.on_met()
 
+    def stored_seeds(self) -> list[tuple[str, int, str]]:
+        """Who has answered at the seeds. A member that has left cannot show that again in the next run."""
+        return sorted([(*address, name) for address, name in self._answered.items()])
+
+    def recall_seeds(self, stored: Iterable[tuple[str, int, str]]) -> None:
+        """Read what `stored_seeds` has returned."""
+        self._answered |= {(host, port): name for host, port, name in stored}
+
     def to_ask(self, seeds: Iterable[Address]) -> list[Address]:
         """The seeds and members without a connection, which should be asked for their members.
 
@@ -697,8 +705,11 @@ class Members:
         if name == self.own.name:
             self._ourselves.add(address)
             return None
-        told, self._answered[address] = list(map(decode_member, members)), name
+        told = list(map(decode_member, members))
         self.hear(told, plan)
+        if self._answered.get(address) != name:
+            self._answered[address] = name
+            self.roster.identity.keep()
         if reason := self._find_out(name, told):
             self.refused(address, reason)
             return reason
