@@ -84,7 +84,7 @@ class Ability(enum.IntEnum):
     UNSAVED = 1 << 14  # the node has copied slots that it has not stored yet (`peers/unsaved.py`)
     SENTINEL = 1 << 23  # the node answers SENTINEL; no frame depends on it
     ONLY_QUORUMS = 1 << 26  # the node has made no write at DC_ONE in this run or the last
-    KEEPS_TOMBSTONES = 1 << 27  # deleted replicas with writes that the node lacks may be listed again
+    KEEPS_TOMBSTONES = 1 << 27  # former or deleted replicas may have writes that the node lacks
     WHOLE_SLOTS = 1 << 29  # the node compares a slot with those that hold other parts of it
 
 

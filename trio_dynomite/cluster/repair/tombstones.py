@@ -172,6 +172,8 @@ class TombstoneCollection:
         """Whether tombstones are collected at all, and this node knows its replicas."""
         roster = self.roster
         is_calm = roster.own.state is NodeState.NORMAL and not roster.coordinator.is_changing
+        # Its routes count it as a part of the former majority, so they may not wait for a former partner.
+        is_calm &= not (roster.holdings.is_behind and roster.holdings.former_ranges)
         return self.grace_s > 0 and is_calm and not roster.members.may_lack_others
 
     @property
@@ -265,7 +267,7 @@ class TombstoneCollection:
         if absent != self.held_by:
             self.held_by = absent
             if absent:
-                why = "they are down or deleted, have another [[nodes]], or wait for deleted nodes"
+                why = "they are down or deleted, have another [[nodes]], or wait for former replicas"
                 self.roster.log("collection.held", by=",".join(absent), why=why)
 
     def _end(self, ended: Round) -> None:

@@ -84,6 +84,8 @@ class Edits:
     roster: Roster
     table: RouteTable
     _begun: set[FormerRange] = field(factory=set)
+    _awaits_deleted: bool = False
+    """Whether deleted nodes may have writes that a cutoff must not drop."""
 
     @property
     def _is_guarded(self) -> bool:
@@ -173,11 +175,17 @@ class Edits:
         if deleted and deleted != roster.holdings.unread:
             roster.log("data.unread", peers=deleted)
         roster.holdings.unread = deleted
-        roster.own.abilities &= ~_KEEPS_TOMBSTONES
-        # The cutoff of any replica would drop their writes, and outlasts the next edit on any disk.
-        if roster.unlisted.awaited or (deleted and roster.identity.durable_nodes):
-            roster.own.abilities |= _KEEPS_TOMBSTONES
+        # A cutoff outlasts the next edit on any disk.
+        self._awaits_deleted = bool(roster.unlisted.awaited or (deleted and roster.identity.durable_nodes))
+        self._hold_cutoffs()
         return ""
+
+    def _hold_cutoffs(self) -> None:
+        """Tell the peers whether former replicas are unread. Any replica's cutoff would drop their writes."""
+        own = self.roster.own
+        own.abilities &= ~_KEEPS_TOMBSTONES
+        if own.abilities and (self._awaits_deleted or awaited_formers(self.table)):
+            own.abilities |= _KEEPS_TOMBSTONES
 
     def _deleted_majorities(self) -> list[str]:
         """Return the deleted nodes that may have the only copies of quorum writes.
@@ -210,6 +218,7 @@ class Edits:
     def end(self) -> None:
         """Forget the former ranges once no route waits for their replicas, and the added nodes know them."""
         roster = self.roster
+        self._hold_cutoffs()
         has_all_writes = roster.own.has_all_data and not roster.holdings.is_behind
         if not roster.holdings.former_ranges or not has_all_writes or self.table.is_changing:
             return
