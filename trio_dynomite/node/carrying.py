@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 def carry_over(before: NodeProcess, node: NodeProcess) -> None:
     """Give a node that has not started what clients and operators have changed in the run before it."""
+    store = before.engine.store
+    node.engine.store.had_data = store.had_data or bool(store.identity)
     _carry_shared(before.server, node.server)
     _carry_parameters(before.server, node.server)
     if (pause := before.server.pause).is_on:

@@ -137,6 +137,10 @@ class Store(Listing):
     """Whether it was opened with records of an earlier run."""
     may_lack_writes: bool = False
     """Whether these records may be older than the last write that the node acknowledged."""
+    had_data: bool = False
+    """Whether an earlier run in this process has stored data on the storage server."""
+    was_emptied: bool = False
+    """Whether the server has lost that data."""
     was_damaged: bool = False
     """Whether this run or an earlier one has set aside a snapshot that it could not read."""
     damage: str = ""
@@ -175,7 +179,7 @@ class Store(Listing):
     shortage: str | None = None
     """Why writes that need memory should be refused now."""
     server_fullness: float = 0.0
-    """The used part of a storage server's memory limit; 0 if keys are evicted."""
+    """The used part of a storage server's memory limit; 0 while evictions keep the server below it."""
     is_congested: bool = False
     """Whether writes should wait now (`when_writable`), since storage does not keep up."""
     _writers: list[Callable[[], None]] = field(factory=list, init=False)

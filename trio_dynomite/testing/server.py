@@ -51,8 +51,8 @@ class SimDriver:
     def check(self, key: bytes, record: Record) -> None:
         """Accept any record."""
 
-    def read(self, key: bytes) -> bytes:
-        """A request for a record and its version."""
+    def read(self, key: bytes, most: int = 0) -> bytes:
+        """A request for a record and its version, of any size."""
         return _encode([b"read", key])
 
     def found(self, key: bytes, reply: Any) -> Entry:
@@ -135,10 +135,6 @@ class SimListingDriver(SimDriver):
     def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:
         """A request for several records."""
         return _encode([b"records", *keys]), 1
-
-    def read_small(self, key: bytes, most: int) -> bytes:
-        """As `read`."""
-        return self.read(key)
 
     def size_in(self, reply: Any) -> int:
         """The length of a reply that counts as large, so that its key is read again."""

@@ -57,13 +57,10 @@ class RedisDriver:
     def check(self, key: bytes, record: Record) -> None:
         """Accept every record."""
 
-    def read(self, key: bytes) -> bytes:
-        """Return the request for a key's head and value."""
-        return bulk_array((b"FCALL_RO", _READ, b"4", *keys_of(key, self.slot_of(key))))
-
-    def read_small(self, key: bytes, most: int) -> bytes:
-        """Return the request for a key's head and value, or for its size if that is larger."""
-        return bulk_array((b"FCALL_RO", _READ, b"4", *keys_of(key, self.slot_of(key)), b"%d" % most))
+    def read(self, key: bytes, most: int = 0) -> bytes:
+        """Return the request for a key's head and value, or for its size if that exceeds a given `most`."""
+        limit = (b"%d" % most,) if most else ()
+        return bulk_array((b"FCALL_RO", _READ, b"4", *keys_of(key, self.slot_of(key)), *limit))
 
     def size_in(self, reply: Reply) -> int:
         """Return the number in the reply, if it is one."""

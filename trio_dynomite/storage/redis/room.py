@@ -15,12 +15,11 @@ import re
 from collections.abc import Callable
 from math import inf
 
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.errors import ProtocolError
-from trio_dynomite.storage.redis.layout import NOTES
-from trio_dynomite.storage.remote.driver import WITNESS
-from trio_dynomite.storage.servers.handshake import failed, packed
+from trio_dynomite.storage.redis.witness import Witness
+from trio_dynomite.storage.servers.handshake import packed
 from trio_dynomite.storage.usage import NO_EVICTION
 
 _LOOK_EVERY_S = 0.25
@@ -51,8 +50,7 @@ class Room:
     """The limit and policy of a managed server that is not told this limit, so that it never evicts."""
     on_measured: Callable[[], None] = lambda: None
     on_lost: Callable[[], None] = lambda: None
-    witness: int = 0
-    """The value of the note `WITNESS` that the server has confirmed last; 0 if none."""
+    witness: Witness = field(init=False)
     used: int = 0
     counted: int = 0
     """The part of it that counts for eviction."""
@@ -87,6 +85,9 @@ class Room:
     _written: int = 0
     """Bytes since the last request."""
 
+    def __attrs_post_init__(self) -> None:
+        self.witness = Witness(self._miss_witness)
+
     @property
     def evicts(self) -> bool:
         """Whether keys are evicted when memory is short."""
@@ -120,7 +121,7 @@ class Room:
 
     @property
     def fullness(self) -> float:
-        """The used part of the limit; 0 without one, or if keys are evicted."""
+        """The used part of the limit; 0 without one, or while evictions keep the server below it."""
         fills_up = not self.evicts or (self.is_stuck and self.managed is None)
         return self.used / self.limit if self.limit and fills_up else 0.0
 
@@ -159,26 +160,6 @@ class Room:
             self.evicted, self._is_known = int(found[1]), True
         if self.lost:
             self.on_lost()
-
-    def witness_request(self) -> bytes | None:
-        """Return the request for the witness, if there is one."""
-        return packed("HGET", NOTES, WITNESS) if self.witness else None
-
-    def check_witness(self, reply: bytes) -> None:
-        """Take the reply. Raises ProtocolError if the witness is not the last one. An error means nothing."""
-        if not failed(reply) and not reply.endswith(b"\n%d\r\n" % self.witness):
-            self._miss_witness()
-
-    def advance_request(self) -> bytes:
-        """Return the request that increments the witness."""
-        return packed("HINCRBY", NOTES, WITNESS, 1)
-
-    def note_advance(self, reply: bytes) -> None:
-        """Take the new value. Raises ProtocolError if it does not follow the last one."""
-        if not failed(reply):
-            before, self.witness = self.witness, int(reply[1:])
-            if before and self.witness != before + 1:
-                self._miss_witness()
 
     def _miss_witness(self) -> None:
         """End the session. If the server may have evicted the note, it ends as after any eviction."""

@@ -70,31 +70,29 @@ class BatchedStore(RemoteStore):
 
     def _read_all(self, keys: list[bytes]) -> None:
         """Ask for the keys as strings first, which costs both sides a fraction of a full read."""
-        if keys:
-            request, count = self.driver.read_strings(keys)
-            read = partial(self.driver.strings_in, keys)
-            if (check := self._evictions_request()) is not None:
-                request, count, read = request + check, count + 1, partial(self._checked_strings, keys)
-            if self.room is not None and (check := self.room.witness_request()) is not None:
-                request, count, read = request + check, count + 1, partial(self._unless_flushed, read)
-            self.connection.send_all(request, count, self._reader(read, partial(self._found_strings, keys)))
+        if not keys:
+            return
+        request, count = self.driver.read_strings(keys)
+        checks: list[Callable[[Reply], None]] = []
+        if (room := self.room) is not None:
+            # A primary that took flushed keys for absent would overwrite them on all replicas.
+            witness = room.witness.request(), room.witness.check
+            for asking, check in (witness, (self._evictions_request(), room.note_evictions)):
+                if asking is not None:
+                    request += asking
+                    checks.append(check)
+
+        def read(replies: list[Reply]) -> dict[bytes, Record | None]:
+            for check, reply in zip(checks, replies[count:], strict=True):
+                check(reply)
+            return self.driver.strings_in(keys, replies[:count])
+
+        replied = self._reader(read, partial(self._found_strings, keys))
+        self.connection.send_all(request, count + len(checks), replied)
 
     def _evictions_request(self) -> bytes | None:
         """Return what must follow a read, so that an evicted key is not taken for one that nobody has."""
         return self.room.evictions_request() if self.has_peers and self.room is not None else None
-
-    def _checked_strings(self, keys: list[bytes], replies: list[Reply]) -> dict[bytes, Record | None]:
-        assert self.room is not None
-        self.room.note_evictions(replies[-1])
-        return self.driver.strings_in(keys, replies[:-1])
-
-    def _unless_flushed(
-        self, read: Callable[[list[Reply]], dict[bytes, Record | None]], replies: list[Reply]
-    ) -> dict[bytes, Record | None]:
-        """A primary that took flushed keys for absent would overwrite them on all replicas."""
-        assert self.room is not None
-        self.room.check_witness(replies[-1])
-        return read(replies[:-1])
 
     def _read(self, key: bytes) -> None:
         """Learn the size of a large collection first. Otherwise, the server would seem to hang."""
@@ -106,7 +104,7 @@ class BatchedStore(RemoteStore):
             else:
                 found(reply)
 
-        self.connection.send(self.driver.read_small(key, _LONG), replied)
+        self.connection.send(self.driver.read(key, _LONG), replied)
 
     def _found(self, key: bytes, found: Entry) -> None:
         """As in `RemoteStore`. The server may have evicted a part since the key was read as a string."""

@@ -137,6 +137,25 @@ WITNESS = b"W"
 of the data has a lower one."""
 
 
+class Witness(Protocol):
+    """Watches the note `WITNESS`. Both replies raise ProtocolError if the server's data was replaced."""
+
+    value: int
+    """The last one that the server has confirmed; 0 if none."""
+
+    def request(self) -> bytes | None:
+        """Return the request for the note, if there is one."""
+
+    def check(self, reply: Reply) -> None:
+        """Take the reply."""
+
+    def advance_request(self) -> bytes:
+        """Return the request that increments the note."""
+
+    def note_advance(self, reply: Reply) -> None:
+        """Take the reply."""
+
+
 class Room(Protocol):
     """Whether a server has room for writes."""
 
@@ -148,8 +167,10 @@ class Room(Protocol):
     """Whether deleted keys still take some of it."""
     on_lost: Callable[[], None]
     """Called when the server has evicted keys by itself."""
-    witness: int
-    """The value of the note `WITNESS` that the server has confirmed last; 0 if none."""
+
+    @property
+    def witness(self) -> Witness:
+        """It is here because a server that evicts may evict that note, too."""
 
     @property
     def step(self) -> float:
@@ -157,7 +178,7 @@ class Room(Protocol):
 
     @property
     def fullness(self) -> float:
-        """The used part of the memory limit; 0 without one, or if keys are evicted."""
+        """The used part of the memory limit; 0 without one, or while evictions keep the server below it."""
 
     def wrote(self, size: int) -> bytes | None:
         """Count a write. Return the request that asks for the room, if much was written."""
@@ -183,18 +204,6 @@ class Room(Protocol):
 
     def note_evictions(self, reply: Reply) -> None:
         """Take the reply."""
-
-    def witness_request(self) -> bytes | None:
-        """Return the request for the witness, if there is one."""
-
-    def check_witness(self, reply: Reply) -> None:
-        """Take the reply. Raises ProtocolError if another program has replaced the server's data."""
-
-    def advance_request(self) -> bytes:
-        """Return the request that increments the witness."""
-
-    def note_advance(self, reply: Reply) -> None:
-        """Take the reply. Raises ProtocolError like `check_witness`."""
 
     def figures(self) -> dict[str, object]:
         """Return the fields for INFO."""
@@ -249,8 +258,8 @@ class ListingDriver(CalendarDriver, Protocol):
     def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:
         """Return a request for some keys that is cheaper than `read`, and its number of replies."""
 
-    def read_small(self, key: bytes, most: int) -> bytes:
-        """Like `read`. For a collection with more elements, the reply has only their number."""
+    def read(self, key: bytes, most: int = 0) -> bytes:
+        """As in `Driver`. For a collection with more than `most` elements, the reply is only their number."""
 
     def size_in(self, reply: Reply) -> int:
         """Return that number; 0 if the reply is one for `found`."""

@@ -359,7 +359,8 @@ class RemoteStore(Store):
             self.ask(request, self.room.received, lambda _: None)
             if self.sent > self._witnessed:
                 self._advance_witness()
-            self._check_witness()
+            else:
+                self._check_witness()
         self._judge()
         trial = self.unwritten.to_try(now_s)
         if trial is None:
@@ -370,15 +371,15 @@ class RemoteStore(Store):
             self._send_all([(trial, self.unwritten.entries[trial])])
 
     def _advance_witness(self) -> None:
-        """Make the server's data differ from all earlier copies of it."""
+        """Make the server's data differ from all earlier copies of it. That checks the witness, too."""
         self._witnessed = self.sent
         if self.room is not None:
-            self.ask(self.room.advance_request(), self.room.note_advance, lambda _: None)
+            self.ask(self.room.witness.advance_request(), self.room.witness.note_advance, lambda _: None)
 
     def _check_witness(self) -> None:
         """End the session before any later reply, if another program has replaced the server's data."""
-        if self.room is not None and (request := self.room.witness_request()) is not None:
-            self.ask(request, self.room.check_witness, lambda _: None)
+        if self.room is not None and (request := self.room.witness.request()) is not None:
+            self.ask(request, self.room.witness.check, lambda _: None)
 
     def _judge(self) -> None:
         """Update the reason for refusing writes."""

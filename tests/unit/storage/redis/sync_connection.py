@@ -56,7 +56,8 @@ class SyncConnection:
                 self.sent += len(data)
                 self._wire.sendall(data)
             for reply in self._scanner.feed(self._wire.recv(1 << 20)):
-                self._waiting.popleft()(reply)
+                if self.closed is None:
+                    self._waiting.popleft()(reply)
         assert self.closed is None, self.closed
 
     def deliver(self) -> None:

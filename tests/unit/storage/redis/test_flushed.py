@@ -20,14 +20,20 @@ def begun(wire: SyncConnection, *, may_lack_writes: bool = False) -> ListedStore
     return store
 
 
+def identified(wire: SyncConnection) -> ListedStore:
+    store = begun(wire)
+    store.keep_identity(b"cluster")
+    store.commit()
+    wire.pump()
+    return store
+
+
 @pytest.mark.parametrize("is_restarted", [False, True])
 @pytest.mark.parametrize("is_idle", [False, True])
 def test_the_session_ends_before_a_key_reads_as_absent(
     wire: SyncConnection, is_restarted: bool, is_idle: bool
 ) -> None:
-    store, served = begun(wire), list[bytes]()
-    store.keep_identity(b"cluster")
-    store.commit()
+    store, served = identified(wire), list[bytes]()
     store.fetch([b"before"], lambda: served.append(b"before"))
     wire.pump()
     if is_restarted:
@@ -46,10 +52,7 @@ def test_the_session_ends_before_a_key_reads_as_absent(
 
 
 def test_the_session_ends_before_a_slot_is_listed_as_empty(wire: SyncConnection) -> None:
-    store, served = begun(wire), list[int]()
-    store.keep_identity(b"cluster")
-    store.commit()
-    wire.pump()
+    store, served = identified(wire), list[int]()
     store.records[0].size = 1
 
     wire.ask("FLUSHDB")
@@ -57,15 +60,13 @@ def test_the_session_ends_before_a_slot_is_listed_as_empty(wire: SyncConnection)
 
     with pytest.raises(AssertionError, match="has flushed"):
         wire.pump()
+    assert not served
     wire.ask_anew("PING")
 
 
 @pytest.mark.parametrize("is_idle", [False, True])
 def test_an_older_copy_ends_the_session(wire: SyncConnection, is_idle: bool) -> None:
-    store = begun(wire)
-    store.keep_identity(b"cluster")
-    store.commit()
-    wire.pump()
+    store = identified(wire)
     older = wire.ask("DUMP", NOTES)
     store.sent += 1
     store.recover(1.0)
@@ -83,10 +84,7 @@ def test_an_older_copy_ends_the_session(wire: SyncConnection, is_idle: bool) -> 
 
 
 def test_a_new_identity_does_not_hide_a_flush(wire: SyncConnection) -> None:
-    store = begun(wire)
-    store.keep_identity(b"cluster")
-    store.commit()
-    wire.pump()
+    store = identified(wire)
 
     wire.ask("FLUSHDB")
     store.keep_identity(b"cluster with news")
@@ -109,9 +107,9 @@ def test_cutoffs_from_after_the_flush_are_ignored(wire: SyncConnection) -> None:
 
 
 def test_a_server_that_may_evict_the_witness_gets_room_before_the_session_ends() -> None:
-    room = Room(limit=100, policy="allkeys-lru", witness=1)
+    room = Room(limit=100, policy="allkeys-lru")
 
-    room.check_witness(b"$-1\r\n")
+    room.witness.check(b"$-1\r\n")
 
     assert not room.needs_new_session
     room.received(b"used_memory:1\r\nmaxmemory:100\r\nmaxmemory_policy:allkeys-lru\r\n")

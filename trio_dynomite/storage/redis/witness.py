@@ -1,0 +1,37 @@
+"""Notice that another program has flushed a server, or given it older data."""
+
+from collections.abc import Callable
+
+from attrs import define
+
+from trio_dynomite.storage.redis.layout import NOTES
+from trio_dynomite.storage.remote.driver import WITNESS
+from trio_dynomite.storage.servers.handshake import failed, packed
+
+
+@define(eq=False)
+class Witness:
+    """Implements `remote.driver.Witness`. An error in a reply means nothing."""
+
+    on_missed: Callable[[], None]
+    value: int = 0
+
+    def request(self) -> bytes | None:
+        """Return the request for the note, if there is one."""
+        return packed("HGET", NOTES, WITNESS) if self.value else None
+
+    def check(self, reply: bytes) -> None:
+        """Take the reply."""
+        if not failed(reply) and not reply.endswith(b"\n%d\r\n" % self.value):
+            self.on_missed()
+
+    def advance_request(self) -> bytes:
+        """Return the request that increments the note."""
+        return packed("HINCRBY", NOTES, WITNESS, 1)
+
+    def note_advance(self, reply: bytes) -> None:
+        """Take the new value, which must follow the last one."""
+        if not failed(reply):
+            before, self.value = self.value, int(reply[1:])
+            if before and self.value != before + 1:
+                self.on_missed()
