@@ -56,10 +56,12 @@ def node(cluster: PatientCluster) -> LocalNode:
 # With "everysec", Redis replies before it writes to its file while a slow disk syncs.
 @pytest.mark.parametrize(
     ("engine", "settings"),
-    [("memcached", {}), ("redis", {"append_only": "always"})],
-    ids=["memcached", "redis"],
+    [("memcached", {}), ("redis", {"append_only": "always"}), ("redis", {"append_only": "no"})],
+    ids=["memcached", "redis", "redis without a file"],
 )
-def test_a_crashed_server_is_reported_and_replaced(node: LocalNode, engine: str) -> None:
+def test_a_crashed_server_is_reported_and_replaced(
+    node: LocalNode, engine: str, settings: dict[str, object]
+) -> None:
     assert node.command("SET", "key", "value") == b"OK"
     first = kill_server(node)
     wait_replaced(node, first)
@@ -68,7 +70,9 @@ def test_a_crashed_server_is_reported_and_replaced(node: LocalNode, engine: str)
     assert (told["starts"], told["crashes"], told["up"], told["keeps_crashing"]) == ("2", "1", "1", "0")
     assert told["last_end"].startswith("signal SIGKILL")
     assert server_of(node) != first
-    assert node.command("GET", "key") == (b"value" if engine == "redis" else None)
+    assert node.command("GET", "key") == (b"value" if settings.get("append_only") == "always" else None)
+    kinds = [problem["kind"] for problem in get(node, "/api/cluster").json()["problems"]]
+    assert ("server_emptied" in kinds) == (settings.get("append_only") == "no")
     assert node.command("SET", "key", "again") == b"OK"
     assert node.command("GET", "key") == b"again"
 

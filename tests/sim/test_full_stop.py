@@ -1,16 +1,20 @@
 """Nodes whose files name only seeds remember their cluster when all of them have stopped."""
 
 from collections.abc import Iterable
+from functools import partial
 from itertools import permutations
 
 import pytest
 from attrs import evolve
 
 from tests.sim.joining import a_node, nobody_yet, wait_serving
+from tests.sim.test_missing_data import ABSENT, VALUE, accept_loss, fill, values
 from trio_dynomite.config.settings import Repair
+from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.model import Level, NodeState
-from trio_dynomite.server.report.troubles import Troubles
+from trio_dynomite.server.report.troubles import Trouble, Troubles
 from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.topology import changes
 
 KEYS = [b"{user%d}:orders" % number for number in range(30)]
 OK, PAID = b"+OK\r\n", b"$4\r\npaid\r\n"
@@ -57,6 +61,25 @@ def assert_whole(simulation: Simulation) -> None:
     simulation.run_for(1.0)
     for name in simulation.nodes:
         assert [simulation.ask(name, Level.DC_QUORUM, b"GET", key) for key in KEYS] == [PAID] * len(KEYS)
+
+
+def restore(simulation: Simulation, name: str) -> None:
+    """Stop a node, and give it a backup of this moment. A power cut looks the same."""
+    simulation.crash(name)
+    disk = simulation.nodes[name].disk
+    disk.restore(disk.back_up())
+
+
+def forget(simulation: Simulation, name: str) -> None:
+    simulation.crash(name)
+    simulation.run_for(3.0)
+    node = simulation.nodes["a"]
+    node.turn(lambda: node.engine.roster.members.forget(name))
+    simulation.run_for(1.0)
+
+
+def troubles(simulation: Simulation, name: str) -> dict[str, Trouble]:
+    return {one.kind: one for one in Troubles(simulation.nodes[name].front).look()}
 
 
 def members(simulation: Simulation, name: str) -> str:
@@ -167,11 +190,8 @@ def test_node_that_joins_a_wiped_one_removes_no_stopped_owner(alone_s: float) ->
 def test_backup_that_knows_no_other_node_is_no_quorum_while_its_seeds_are_stopped() -> None:
     simulation = on_disks(seeds="a", names="a")
     assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"old", b"v") == OK
-    simulation.crash("a")
-    node = simulation.nodes["a"]
-    assert node.disk is not None
-    node.disk.restore(node.disk.back_up())
-    node.seeds = ["a", "b"]
+    restore(simulation, "a")
+    simulation.nodes["a"].seeds = ["a", "b"]
 
     for _ in range(2):
         start(simulation, "a", 5.0)
@@ -183,15 +203,9 @@ def test_backup_that_knows_no_other_node_is_no_quorum_while_its_seeds_are_stoppe
 def test_backup_of_the_last_node_waits_only_for_seeds_that_it_has_never_known(seeds: str) -> None:
     simulation = on_disks(seeds="a", names="ax")
     assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"old", b"v") == OK
-    simulation.crash("x")
-    simulation.run_for(3.0)
-    node = simulation.nodes["a"]
-    node.turn(lambda: node.engine.roster.members.forget("x"))
-    simulation.run_for(1.0)
-    simulation.crash("a")
-    assert node.disk is not None
-    node.disk.restore(node.disk.back_up())
-    node.seeds = list(seeds)
+    forget(simulation, "x")
+    restore(simulation, "a")
+    simulation.nodes["a"].seeds = list(seeds)
 
     for _ in range(2):
         start(simulation, "a", 5.0)
@@ -207,16 +221,10 @@ def test_last_node_waits_for_no_former_member_that_its_seeds_name_differently() 
     simulation.give_disks()
     start(simulation, "xa", 5.0)
     assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"old", b"v") == OK
-    simulation.crash("x")
-    simulation.run_for(3.0)
-    node = simulation.nodes["a"]
-    node.turn(lambda: node.engine.roster.members.forget("x"))
-    simulation.run_for(1.0)
-    assert node.disk is not None
+    forget(simulation, "x")
 
     for _ in range(2):
-        simulation.crash("a")
-        node.disk.restore(node.disk.back_up())  # as after a power cut
+        restore(simulation, "a")
         start(simulation, "a", 5.0)
         assert simulation.ask("a", Level.DC_QUORUM, b"GET", b"old") == b"$1\r\nv\r\n"
 
@@ -228,18 +236,70 @@ def test_backup_from_before_racks_were_added_is_no_quorum_alone() -> None:
     start(simulation, "x", 10.0)
     for key in KEYS:
         assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"paid") == OK
-    for name in "ax":
-        simulation.crash(name)
-    node = simulation.nodes["a"]
-    assert node.disk is not None
-    node.disk.restore(node.disk.back_up())
-    node.seeds = list("abc")
+    simulation.crash("x")
+    restore(simulation, "a")
+    simulation.nodes["a"].seeds = list("abc")
 
     start(simulation, "a", 5.0)
     assert PAID not in [simulation.ask("a", Level.DC_QUORUM, b"GET", key) for key in KEYS]
 
     start(simulation, "x", 5.0)  # it would know of other racks
     assert_whole(simulation)
+
+
+def two_in_a_plan() -> Simulation:
+    simulation = on_disks(seeds="a", names="a")
+    simulation.add(evolve(a_node("x", "rack-a"), joins=True), seeds=["a"])
+    simulation.give_disks()
+    start(simulation, "x", 6.0)
+    return simulation
+
+
+def remove(simulation: Simulation, name: str) -> None:
+    node, proposal = simulation.nodes["a"], Proposal(partial(changes.remove, names=[name]), lambda why: None)
+    node.turn(lambda: node.engine.moves.proposals.add(proposal))
+    simulation.run_for(8.0)
+
+
+@pytest.mark.parametrize("runs_alone", [1, 2])
+def test_backup_that_serves_before_it_hears_of_a_move_reads_no_moved_key_as_absent(runs_alone: int) -> None:
+    simulation = two_in_a_plan()
+    fill(simulation, "a")
+    disk = simulation.nodes["a"].disk
+    backup = disk.back_up()
+    remove(simulation, "x")
+    for name in "xa":
+        simulation.crash(name)
+    disk.restore(backup)
+    for _ in range(runs_alone):
+        simulation.crash("a")
+        start(simulation, "a", 4.0)
+
+    start(simulation, "x", 5.0)
+
+    assert "older than their move" in troubles(simulation, "a")["data_missing"].reason
+    assert ABSENT not in values(simulation, "a")
+    accept_loss(simulation, "a")
+    assert values(simulation, "a") == {VALUE, ABSENT}
+
+
+def test_restored_node_takes_a_range_without_keys_in_a_later_move() -> None:
+    simulation = two_in_a_plan()
+    key = next(key for key in KEYS if simulation.nodes["a"].engine.table.of_key(key).is_replica)
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"paid") == OK
+    restore(simulation, "a")
+    start(simulation, "a", 4.0)
+
+    remove(simulation, "x")
+
+    assert {simulation.ask("a", Level.DC_QUORUM, b"GET", one) for one in KEYS} == {PAID, ABSENT}
+
+
+def test_node_that_is_its_own_only_seed_says_so_once_there_are_others() -> None:
+    assert "seeds_lack_others" not in troubles(on_disks(seeds="a", names="a"), "a")
+    simulation = two_in_a_plan()
+
+    assert [name for name in "ax" if "seeds_lack_others" in troubles(simulation, name)] == ["a"]
 
 
 def test_seed_under_another_host_name_can_be_the_first_to_join() -> None:
@@ -385,11 +445,7 @@ def test_single_node_serves_quorums_after_a_restart(has_members: bool) -> None:
 
 def test_forgotten_node_stays_forgotten() -> None:
     simulation = on_disks()
-    simulation.crash("c")
-    simulation.run_for(2.0)
-    node = simulation.nodes["a"]
-    node.turn(lambda: node.engine.roster.members.forget("c"))
-    simulation.run_for(1.0)
+    forget(simulation, "c")
     for name in "ab":
         simulation.crash(name)
 
@@ -597,8 +653,7 @@ def test_new_cluster_of_wiped_nodes_reports_the_one_with_the_data_and_can_be_und
         start(simulation, "ab", 6.0)
 
     def refusing(name: str) -> list[list[str]]:
-        troubles = Troubles(simulation.nodes[name].front).look()
-        return [one.nodes for one in troubles if one.kind == "nodes_refuse"]
+        return [one.nodes for one in troubles(simulation, name).values() if one.kind == "nodes_refuse"]
 
     wipe_and_start()
     start(simulation, "c", 2.0)

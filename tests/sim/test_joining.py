@@ -186,7 +186,7 @@ def test_two_lone_nodes_merge_their_data_when_they_meet() -> None:
         assert simulation.ask(name, Level.DC_QUORUM, b"SET", name.encode(), b"mine") == b"+OK\r\n"
 
     members = simulation.nodes["b"].engine.roster.members
-    simulation.nodes["b"].turn(lambda: members.meet(("a", PEER_PORT)))
+    simulation.nodes["b"].turn(lambda: members.seeds.meet(("a", PEER_PORT)))
     simulation.run_for(1.0)
     wait_serving(simulation)
     simulation.run_for(1.0)
@@ -204,11 +204,11 @@ def test_a_seed_that_does_not_answer_may_have_a_cluster(has_empty_snapshot: bool
     node.start()
     node.engine.store.is_restored = has_empty_snapshot
     members = node.engine.roster.members
-    members.silent = [("b", PEER_PORT)]
+    members.seeds.silent = [("b", PEER_PORT)]
     simulation.run_for(8.0)
     assert node.engine.own.state is NodeState.JOINING
 
-    members.silent = []
+    members.seeds.silent = []
     simulation.run_for(1.0)
     assert node.engine.own.state is NodeState.NORMAL
 

@@ -142,7 +142,7 @@ def test_an_empty_node_that_has_served_alone_copies_first_after_meet(asker: str,
     assert node.is_serving
 
     members = simulation.nodes[asker].engine.roster.members
-    simulation.nodes[asker].turn(lambda: members.meet((seed, PEER_PORT)))
+    simulation.nodes[asker].turn(lambda: members.seeds.meet((seed, PEER_PORT)))
     simulation.run_for(1.0)
     assert node.engine.moves.learning.uncopied
     assert owners(simulation) == {"a"}
@@ -257,7 +257,7 @@ def test_a_drained_node_takes_no_tokens_and_its_rack_says_so() -> None:
 def meet_before_a_slow_seed(simulation: Simulation) -> list[SimNode]:
     nodes = [start_slowly(simulation, name, f"rack-{name}", 16383, "a", "x", "y") for name in "xy"]
     for node in nodes:
-        node.engine.roster.members.silent = [("a", PEER_PORT)]
+        node.engine.roster.members.seeds.silent = [("a", PEER_PORT)]
     simulation.run_for(1.0)
     assert not any(node.engine.roster.has_served for node in nodes)
     return nodes
@@ -327,7 +327,7 @@ def test_new_nodes_that_a_seed_refuses_begin_no_ring(mistake: str) -> None:
         if mistake == "partitioner":
             node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, partitioner="murmur"))
         node.start()
-        node.engine.roster.members.silent = [("a", PEER_PORT)]
+        node.engine.roster.members.seeds.silent = [("a", PEER_PORT)]
     simulation.run_for(5.0)
     assert not any(node.engine.roster.members.is_introduced for node in nodes)
 
@@ -338,7 +338,7 @@ def test_taken_token_is_not_granted_through_another_new_node() -> None:
     simulation.run_for(0.3)
     simulation.nodes["a"].pause()
     right = start_slowly(simulation, "right", "rack-b", 16383, "a", "0")
-    right.engine.roster.members.silent = [("a", PEER_PORT)]
+    right.engine.roster.members.seeds.silent = [("a", PEER_PORT)]
     wrong.seeds = ["a", "right"]
     simulation.run_for(0.8)
     simulation.nodes["a"].resume()
@@ -356,6 +356,6 @@ def test_refused_nodes_without_tokens_begin_no_ring_after_a_restart() -> None:
         node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, name="misspelt"))
         node.start()
         node.engine.store.is_restored = True  # it wrote an empty snapshot when it stopped
-        node.engine.roster.members.silent = [("a", PEER_PORT)]
+        node.engine.roster.members.seeds.silent = [("a", PEER_PORT)]
     simulation.run_for(4.0)
     assert not any(node.engine.roster.members.is_introduced for node in nodes)

@@ -74,6 +74,13 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "It knows no other node, and its seeds do not answer. It may have the only copy of its writes.",
             "Start the other nodes, or correct cluster.seeds.",
         ),
+        "seeds_lack_others": Advice(
+            NOTICE,
+            "{name} is its own only seed",
+            "If it loses its data and starts before the others, it begins a new cluster, and keys read as"
+            " absent.",
+            "Add other nodes to cluster.seeds in its file, and restart it.",
+        ),
         "loss_accepted": Advice(
             WARNING,
             "{name} runs with storage.accept_loss",
@@ -201,6 +208,13 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{reason} After a restart, it knows only the nodes of its settings and its last snapshot.",
             f"{_CHECK_DISK} The next snapshot writes the file again:",
             ("backup", "--node", "{name}"),
+        ),
+        "server_emptied": Advice(
+            WARNING,
+            "The storage server of {name} has lost its data",
+            "It was restarted or flushed, and no other rack has its keys.",
+            "Import a backup, if you have one. To keep data, turn on the server's append-only file, or add a"
+            " rack.",
         ),
         "eviction_refused": Advice(
             WARNING,

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from trio_dynomite.admin.site import Site
     from trio_dynomite.coordinator.engine import Engine
 
+_NO_CLUSTER = "if no node has kept its data, delete `joins` or `replaces` from the file of one"
+
 
 def why_not_ready(engine: Engine) -> str:
     """Why the node does not serve; "" when it does."""
@@ -35,6 +37,8 @@ def why_not_ready(engine: Engine) -> str:
         return f"refused by {peer.name}: {peer.refusal}"
     if engine.roster.holdings.waits_for:
         return engine.roster.holdings.waits_for
+    if state is NodeState.JOINING and engine.roster.members.begins_no_cluster:
+        return f"joining: no seed has answered; {_NO_CLUSTER}"
     if state is NodeState.JOINING:
         return "joining: the node is waiting for its peers"
     if state is NodeState.STANDBY:

@@ -21,7 +21,7 @@ from trio_dynomite.model import Level
 from trio_dynomite.server.report.troubles import Trouble
 
 STATUS = {CRITICAL: "critical", WARNING: "warning"}
-"""By the worst severity; notices go away by themselves, and all is ok."""
+"""By the worst severity; with only notices, all is ok."""
 _ORDER = (CRITICAL, WARNING, NOTICE)
 _SYNCING = frozenset({"WRITES_ONLY", "RESUMING"})
 _GRACE_S = {"link_down": 10.0, "move_stuck": 5.0, "rings_differ": 30.0, "tombstones_held": 86_400.0}

@@ -379,7 +379,7 @@ class NodeProcess:
         assert self.settings.cluster.seeds is not None
         source = source_of(self.settings.cluster.seeds)
         asking = Asking(self.caller, self.engine.roster.members, source)
-        self.engine.roster.members.silent = asking.silent
+        self.engine.roster.members.seeds.silent = asking.silent
         await asking.run(task_status=task_status)
 
     async def _drain(self) -> None:

@@ -495,6 +495,8 @@ class Progress(Fields):
     """That of its configuration."""
     awaited: tuple[str, ...] = ()
     """The former replicas that it must read after an edit of `[[nodes]]`."""
+    awaits_seeds: bool = False
+    """It may be wiped or restored, and no seed has confirmed its ring."""
 
 
 class AskProgress(NodeCall):

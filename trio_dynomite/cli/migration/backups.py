@@ -18,6 +18,7 @@ import msgspec
 from attrs import evolve, frozen
 
 from trio_dynomite.cli.migration.entries import Entry, Item, Library
+from trio_dynomite.cluster.peers.runs import was_wiped_without
 from trio_dynomite.commands.dump.dump import payload_of
 from trio_dynomite.commands.scripting.shared import LIBRARY, Shared
 from trio_dynomite.coordinator.loans.journal import effects_in
@@ -116,18 +117,10 @@ def _with_apart(backups: list[_Backup]) -> list[_Backup]:
     def is_apart(own: dict[str, Any]) -> bool:
         if own["holdings"].get("is_guess") or (has_founders and not own.get("founders")):
             return True
-        return any([_was_wiped_without(own, other.identity) for other in backups])
+        # A cluster has no founders while one of its seeds was never connected.
+        return any([was_wiped_without(own, other.identity) for other in backups])
 
     return [evolve(one, is_apart=one.ring is not None and is_apart(one.identity)) for one in backups]
-
-
-def _was_wiped_without(own: dict[str, Any], other: dict[str, Any]) -> bool:
-    """Whether another node knows only a run from before this data began (`cluster/peers/runs.py`).
-
-    A cluster has no founders while one of its seeds was never connected."""
-    runs_ms, met_ms = own.get("runs_ms", []), other.get("peers_started_ms", {}).get(own.get("node"), 0)
-    is_new = len(runs_ms) > 1 and not runs_ms[0] and 0 < met_ms < runs_ms[1]
-    return is_new and other.get("node") not in own.get("peers_started_ms", {})
 
 
 def _held(ring: View, owner: str) -> set[int]:

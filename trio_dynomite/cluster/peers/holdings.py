@@ -78,6 +78,8 @@ class Holdings:
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     is_guess: bool = False
     """The node has begun `ring` alone, and no seed has answered since. It may be wiped or restored."""
+    may_predate_moves: bool = False
+    """The data may be a backup from before a change of the ring, and not all peers have confirmed `ring`."""
     is_behind: bool = False
     """The node may lack writes that it has acknowledged in an earlier run."""
     has_caught_up: bool = False
@@ -109,6 +111,7 @@ class Holdings:
             nodes = [decode_member(packed).node for packed in stored["ring"]]
             self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
             self.former_ring, self.is_guess = self.ring, stored.get("is_guess", False)
+            self.may_predate_moves = store.may_lack_writes or stored.get("may_predate_moves", False)
             self.former_ranges.update(self.ranges_before(view.ring))
         elif stored is None and store.is_restored:
             own = {slot for part in self.missing(view) for slot in part.slots}
@@ -130,7 +133,8 @@ class Holdings:
         if self.ring is None:
             return both | {"elders": sorted(self.elders)}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
-        return both | {"owner": self.owner, "ring": ring, "is_guess": self.is_guess}
+        doubts = {"is_guess": self.is_guess, "may_predate_moves": self.may_predate_moves}
+        return both | doubts | {"owner": self.owner, "ring": ring}
 
     def ranges_before(self, ring: int) -> list[FormerRange]:
         """The ranges of the last ring that this node remembers, other than the one with this number."""

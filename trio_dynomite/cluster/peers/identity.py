@@ -81,7 +81,7 @@ class Identity:
             self.data = kept["data"] if is_own else self.run
         self._is_upgraded = kept.get("is_upgraded", store.is_restored)
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
-        roster.members.recall_seeds(() if is_copy else kept.get("seeds", ()))
+        roster.members.seeds.recall(() if is_copy else kept.get("seeds", ()))
         roster.members.begin(had_no_seeds="awaited" in kept)
         if self.run:
             now_ms = roster.turn.now_ms
@@ -123,7 +123,7 @@ class Identity:
             stored["holdings"] = self.roster.holdings.stored()
             if not self.roster.members.is_open:
                 stored["awaited"] = sorted(self.roster.holdings.deleted(self.roster.own.view))
-            elif seeds := self.roster.members.stored_seeds():
+            elif seeds := self.roster.members.seeds.stored():
                 stored["seeds"] = seeds
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
             stored |= self.roster.runs.stored(self.roster.peers)
@@ -239,7 +239,7 @@ class Identity:
     def _takes_anybody(self, peer: Peer | None) -> bool:
         """Whether this node has no other way to find its cluster."""
         members = self.roster.members
-        return (peer is not None and peer.is_up) or (members.is_open and members.has_nobody)
+        return (peer is not None and peer.is_up) or (members.is_open and members.seeds.are_connected)
 
     def _why_second(self, name: str, peer: Peer | None, run: int, *, is_expected: bool) -> Refuse | None:
         """Why another process is the node `name`; None if this one can be."""
@@ -388,7 +388,7 @@ class Identity:
             return []
         here[self.roster.node.name] = self.data
         if members.is_open:  # there is no list of all nodes: all known ones must be connected
-            return list(here.values()) if members.has_nobody else []
+            return list(here.values()) if members.seeds.are_connected else []
         electors = set(self.durable_nodes or members.known)
         voices = [data for name, data in here.items() if name in electors]
         return voices if 2 * len(voices) > len(electors) else []

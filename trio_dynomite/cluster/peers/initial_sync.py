@@ -75,6 +75,9 @@ def check_quorums(roster: Roster) -> None:
     if holdings.is_guess and (roster.settings.accepts_loss or not roster.members.may_lack_owners):
         holdings.is_guess = False
         roster.identity.keep()
+    if holdings.may_predate_moves and own.has_all_data and _do_all_agree(roster):
+        holdings.may_predate_moves = False
+        roster.identity.keep()
     reason, is_catching_up = roster.members.no_quorum, False
     if holdings.is_behind and (own.has_all_data or roster.has_served):
         read = holdings.read | {peer.name for peer in roster.peers.values() if peer.was_learned}
@@ -93,6 +96,11 @@ def check_quorums(roster: Roster) -> None:
             roster.log("quorum.refused", reason=f"a quorum {reason}")
         roster.coordinator.routes_changed()
         roster.report_state()
+
+
+def _do_all_agree(roster: Roster) -> bool:
+    """Whether no peer can know a later ring."""
+    return all([peer.is_up and peer.ring == roster.own.view.ring for peer in roster.peers.values()])
 
 
 def _may_have_lost_writes(roster: Roster, read: set[str]) -> str:
@@ -235,7 +243,7 @@ def _why_shed(roster: Roster, formers: frozenset[str]) -> str:
     They delete a range when its new owners have it. If these return to older backups, nobody has it. Ranges
     without keys look the same, so snapshots and storage servers are trusted: any kill leaves them behind."""
     store, missing = roster.store, roster.holdings.missing(roster.own.view)
-    if not store.may_lack_writes or _is_often_behind(roster) or roster.has_served:
+    if not roster.holdings.may_predate_moves or _is_often_behind(roster):
         return ""
     if any(len(store.records[slot]) for part in missing for slot in part.slots) or not any(store.records):
         return ""

@@ -25,6 +25,7 @@ from attrs import define, evolve, field
 from trio_dynomite.cluster.peers.known_plan import KnownPlan
 from trio_dynomite.cluster.peers.latecomers import LATECOMERS
 from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.cluster.peers.seeds import Address, Seeds, address_of
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
 from trio_dynomite.membership.ring import as_owner, is_on_ring, is_token_taken, overruled, why_not_beside
@@ -50,8 +51,6 @@ UNANSWERED_SEEDS = (
     "needs the other nodes of cluster.seeds, which may have data that this new, wiped or restored node lacks:"
     " start them, or delete them from cluster.seeds"
 )
-Address = tuple[str, int]
-"""Host and peer port."""
 
 
 def unknown_peer(name: str) -> str:
@@ -76,35 +75,20 @@ class Members:
     """The members are known, or there is no other node, so this node can begin to serve."""
     wait_s: float = 0.0
     """How long to wait for silent seeds."""
-    met: dict[Address, None] = field(factory=dict)
-    """Seeds from CLUSTER MEET."""
-    on_met: Callable[[], None] = lambda: None
-    """Called when there is a new seed."""
+    seeds: Seeds = field(factory=Seeds)
     on_joined: Callable[[Peer], None] = lambda peer: None
     """Called with a new peer, to connect to it."""
     on_left: Callable[[Peer], None] = lambda peer: None
     """Called with a peer that has left the cluster."""
-    has_nobody: bool = False
-    """All known addresses were connected at the last check."""
-    has_unmet_seeds: bool = False
-    """At that check, a seed was no member, present or forgotten."""
-    silent: Collection[Address | str] = ()
-    """Seeds that did not answer the last question, and SOURCE if their list could not be read."""
     _has_begun: bool = False
     _lacks_members: bool = False
     """The data is of an older version, which did not store the members."""
     _recalled: list[str] | None = None
     """The members that its own data names, unless that may be outdated. `init` writes an empty list."""
-    _refusals: dict[Address, str] = field(factory=dict)
-    """Why seeds have refused this node. Another seed's answer does not change that."""
     _has_answer: bool = False
     """A seed has sent its members."""
     _was_learner: bool = False
     """Its data shows that it was new in a running cluster."""
-    _ourselves: set[Address] = field(factory=set)
-    """Seed addresses that turned out to be this node's."""
-    _answered: dict[Address, str] = field(factory=dict)
-    """Who has answered at each seed address. A member may announce another name for its host."""
     _since_s: float | None = None
     _exchanged_s: float = 0.0
     _withheld_s: float = 0.0
@@ -192,7 +176,7 @@ class Members:
 
     def introduction(self, address: Address) -> bytes:
         """This node's entry, for a question to the seed at this address."""
-        if address in self.met:
+        if address in self.seeds.met:
             self._withhold_if_unused()
         return encode_member(self._now(self.own))
 
@@ -355,15 +339,18 @@ class Members:
         """Whether this node knows only itself, although its seeds or its data suggest other nodes."""
         if not self.is_open or len(self.known) > 1:
             return False
-        return not self.has_nobody or (self._lacks_members and bool(self.roster.identity.founders))
+        return not self.seeds.are_connected or (self._lacks_members and bool(self.roster.identity.founders))
 
     @property
     def may_lack_owners(self) -> bool:
         """Like `may_lack_others`, also if it knows others, but no owner confirms its ring."""
+        return self.may_lack_others or (self.seeds.has_unmet and not self._is_ring_confirmed)
+
+    @property
+    def _is_ring_confirmed(self) -> bool:
         nodes = self.roster.own.view.nodes
         agreeing = [peer.name for peer in self.roster.peers.values() if peer.is_up and peer.has_same_ring]
-        is_confirmed = any([nodes[name].tokens for name in agreeing if name in nodes])
-        return self.may_lack_others or (self.has_unmet_seeds and not is_confirmed)
+        return any([nodes[name].tokens for name in agreeing if name in nodes])
 
     @property
     def no_quorum(self) -> str | None:
@@ -379,8 +366,7 @@ class Members:
     def is_displaced(self, peer: Peer) -> bool:
         """Whether another node has the peer's last known address now."""
         present = [self.roster.node, *[other.node for other in self.roster.awake if other.is_open]]
-        address = peer.node.host, peer.node.peer_port
-        return self.is_open and address in [(node.host, node.peer_port) for node in present]
+        return self.is_open and address_of(peer.node) in map(address_of, present)
 
     # Sending
 
@@ -641,8 +627,7 @@ class Members:
             placed = member if self.plans.plan is None else evolve(member, tokens=(), pending=())
             return why_not_beside(placed, self.known.values(), self._ring_size)
         peer = self.roster.peers.get(member.name)
-        is_there = (known.host, known.peer_port) == (member.host, member.peer_port)
-        if self.is_open and peer is not None and peer.is_open and not is_there:
+        if self.is_open and peer is not None and peer.is_open and address_of(known) != address_of(member):
             return f"there is a {member.name!r} already, at {known.host} port {known.peer_port}"
         return None
 
@@ -668,56 +653,33 @@ class Members:
 
     # Seeds
 
-    def meet(self, address: Address) -> None:
-        """Add a seed."""
-        self.met[address] = None
-        self.on_met()
-
-    def stored_seeds(self) -> list[tuple[str, int, str]]:
-        """Who has answered at the seeds. A member that has left cannot show that again in the next run."""
-        return sorted([(*address, name) for address, name in self._answered.items()])
-
-    def recall_seeds(self, stored: Iterable[tuple[str, int, str]]) -> None:
-        """Read what `stored_seeds` has returned."""
-        self._answered |= {(host, port): name for host, port, name in stored}
-
-    def to_ask(self, seeds: Iterable[Address]) -> list[Address]:
+    def to_ask(self, listed: Collection[Address]) -> list[Address]:
         """The seeds and members without a connection, which should be asked for their members.
 
         If there are none, this node is the first of its cluster."""
-        peers = list(self.roster.peers.values())
-        known = {(peer.node.host, peer.node.peer_port) for peer in peers if peer.is_up}
-        known.update(self._ourselves, [(self.own.host, self.own.peer_port)])
-        away = [(peer.node.host, peer.node.peer_port) for peer in peers if not peer.is_up]
-        found = [address for address in dict.fromkeys([*seeds, *self.met, *away]) if address not in known]
-        self.has_nobody = not found
-        self._answered = {one: self._answered[one] for one in found if one in self._answered}
-        met = {(one.host, one.peer_port) for one in self.known.values()}
-        met.update([address for address, name in self._answered.items() if name in self.known])
-        self.has_unmet_seeds = not met.issuperset(found)
-        self._refusals = {one: self._refusals[one] for one in found if one in self._refusals}
-        return found
+        peers = [(address_of(peer.node), peer.is_up) for peer in self.roster.peers.values()]
+        return self.seeds.check(listed, address_of(self.own), peers, self.known)
 
     def answered(
         self, address: Address, name: str, members: Iterable[bytes], plan: bytes = b""
     ) -> str | None:
         """Merge the answer of the seed `name`. Return why this node cannot join, or None."""
         if name == self.own.name:
-            self._ourselves.add(address)
+            self.seeds.ourselves.add(address)
             return None
         told = list(map(decode_member, members))
         self.hear(told, plan)
-        if self._answered.get(address) != name:
-            self._answered[address] = name
+        if self.seeds.answered.get(address) != name:
+            self.seeds.answered[address] = name
             self.roster.identity.keep()
         if reason := self._find_out(name, told):
-            self.refused(address, reason)
+            self.seeds.refused(address, reason)
             return reason
-        self._refusals.pop(address, None)
+        self.seeds.refusals.pop(address, None)
         # Another process of this machine knows no more than this one.
         if not (self._may_be_owner and name in self.roster.settings.siblings):
             self._has_answer = True
-            if self._knows_enough([one for one in self.silent if one != address]):
+            if self._knows_enough([one for one in self.seeds.silent if one != address]):
                 self._introduced("a seed sent the members")
         return None
 
@@ -725,17 +687,14 @@ class Members:
         """Whether the answers so far show the cluster, although these seeds have given none.
 
         New nodes that only know each other must not begin a ring beside the one of a seed that is slower,
-        or refuses them. A member does not hold them up, unless it knows another owner of their token."""
+        or refuses them."""
         if self._does_any_serve:
             return not self._may_be_owner  # one that serves decides if this node is new
         # A node that was stopped while it was refused has a snapshot, but no range.
-        is_still_refused = self._refusals and self.roster.holdings.ring is None
+        is_still_refused = self.seeds.refusals and self.roster.holdings.ring is None
         if self.roster.store.is_restored and not (self._may_be_owner or is_still_refused):
             return True
-        if any(map(is_token_taken, self._refusals.values())):
-            return False
-        known = {(one.host, one.peer_port) for one in self.known.values()}
-        return all([isinstance(one, str) or one in known for one in (*silent, *self._refusals)])
+        return not self.seeds.may_know_more(silent, self.known)
 
     def give_way(self, refusal: str) -> None:
         """Give up the token that this new node has for lack of a configured one, if its rack has an owner."""
@@ -748,19 +707,24 @@ class Members:
             self._update_ring()
             self._spread([self.own])
 
+    @property
+    def begins_no_cluster(self) -> bool:
+        """Whether this node is alone, and can only join others."""
+        return len(self.known) == 1 and not as_owner(self.own).tokens and self.plans.plan is None
+
     def _wait_for_seeds(self, waited_s: float) -> None:
-        if len(self.known) == 1 and not as_owner(self.own).tokens and self.plans.plan is None:
-            return  # it joins a cluster, and begins none
+        if self.begins_no_cluster:
+            return
         serving = next((peer for peer in self.roster.peers.values() if peer.is_serving), None)
         if serving is not None and self._may_be_owner:
             self.exchange(serving)
         elif serving is not None:
             self._introduced("a serving node sent the members")
-        elif self._has_answer and self._knows_enough(self.silent if waited_s <= self.wait_s else ()):
+        elif self._has_answer and self._knows_enough(self.seeds.silent if waited_s <= self.wait_s else ()):
             self._introduced("a seed sent the members")
-        elif self.has_nobody and (self._was_alone or waited_s > FIRST_S):
+        elif self.seeds.are_connected and (self._was_alone or waited_s > FIRST_S):
             self._introduced("there is no other node to ask")
-        elif waited_s > self.wait_s and not self._refusals and not self._may_be_missing_others:
+        elif waited_s > self.wait_s and not self.seeds.refusals and not self._may_be_missing_others:
             self._introduced("no seed answered in time")
 
     @property
@@ -776,7 +740,7 @@ class Members:
         A refused connection and a missing list count as answers."""
         # A node that was stopped while it waited has a snapshot, but no range and no other member.
         is_new = self.roster.holdings.ring is None and len(self.known) == 1
-        return bool(self.silent) and (is_new or not self.roster.store.is_restored)
+        return bool(self.seeds.silent) and (is_new or not self.roster.store.is_restored)
 
     def _introduced(self, how: str) -> None:
         if self._was_learner and self._may_be_owner:
@@ -788,10 +752,6 @@ class Members:
             self.roster.log("members.introduced", how=how, members=len(self.known))
             if self.may_lack_others:
                 self.roster.log("members.alone")
-
-    def refused(self, address: Address, reason: str) -> None:
-        """Note a refusal: this node must not start a second cluster beside the seed's."""
-        self._refusals[address] = reason
 
     def tick(self) -> None:
         """Wait for seeds, and exchange members with a random peer when due."""

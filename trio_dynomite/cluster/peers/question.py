@@ -23,8 +23,8 @@ from trio_dynomite.wording import reason_of
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from trio_dynomite.cluster.peers.members import Address
     from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.peers.seeds import Address
     from trio_dynomite.protocol.pipe import Pipe
 
 ANSWER_MAX = 64 << 20
@@ -76,7 +76,7 @@ class Question:
                 self.failure = roster.members.answered(self.address, answer.name, answer.members, answer.plan)
         elif isinstance(answer, Refuse | Goodbye):
             self.failure = f"it refused: {answer.reason}"
-            roster.members.refused(self.address, answer.reason)
+            roster.members.seeds.refused(self.address, answer.reason)
             if isinstance(answer, Refuse):
                 roster.identity.refused(None, answer)
 

@@ -19,6 +19,13 @@ _RUNS_MAX = 100
 """How many of its starts a node remembers."""
 
 
+def was_wiped_without(own: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
+    """Whether, by two stored identities, the other node knows only a run from before this data began."""
+    runs_ms, met_ms = own.get("runs_ms", []), other.get("peers_started_ms", {}).get(own.get("node"), 0)
+    is_new = len(runs_ms) > 1 and not runs_ms[0] and 0 < met_ms < runs_ms[1]
+    return is_new and other.get("node") not in own.get("peers_started_ms", {})
+
+
 @define(eq=False)
 class Runs:
     """The runs of one node, and the last one of each peer."""

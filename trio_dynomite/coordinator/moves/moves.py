@@ -156,6 +156,7 @@ class Moves:
             obstacle=obstacle,
             weight=roster.settings.weight,
             awaited=tuple(awaited_formers(self.table)),
+            awaits_seeds=roster.holdings.is_guess,
         )
 
     def tick(self) -> None:

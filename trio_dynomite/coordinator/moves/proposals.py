@@ -77,7 +77,7 @@ class Proposals:
         if plans.plan is not None:
             return plans.plan
         plan = Plan.of(roster.own.view.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads)
-        is_unsure = roster.members.has_unmet_seeds or len(plan.shares) == 1  # it may be its own only seed
+        is_unsure = roster.members.seeds.has_unmet or len(plan.shares) == 1  # it may be its own only seed
         plan = replace(plan, may_lack_owners=is_unsure and not roster.identity.founders)
         return plan.with_shares([replace(one, weight=self.weights.get(one.name, 1)) for one in plan.shares])
 
@@ -144,7 +144,7 @@ class Proposals:
             self._attempt(proposal)
         elif not proposal.adopts and any([one.has_tokens and not one.version for one in answers.values()]):
             self._end(HAS_TOKENS)
-        elif unsure := sorted([name for name, one in answers.items() if UNANSWERED_SEEDS in one.obstacle]):
+        elif unsure := sorted([name for name, one in answers.items() if one.awaits_seeds]):
             self._failed(proposal, f"the first plan waits for {unsure[0]}, which {UNANSWERED_SEEDS}")
         elif missing := sorted(set(owners) - agreeing - excused):
             self._failed(proposal, f"the first plan needs all owners: start or upgrade {', '.join(missing)}")

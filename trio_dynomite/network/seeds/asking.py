@@ -12,8 +12,9 @@ from functools import partial
 import trio
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.members import Address, Members
+from trio_dynomite.cluster.peers.members import Members
 from trio_dynomite.cluster.peers.question import Question
+from trio_dynomite.cluster.peers.seeds import Address
 from trio_dynomite.logs import get_logger
 from trio_dynomite.membership.seeds import Seed, addresses, joined
 from trio_dynomite.network.calling import Caller, UnprovenError
@@ -52,7 +53,7 @@ class Asking:
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Ask the seeds repeatedly, until cancelled."""
-        self.members.on_met = self.wake_up
+        self.members.seeds.on_met = self.wake_up
         task_status.started()
         while True:
             await self.round()
@@ -68,7 +69,7 @@ class Asking:
         """Read the list if it is time, and ask all seeds once."""
         if trio.current_time() >= self._due_s:
             await self._read()
-        if not self.is_read and not self.members.met:
+        if not self.is_read and not self.members.seeds.met:
             return  # without a list, the node cannot know whether it has any seeds
         to_ask = self._in_turn(lambda: self.members.to_ask(addresses(self.seeds)))
         self.silent.intersection_update([SOURCE, *to_ask])
@@ -103,7 +104,7 @@ class Asking:
             return
         self._logged[who] = trouble
         what = "seeds" if isinstance(who, str) else f"seed {joined(*who)}"
-        is_seed = isinstance(who, str) or who in addresses(self.seeds) or who in self.members.met
+        is_seed = isinstance(who, str) or who in addresses(self.seeds) or who in self.members.seeds.met
         if trouble:
             (log.warning if is_seed else log.info)(f"{what}: {trouble}")
         else:
@@ -116,7 +117,7 @@ class Asking:
             self._note(address, "connecting timed out", is_silent=True)
             return
         except UnprovenError as error:
-            self.caller.hub.turn(partial(self.members.refused, address, str(error)))
+            self.caller.hub.turn(partial(self.members.seeds.refused, address, str(error)))
             self._note(address, str(error))
             return
         except OSError as error:

@@ -107,6 +107,7 @@ def incident_totals(server: Server) -> dict[str, int]:
         "out_of_memory": engine.counters.out_of_memory,
         "server_refuses": engine.store.server_refusals,
         "eviction_refused": engine.store.eviction_refusals,
+        "server_emptied": int(engine.store.was_emptied and _has_only_copy(engine)),
         "name_conflicts": engine.roster.gossip_view.name_conflicts,
         "flush_failed": statistics.failed_flushes,
         "clients_refused": statistics.rejected,
@@ -116,6 +117,10 @@ def incident_totals(server: Server) -> dict[str, int]:
         "internal_errors": engine.counters.internal_errors,
         "digests_drifted": engine.repair.drifted,
     }
+
+
+def _has_only_copy(engine: Engine) -> bool:
+    return any([route.is_replica and len(route.placement.all) == 1 for route in engine.table.routes])
 
 
 def refuses_writes(engine: Engine) -> bool:
@@ -144,6 +149,8 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("writes_in_doubt", reason=f"it needs {', '.join(awaited)} to keep or withdraw them")
     if roster.has_served and roster.members.may_lack_others:
         yield Trouble("members_unknown")
+    if roster.members.seeds.has_only_itself and roster.identity.is_durable and roster.peers:
+        yield Trouble("seeds_lack_others")
     if roster.gossip_view.is_name_taken:
         yield Trouble("name_taken")
     if roster.settings.accepts_loss:

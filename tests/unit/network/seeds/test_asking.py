@@ -12,6 +12,7 @@ import trio.testing
 from attrs import define, field
 from structlog.testing import capture_logs
 
+from trio_dynomite.cluster.peers.seeds import Seeds
 from trio_dynomite.membership.seeds import Seed
 from trio_dynomite.network.seeds.asking import RETRY_FIRST_S, SOURCE, Asking
 from trio_dynomite.network.seeds.sources import NoSeedsError, SeedsError
@@ -40,9 +41,8 @@ class Everybody:
     """Members of whom one only has to know whom to ask."""
 
     asked: list[list[tuple[str, int]]] = field(factory=list)
-    met: dict[tuple[str, int], None] = field(factory=dict)
+    seeds: Seeds = field(factory=Seeds)
     is_introduced: bool = False
-    on_met: Callable[[], None] = lambda: None
     engine: Any = None
 
     def to_ask(self, seeds: list[tuple[str, int]]) -> list[tuple[str, int]]:
@@ -102,7 +102,7 @@ async def test_unread_source_leaves_only_met_addresses_to_ask(
     await task.round()
     assert not members.asked
 
-    members.met["127.0.0.1", await a_closed_port()] = None
+    members.seeds.met["127.0.0.1", await a_closed_port()] = None
     await task.round()
     assert members.asked == [[]]
 
@@ -126,7 +126,7 @@ async def test_new_seed_is_asked_immediately(autojump_clock: trio.testing.MockCl
         await nursery.start(task.run)
         await trio.testing.wait_all_tasks_blocked()
         rounds = len(members.asked)
-        members.on_met()
+        members.seeds.on_met()
         await trio.testing.wait_all_tasks_blocked()
         assert len(members.asked) == rounds + 1
         await trio.sleep(5.5)

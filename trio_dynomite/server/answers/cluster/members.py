@@ -27,7 +27,7 @@ def meet(session: Session, args: list[bytes]) -> bytes:
     host, port = args[2].decode("utf-8", "replace"), parse_int64(args[-1]) or 0
     if len(args) > 5 or not 1 <= port <= 65535 or not host or " " in host:
         raise CommandError(f"ERR Invalid node address specified: {quoted(args[2])}:{quoted(args[-1])}")
-    members.meet((host, port))
+    members.seeds.meet((host, port))
     return OK
 
 

@@ -1,0 +1,88 @@
+"""The addresses at which a node asks for the members of its cluster, and what it has learned there."""
+
+from collections.abc import Callable, Collection, Iterable, Mapping
+
+from attrs import define, field
+
+from trio_dynomite.membership.member import Member
+from trio_dynomite.membership.ring import is_token_taken
+from trio_dynomite.model import Node
+
+Address = tuple[str, int]
+"""Host and peer port."""
+
+
+def address_of(node: Member | Node) -> Address:
+    """Where its peers call a node."""
+    return node.host, node.peer_port
+
+
+@define(eq=False)
+class Seeds:
+    """The seeds of one node."""
+
+    met: dict[Address, None] = field(factory=dict)
+    """Seeds from CLUSTER MEET."""
+    on_met: Callable[[], None] = lambda: None
+    """Called when there is a new one."""
+    silent: Collection[Address | str] = ()
+    """Seeds that did not answer the last question, and SOURCE if their list could not be read."""
+    refusals: dict[Address, str] = field(factory=dict)
+    """Why seeds have refused this node. Another seed's answer does not change that."""
+    ourselves: set[Address] = field(factory=set)
+    """Addresses that turned out to be this node's."""
+    answered: dict[Address, str] = field(factory=dict)
+    """Who has answered at each address. A member may announce another name for its host.
+
+    That is stored, because a member that has left cannot show it again in the next run."""
+    are_connected: bool = False
+    """All seeds and members were connected at the last check."""
+    has_unmet: bool = False
+    """At that check, a seed was no member, present or forgotten."""
+    has_only_itself: bool = False
+    """At that check, the list of seeds named no other node."""
+
+    def meet(self, address: Address) -> None:
+        """Add a seed."""
+        self.met[address] = None
+        self.on_met()
+
+    def refused(self, address: Address, reason: str) -> None:
+        """Note a refusal: this node must not start a second cluster beside the seed's."""
+        self.refusals[address] = reason
+
+    def stored(self) -> list[tuple[str, int, str]]:
+        """`answered`, in the form that `recall` reads."""
+        return sorted([(*address, name) for address, name in self.answered.items()])
+
+    def recall(self, stored: Iterable[tuple[str, int, str]]) -> None:
+        """Read the answers of earlier runs."""
+        self.answered |= {(host, port): name for host, port, name in stored}
+
+    def check(
+        self,
+        listed: Collection[Address],
+        own: Address,
+        peers: Collection[tuple[Address, bool]],
+        known: Mapping[str, Member],
+    ) -> list[Address]:
+        """Return the seeds and peers without a connection. `peers` says of each one whether it is up."""
+        ours = {*self.ourselves, own}
+        connected = ours.union([address for address, is_up in peers if is_up])
+        away = [address for address, is_up in peers if not is_up]
+        found = [one for one in dict.fromkeys([*listed, *self.met, *away]) if one not in connected]
+        self.answered = {one: self.answered[one] for one in found if one in self.answered}
+        self.refusals = {one: self.refusals[one] for one in found if one in self.refusals}
+        unmet = set(found).difference(map(address_of, known.values()))
+        self.has_unmet = any([self.answered.get(one) not in known for one in unmet])
+        self.are_connected, self.has_only_itself = not found, ours.issuperset(listed)
+        return found
+
+    def may_know_more(self, silent: Collection[Address | str], known: Mapping[str, Member]) -> bool:
+        """Whether a seed that is silent, or refuses this node, may be of a ring that it has not heard of.
+
+        A member is not, unless it knows another owner of this node's token."""
+        if any(map(is_token_taken, self.refusals.values())):
+            return True
+        members = set(map(address_of, known.values()))
+        return any([not isinstance(one, str) and one not in members for one in (*silent, *self.refusals)])
