@@ -2,8 +2,9 @@
 
 Requests go to the server as bytes, and its replies come back as bytes. The primary sends each write to the
 other replicas as a REQUEST effect. They acknowledge it when their servers have run it (the gate `applied`).
-If a replica may have missed a part of a key, or its server refused a write, the key is deleted there. The
-database is emptied whenever the node starts. A mark in it proves that it belongs to a node.
+If a replica may have missed a part of a key, or its server refused a write, the key is deleted there. If
+it refuses that, too, the session ends. The database is emptied whenever the node starts, and a mark in it
+proves that it belongs to a node.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -171,7 +172,10 @@ class PassthroughStore(Store):
         for request, reply in zip(requests, replies, strict=True):
             if reply[0] in ERRORS:
                 self.note_error(reply)
-                self._drop(request)
+                if request is _FLUSH:
+                    self._deleted(reply)
+                else:
+                    self._drop(request)
         self.applied.confirm(number)
 
     def _drop(self, request: bytes) -> None:
@@ -180,11 +184,17 @@ class PassthroughStore(Store):
         row = find(args)
         if row is not None and (keys := row.keys(args)):
             self.dropped += 1
-            self.connection.send(packed("UNLINK", *keys), _ignore)
+            self.connection.send(packed("UNLINK", *keys), self._deleted)
+
+    def _deleted(self, reply: Any) -> None:
+        """End the session if the server keeps old values. The next one begins when it can be emptied."""
+        if reply is not LOST and (mistake := failed(reply)):
+            self.connection.close(f"the server refuses to delete old values: {mistake}")
 
     def forget_everything(self) -> None:
         """Empty the server's database."""
-        self.connection.send_all(_FLUSH + _PUT_MARK, 2, _ignore)
+        self.connection.send(_FLUSH, self._deleted)
+        self.connection.send(_PUT_MARK, _ignore)
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """Delete all keys: those of some slots cannot be told apart."""

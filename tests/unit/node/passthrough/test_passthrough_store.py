@@ -46,6 +46,30 @@ def test_refused_write_drops_all_its_keys(store: PassthroughStore, server: TinyS
     assert server.held == {}
     assert store.dropped == 1
     assert not store.peer_gate.is_shut
+    assert not server.why_closed
+
+
+@pytest.mark.parametrize(
+    "effect",
+    [
+        [REQUEST, 0, b"a", 1, packed("SET", "a", "new"), 0],
+        [RECORD, 0, b"a", 0, [], 0],
+        [FLUSH, 0, b"", 0, [0, 16383], 0],
+        None,
+    ],
+    ids=["write", "hint", "flush of a peer", "own flush"],
+)
+def test_server_that_cannot_delete_an_old_value_is_given_up(
+    store: PassthroughStore, server: TinyServer, later: Queue, effect: list[object] | None
+) -> None:
+    server.held[b"a"] = b"old"
+    server.cannot_save = True
+    if effect is None:
+        store.flush(0, 16383, 1)
+    else:
+        store.apply(7, effect)
+    later.run()
+    assert "refuses to delete old values: MISCONF" in server.why_closed
 
 
 def test_a_hint_drops_and_a_flush_drops_everything(

@@ -25,6 +25,8 @@ class TinyServer:
     """All that it ran."""
     refuses: set[bytes] = field(factory=set)
     """Keys that it takes no writes of."""
+    cannot_save: bool = False
+    """Whether it refuses deletes, too, as a Redis whose last save has failed."""
     why_closed: str = ""
     library: bytes = b""
     databases: int = 1
@@ -74,6 +76,8 @@ class TinyServer:
     def _answer(self, args: list[bytes]) -> bytes:
         self.heard.append(args)
         name, words = args[0].upper(), args[1:]
+        if self.cannot_save and name in (b"SET", b"UNLINK", b"FLUSHDB"):
+            return error("MISCONF Errors writing to disk")
         if words and words[0] in self.refuses and name not in (b"UNLINK", b"GET"):
             return error("OOM command not allowed")
         if words and words[0] == MARK:
