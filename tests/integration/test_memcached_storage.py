@@ -5,6 +5,7 @@ import socket
 import subprocess
 from pathlib import Path
 from shutil import which
+from urllib.request import urlopen
 
 import pytest
 
@@ -196,6 +197,8 @@ def test_value_without_room_is_dropped_and_the_node_continues(
             assert node.command("SET", "k", "new") == b"OK"
             assert node.command("GET", "k") == b"new"
             assert node.info("persistence")["memcached_not_kept"] == "1"
+            with urlopen(f"http://{HOST}:{node.admin_port}/metrics") as metrics:
+                assert b'problem{kind="server_refuses"' in metrics.read()
             assert whole_log(node).count("storage server connected") == 1
         finally:
             server.kill()

@@ -251,7 +251,8 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "The storage server of {name} has refused {count} write{s}",
             "It is full or cannot write, so clients get its error, or this replica lacks the keys.",
-            "Raise redis.memory, or let the server evict keys with redis.memory_policy.",
+            "Give the server more memory, or let it evict keys (redis.memory_policy). With memcached, keep"
+            " memcached.item_size within its -I.",
         ),
         "digests_drifted": Advice(
             WARNING,

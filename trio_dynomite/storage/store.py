@@ -165,7 +165,7 @@ class Store(Listing):
     unsettled: Callable[[], bytes] = bytes
     """Returns the keys of unsettled writes (`replication/unsettled.py`): at first those that were stored."""
     server_refusals: int = 0
-    """Writes that the server of a plain cache has refused: there, the server decides, not the node."""
+    """Writes that a memcached or the server of a plain cache has refused: there, the server decides."""
     eviction_refusals: int = 0
     """How often a storage server has not let the node choose keys to evict."""
     members_failure: str = ""

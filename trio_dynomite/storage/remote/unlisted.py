@@ -35,8 +35,6 @@ class UnlistedStore(RemoteStore):
     expiry_index: ExpiryIndex = field(factory=NoExpiryIndex)
     is_cold: bool = False
     """Whether other replicas may have what the server lacks."""
-    not_kept: int = 0
-    """Values for which the server had no room."""
     learned: int = 0
     """Records that came from other replicas since the start."""
     _forgotten: int = 0
@@ -133,7 +131,7 @@ class UnlistedStore(RemoteStore):
         return {
             "memcached_is_cold": int(self.is_cold),
             "memcached_learned": self.learned,
-            "memcached_not_kept": self.not_kept,
+            "memcached_not_kept": self.server_refusals,
         }
 
     def _send_all(self, changed: list[tuple[bytes, Entry]]) -> None:
@@ -159,7 +157,7 @@ class UnlistedStore(RemoteStore):
             entry.commits = commits + entry.commits
             self._read_again(key)
             return
-        self.not_kept += has_value and not entry.token
+        self.server_refusals += has_value and not entry.token
         self._arrived([(key, entry)], commits)
 
     def flush(self, first: int, last: int, stamp: int) -> None:
