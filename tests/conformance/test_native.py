@@ -20,7 +20,7 @@ pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native co
 BY_CHANCE = (b"OBJECT", b"RANDOMKEY", b"HRANDFIELD", b"SRANDMEMBER", b"ZRANDMEMBER", b"SPOP")
 """Their replies may differ between two stores."""
 
-FEW_VALUES = st.sampled_from([b"", b"7", b"-12", b"9223372036854775807", b"hello", b"x" * 300])
+FEW_VALUES = st.sampled_from([b"", b"0", b"7", b"-12", b"9223372036854775807", b"hello", b"x" * 300])
 USUAL = [
     *[
         request(name, KEYS)

@@ -10,6 +10,8 @@ from attrs import define, evolve
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.cluster.peers import deltas
 from trio_dynomite.cluster.peers.replica import Replica
+from trio_dynomite.commands.memcached.rows import INCR, MA, STORING
+from trio_dynomite.commands.row import Row
 from trio_dynomite.config.settings import Limits, Repair, Storage
 from trio_dynomite.coordinator.replication.terms import Terms
 from trio_dynomite.model import Level
@@ -630,6 +632,8 @@ def test_older_nodes_get_no_guarded_frames() -> None:
     [
         ("INCR k; PEXPIRE k 300", "INCR k", "GET k"),
         ("SADD k a; SREM k a", "INCR k", "GET k"),
+        ("SET k 0 PX 300 NX; INCR k", "SET k 0 EX 60 NX; INCR k", "GET k"),
+        ("SET k 7 PX 300", "SETNX k 0; INCR k", "GET k"),
         ("HINCRBY k f 1; PEXPIRE k 300", "HINCRBY k f 1", "HGET k f"),
         ("HSET k f 1 g 1; HPEXPIRE k 300 FIELDS 1 f", "HINCRBY k f 1", "HGET k f"),
         ("HSET k f 1; HPEXPIRE k 300 FIELDS 1 f", "HINCRBY k f 1", "HGET k f"),
@@ -648,6 +652,27 @@ def test_increments_of_two_datacenters_add_up_after_an_expiry(before: str, incre
         cluster.write(name, increment)
     cluster.heal()
     assert [parsed(cluster.ask(name, read)) for name in (east, west)] == [b"5", b"5"]
+
+
+def send_item(simulation: Simulation, name: str, row: Row, *args: bytes) -> None:
+    """Send a command of memcached for the key k."""
+    request = [row.name.encode(), b"k", *args]
+    simulation._submit(
+        name, Level.DC_ONE, lambda _: None, lambda engine, client: engine.submit(row, request, client), None
+    )
+
+
+@pytest.mark.parametrize("creation", [(STORING[b"add"], b"0", b"0", b"60", b"1000"), (MA, b"N60")])
+def test_memcached_counters_that_two_datacenters_create_add_up(creation: tuple) -> None:
+    simulation = Simulation(layout([1], [1]), 1)
+    simulation.start()
+    simulation.isolate([*simulation.nodes][:1])
+    for name in simulation.nodes:
+        send_item(simulation, name, *creation)
+        send_item(simulation, name, INCR, b"2")
+    simulation.network.heal()
+    simulation.run_for(2.0)
+    assert {simulation.ask(name, Level.DC_ONE, b"GET", b"k") for name in simulation.nodes} == {b"$1\r\n4\r\n"}
 
 
 @pytest.mark.parametrize(
@@ -674,6 +699,7 @@ def test_increments_after_an_expiry_add_up_if_one_before_it_was_unseen(increment
     [
         ("INCR k; EXPIRE k 600", "DEL k", "GET k"),
         ("INCR k; PEXPIREAT k {at}", "", "GET k"),
+        ("SET k 0 PXAT {at} NX; INCR k", "", "GET k"),
         ("HINCRBY k f 1; HEXPIRE k 600 FIELDS 1 f", "HDEL k f", "HGET k f"),
         ("HINCRBY k f 1; HPEXPIREAT k {at} FIELDS 1 f", "", "HGET k f"),
         ("HSET k {node} 1; HINCRBY k f 1; PEXPIREAT k {at}", "", "HGET k f"),

@@ -10,6 +10,7 @@ from attrs import evolve
 from msgspec import json
 from msgspec.structs import replace
 
+from tests.sim.test_doubts import send_item
 from tests.sim.test_full_storage import NAMES, A, B, C, become, started
 from tests.sim.test_shared_data import edit, restart, say, with_file
 from trio_dynomite.admin.availability import Levels, availability_of
@@ -18,7 +19,6 @@ from trio_dynomite.cli import repair
 from trio_dynomite.cli.repair import unequal
 from trio_dynomite.commands.memcached.rows import SET, STORING
 from trio_dynomite.commands.memcached.store import STALE
-from trio_dynomite.commands.row import Row
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.model import Level, NodeState
@@ -311,23 +311,13 @@ def test_conflicts_are_counted_and_other_concurrent_writes_are_not(is_cut: bool)
 def test_appends_to_an_item_with_flags_are_a_conflict(flags: int, is_cut: bool) -> None:
     simulation = two_datacenters()
 
-    def send(name: str, row: Row, *args: bytes) -> None:
-        request = [row.name.encode(), b"k", *args]
-        simulation._submit(
-            name,
-            Level.DC_ONE,
-            lambda _: None,
-            lambda engine, client: engine.submit(row, request, client),
-            None,
-        )
-
-    send(A, SET, b"v", b"%d" % flags, b"0")
+    send_item(simulation, A, SET, b"v", b"%d" % flags, b"0")
     simulation.run_for(0.5)
     if is_cut:
         simulation.isolate([FAR])
         simulation.run_for(2.0)
     for name in (A, FAR):
-        send(name, STORING[b"append"], b"x", b"0", b"0", b"1000")
+        send_item(simulation, name, STORING[b"append"], b"x", b"0", b"0", b"1000")
     simulation.network.heal()
     simulation.run_for(2.0)
 

@@ -185,6 +185,11 @@ cdef int _read_options(Request* request, int64_t now_ms, Options* options) noexc
     return 1
 
 
+cdef inline bint _begins_counter(Request* request) noexcept nogil:
+    """Whether `strings.create` makes a counter of the value."""
+    return request.sizes[2] == 1 and request.args[2][0] == c"0"
+
+
 cdef int set_(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
     cdef Options options
     cdef Entry* entry
@@ -193,6 +198,8 @@ cdef int set_(Keyspace ks, int slot, Request* request, Buffer* out, int resp) ex
         if not _read_options(request, ks.now_ms, &options) or not _find(ks, slot, request, &entry):
             return 0
         is_done = not options.condition or (entry == NULL) == (options.condition == 1)
+        if is_done and options.condition == 1 and _begins_counter(request):
+            return 0
         if options.answers_old:
             if not _add_value(entry, out, resp):
                 return 0
@@ -235,7 +242,7 @@ cdef int set_item(Keyspace ks, int slot, Request* request, Buffer* out, int resp
 
 cdef int setnx(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
     cdef Entry* entry
-    if not _find(ks, slot, request, &entry):
+    if not _find(ks, slot, request, &entry) or (entry == NULL and _begins_counter(request)):
         return 0
     if entry == NULL:
         _put(ks, slot, request, 2, 0)

@@ -310,9 +310,10 @@ class StoreKeyspace(Reads):
         record = self._live(key)
         if record is None:
             return 0
-        fresh_ms = max(milliseconds(newest(record)), self.touched.get(key, 0))
-        if self.accesses is not None:
-            fresh_ms = max(fresh_ms, self.accesses.last_ms(self.store.slot_of(key), key))
+        used_ms = 0 if self.accesses is None else self.accesses.last_ms(self.store.slot_of(key), key)
+        if not used_ms and is_counted(record[COUNTS]):
+            return 0  # increments have no timestamp, and programs delete keys that look idle
+        fresh_ms = max(milliseconds(newest(record)), self.touched.get(key, 0), used_ms)
         return max(0, self.clock.now_ms - fresh_ms) // 1000
 
     def frequency(self, key: bytes) -> int | None:

@@ -57,6 +57,8 @@ def test_idletime_counts_from_the_last_write_or_touch(ks: StoreKeyspace, run: Ru
     run("TOUCH key")
     assert run("OBJECT IDLETIME key") == b":0\r\n"
     assert run("OBJECT IDLETIME absent") == b"$-1\r\n"
+    run("INCR counter")
+    assert run("OBJECT IDLETIME counter") == b":0\r\n"
 
 
 def test_object_refcount_and_freq(run: Run) -> None:

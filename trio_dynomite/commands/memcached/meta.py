@@ -247,7 +247,7 @@ def ma(ks: Keyspace, args: list[bytes]) -> bytes:
     is_new = result == ABSENT and _has(flags, "N")
     if is_new:
         result = number(flags, ord("J"))
-        put(ks, key, b"%d" % result, 0, 0)
+        put(ks, key, b"%d" % result, 0, 0, is_new=True)
     elif result < 0:
         return _echoed(key, flags, b"EX" if result == MISMATCH else b"NF") + b"\r\n"
     returned = _counted(ks, key, flags, is_new=is_new)

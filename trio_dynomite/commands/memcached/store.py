@@ -16,7 +16,7 @@ from attrs import frozen
 
 from trio_dynomite.commands.keyspace import Item, Keyspace
 from trio_dynomite.commands.numeric import INT64_MAX, parse_int64
-from trio_dynomite.commands.strings.strings import notify_set, set_expired
+from trio_dynomite.commands.strings.strings import create, notify_set, set_expired
 from trio_dynomite.errors import CommandError
 
 FLAGS = (1 << 32) - 1
@@ -61,13 +61,17 @@ def weight(key: bytes, value: bytes, flags: int) -> int:
     return _SPARE + len(key) + len(value) + (4 if flags else 0)
 
 
-def put(ks: Keyspace, key: bytes, value: bytes, expires_ms: int, client_flags: int) -> None:
-    """Write an item whole."""
+def put(
+    ks: Keyspace, key: bytes, value: bytes, expires_ms: int, client_flags: int, *, is_new: bool = False
+) -> None:
+    """Write an item whole. `is_new`: only because it is absent."""
     if 0 < expires_ms <= ks.now_ms:
         set_expired(ks, key)
         return
     if client_flags:
         ks.put_item(key, value, expires_ms, client_flags)
+    elif is_new:
+        create(ks, key, value, expires_ms)
     else:
         ks.put(key, value, expires_ms)
     if ks.wants_events:
@@ -134,7 +138,7 @@ def _store_new(ks: Keyspace, key: bytes, value: bytes, how: Storing) -> int:
         raise CommandError(OTHER_TYPE.decode())
     if (how.mode == _ADD) if is_other else how.mode in (_REPLACE, *_JOINING):
         return NOT_STORED
-    put(ks, key, value, how.expires_ms, how.flags)
+    put(ks, key, value, how.expires_ms, how.flags, is_new=how.mode == _ADD)
     return STORED
 
 

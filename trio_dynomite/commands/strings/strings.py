@@ -40,10 +40,26 @@ def set_(ks: Keyspace, args: list[bytes]) -> bytes:
     elif 0 < expires_ms <= ks.now_ms:
         set_expired(ks, key)
         return answer or OK
-    ks.put(key, args[2], expires_ms)
+    if options.condition == b"NX":
+        create(ks, key, args[2], expires_ms)
+    else:
+        ks.put(key, args[2], expires_ms)
     if ks.wants_events:
         notify_set(ks, key, 0 if options.lifetime == b"KEEPTTL" else expires_ms)
     return answer or OK
+
+
+def create(ks: Keyspace, key: bytes, value: bytes, expires_ms: int = 0) -> None:
+    """Set `key` because it is absent.
+
+    Rate limiters begin a counter with "0". As a value, that would replace the increments of another
+    datacenter that has just done the same."""
+    if value != b"0":
+        ks.put(key, value, expires_ms)
+        return
+    ks.count(key, 0)
+    if expires_ms:
+        ks.expire(key, expires_ms)
 
 
 def set_expired(ks: Keyspace, key: bytes) -> None:
@@ -119,7 +135,7 @@ def setnx(ks: Keyspace, args: list[bytes]) -> bytes:
     """SETNX key value."""
     if ks.kind(args[1]) is not None:
         return ZERO
-    ks.put(args[1], args[2])
+    create(ks, args[1], args[2])
     if ks.wants_events:
         ks.event("set", args[1])
     return ONE
