@@ -202,6 +202,20 @@ def test_a_replacement_can_be_repeated_right_after_it_was_cancelled() -> None:
     assert changes.take_place(changes.cancel(plan), "a", PLACES[0], "second0") == plan
 
 
+def test_a_node_stays_if_its_replacement_is_removed_before_the_switch() -> None:
+    before = first(SLOT_COUNT)
+    replacing = changes.take_place(before, "a", PLACES[0], "rack1")
+
+    plan = changes.remove(replacing, ["a"])
+
+    assert changes.remove(plan, ["a"]) == plan
+    assert finished(plan).shares == before.shares
+    assert PLACES[0] not in finished(changes.remove(replacing, ["a"], whole_racks=True)).racks()
+    for unwilling, names in ((replacing, ["a", "rack1"]), (stepped(replacing), ["a"])):
+        with pytest.raises(changes.PlanError, match="fewer replicas"):
+            changes.remove(unwilling, names)
+
+
 def test_the_last_node_of_a_rack_leaves_only_if_that_is_meant() -> None:
     with pytest.raises(changes.PlanError, match="fewer replicas"):
         changes.remove(first(SLOT_COUNT), ["rack1"])

@@ -53,9 +53,16 @@ def take_place(plan: Plan, name: str, place: Place, old: str) -> Plan:
 
 
 def remove(plan: Plan, names: Collection[str], *, whole_racks: bool = False) -> Plan:
-    """Let nodes hand their slots to the rest of their racks."""
+    """Let nodes hand their slots to the rest of their racks.
+
+    If only new nodes were to stay in a rack, such as a replacement that has failed, its owners stay."""
     leavers = [share for share in _staying(plan.shares) if share.name in names]
     plan = plan.with_shares([replace(share, is_leaving=True) for share in leavers])
+    of_new_nodes = {share.place for share in leavers} - {share.place for share in leavers if share.tokens}
+    for place in () if whole_racks else of_new_nodes:
+        if not _staying(rack := plan.racks()[place]):
+            owners = [share for share in rack if share.tokens and share.name not in names]
+            plan = plan.with_shares([replace(share, is_leaving=False) for share in owners])
     copies = {place: rack for place, rack in plan.racks().items() if any([share.tokens for share in rack])}
     places = sorted({share.place for share in leavers})
     if not any(map(_staying, copies.values())):
