@@ -302,6 +302,27 @@ def test_node_that_is_its_own_only_seed_says_so_once_there_are_others() -> None:
     assert [name for name in "ax" if "seeds_lack_others" in troubles(simulation, name)] == ["a"]
 
 
+@pytest.mark.parametrize("engine", ["memory", "a wiped disk"])
+def test_empty_node_whose_seeds_have_all_left_begins_no_second_cluster(engine: str) -> None:
+    simulation = on_disks(seeds="a")
+    fill(simulation, "a")
+    simulation.run_for(5.0)
+    assert simulation.nodes["b"].engine.roster.identity.founders
+    simulation.crash("c")
+    node = simulation.nodes["c"]
+    node.disk, node.seeds = None, ["c", "x"]
+    if engine != "memory":
+        simulation.give_disks()
+    ends_s = simulation.timeline.now_s + 8.0
+
+    start(simulation, "c")
+    while node.engine.own.state is not NodeState.NORMAL:
+        assert simulation.timeline.now_s < ends_s
+        simulation.run_for(0.01)
+
+    assert values(simulation, "c", Level.DC_QUORUM) == {VALUE}
+
+
 def test_seed_under_another_host_name_can_be_the_first_to_join() -> None:
     simulation = nobody_yet()
     simulation.add(a_node("a", "rack-a"), seeds=["a", "b"])

@@ -177,7 +177,7 @@ class Repair:
     """`[repair]`: how replicas are kept alike."""
 
     interval: kinds.SecondsOrZero = 2.0
-    """Between two comparisons of a node with its peers, one after the other; 0: none."""
+    """Between two comparisons of a node with its peers, one after the other; 0: none, so tombstones stay."""
     rate: kinds.Bytes = 16 * 2**20
     """Bytes a second that these may send and receive on one node, about."""
     move_rate: kinds.Bytes = 32 * 2**20

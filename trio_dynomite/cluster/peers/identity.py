@@ -40,6 +40,7 @@ LATER_S = 1.0
 """How long other nodes wait for the one with the lowest id to found the cluster."""
 _FOREIGN_S = 60.0
 """A refused node that has not called for this time has stopped."""
+_UNMET = "this node has yet to meet its own cluster"
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 Founders = frozenset[int]
 
@@ -213,9 +214,10 @@ class Identity:
             self._foreign = name, foreign, self.roster.turn.mono_s
             return Refuse(foreign)
         if claim.founders and not self.founders and not (is_expected or self._takes_anybody(peer)):
-            return Refuse(
-                f"this node has yet to meet its own cluster, in which {name!r} is at another address"
-            )
+            if peer is not None:
+                return Refuse(f"{_UNMET}, in which {name!r} is at another address")
+            if not self.roster.members.takes_stranger():
+                return Refuse(f"{_UNMET}, and knows no {name!r}: give it cluster.seeds that run")
         return self._why_second(name, peer, claim.run, is_expected=is_expected)
 
     def note_refused(self, name: str, datacenter: str) -> None:

@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Any
 
 import xxhash
@@ -90,6 +91,8 @@ class Members:
     _was_learner: bool = False
     """Its data shows that it was new in a running cluster."""
     _since_s: float | None = None
+    _stranger_s: float = -inf
+    """When a node of a running cluster last called that this one will take later."""
     _exchanged_s: float = 0.0
     _withheld_s: float = 0.0
     _digest: int | None = None
@@ -712,6 +715,18 @@ class Members:
         """Whether this node is alone, and can only join others."""
         return len(self.known) == 1 and not as_owner(self.own).tokens and self.plans.plan is None
 
+    def takes_stranger(self) -> bool:
+        """Whether an unknown caller's cluster may become this node's, now that its seeds have had their time.
+
+        They may all have been replaced. A node that began empty would then serve a second, empty cluster."""
+        now_s = self.roster.turn.mono_s
+        if not self.is_open or (self.roster.store.is_restored and not self._is_empty):
+            return False
+        if self._since_s is not None and now_s - self._since_s > self.wait_s:
+            return True
+        self._stranger_s = now_s
+        return False
+
     def _wait_for_seeds(self, waited_s: float) -> None:
         if self.begins_no_cluster:
             return
@@ -745,6 +760,8 @@ class Members:
     def _introduced(self, how: str) -> None:
         if self._was_learner and self._may_be_owner:
             return  # it begins no ring, but waits for the owners
+        if self.roster.turn.mono_s - self._stranger_s < FIRST_S and not self._does_any_serve:
+            return  # it will call again
         if not self.is_introduced:
             self.is_introduced = True
             if self._may_be_owner:
