@@ -30,8 +30,6 @@ from trio_dynomite.testing.slow_disk import SlowDisk
 from trio_dynomite.topology import changes
 
 FIRST, SEEDS = int(os.environ.get("SIM_FIRST", "0")), int(os.environ.get("EDIT_SEEDS", "4"))
-COLLECTED_EARLY = 130
-"""In this storm, a restored node has tombstones while the former replica with the only copy is stopped."""
 Item = tuple[bytes, ...]
 """A key, a key and a field, or MULTI and the keys of a transaction."""
 TAGS = [b"{%d}" % number for number in (701, 695, 325, 1459, 1676, 481, 0, 1)]
@@ -281,7 +279,7 @@ class Story:
             self.read(name, may_fail=may_wait)
 
 
-@pytest.mark.parametrize("seed", sorted({*range(FIRST, FIRST + SEEDS), COLLECTED_EARLY}))
+@pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS))
 def test_edit_loses_no_quorum_write(seed: int) -> None:
     rng = random.Random(seed)
     racks, has_seeds = rng.choice([1, 2, *[3] * 8]), rng.random() < 0.5

@@ -186,7 +186,7 @@ class TombstoneCollection:
     def awaited_unlisted(self) -> list[str]:
         """The nodes that `[[nodes]]` lacks, and whose writes a cutoff would drop if they are listed again."""
         roster = self.roster
-        unread = roster.holdings.unread if roster.own.abilities & Ability.KEEPS_TOMBSTONES else ()
+        unread = roster.holdings.unread if roster.identity.durable_nodes else ()
         return sorted({*unread, *roster.unlisted.awaited, *roster.unlisted.callers(roster.turn.mono_s)})
 
     def tick(self) -> None:
