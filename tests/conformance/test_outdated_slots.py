@@ -3,7 +3,7 @@
 from contextlib import ExitStack
 
 from tests.conformance.contract_remotes import NOW_MS, MemcachedEngine
-from trio_dynomite.data.record import VALUE
+from trio_dynomite.data.record import VALUE, tombstone
 from trio_dynomite.data.stamp import TICK
 from trio_dynomite.storage.remote.unlisted import UnlistedStore
 from trio_dynomite.storage.store import Store
@@ -36,3 +36,22 @@ def test_only_the_older_records_of_slots_that_came_back_are_gone() -> None:
 
         assert values(store) == [None, b"new", b"old", b"old"]
         assert values(engine.restart(store, is_crash=False)) == [None, b"new", b"old", b"old"]
+
+
+def test_a_counter_begins_with_a_value_if_its_counts_could_be_lost() -> None:
+    engine = MemcachedEngine()
+    with ExitStack() as stack:
+        stack.callback(engine.end)
+        store = engine.open(redis_slot)
+        assert isinstance(store, UnlistedStore)
+        assert store.may_count_on(1, tombstone(STAMP))
+        assert not store.may_count_on(1, store.absent(1)), "other servers may have an earlier key"
+
+        store.has_other_datacenter = lambda: True
+        assert store.may_count_on(1, store.absent(1))
+
+        store.change_slots({1}, set(), STAMP + TICK)
+        store.change_slots(set(), {1}, STAMP + 2 * TICK)
+        assert not store.may_count_on(1, store.absent(1))
+        assert not store.may_count_on(1, tombstone(STAMP))
+        assert store.may_count_on(1, tombstone(STAMP + 3 * TICK))

@@ -12,7 +12,7 @@ from typing import ClassVar
 from attrs import define, field
 
 from trio_dynomite.data.digests import digests_of
-from trio_dynomite.data.record import EXPIRY, VALUE, Record, newest
+from trio_dynomite.data.record import EXPIRY, STAMP, VALUE, Record, newest
 from trio_dynomite.data.stamp import STAMP_BYTES, TICK, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS
@@ -37,6 +37,8 @@ class UnlistedStore(RemoteStore):
     """Whether other replicas may have what the server lacks."""
     learned: int = 0
     """Records that came from other replicas since the start."""
+    has_other_datacenter: Callable[[], bool] = lambda: False
+    """Whether a second primary may begin the same counter."""
     _forgotten: int = 0
     """Everything as old as this was deleted by the server."""
     _held: set[int] = field(factory=set)
@@ -99,6 +101,15 @@ class UnlistedStore(RemoteStore):
 
     def _is_outdated(self, key: bytes, entry: Entry) -> bool:
         return entry.record is not None and newest(entry.record) < self._outdated[self.slot_of(key)]
+
+    def may_count_on(self, slot: int, dead: Record) -> bool:
+        """As in `Store`. Counts on an older base than `_outdated` would count as evicted.
+
+        Of an unknown key, other servers may still have a tombstone or counts, and only a value replaces
+        these. But a value would also replace the counts that another datacenter has just begun."""
+        is_known = dead[STAMP] > self.absent_at[slot]
+        may_count = dead[STAMP] >= self._outdated[slot] and (is_known or self.has_other_datacenter())
+        return may_count and super().may_count_on(slot, dead)
 
     def _write_own(self, key: bytes, value: bytes) -> None:
         """Delete an item and add it again: that works whichever version the server has, if any."""
