@@ -27,14 +27,14 @@ from trio_dynomite.data.databases import is_hidden, split
 from trio_dynomite.data.effect import pack_record, unpack_record
 from trio_dynomite.data.record import COUNTS, STAMP, VALUE
 from trio_dynomite.data.sequence import LIST
-from trio_dynomite.data.stamp import HybridClock, unpack
+from trio_dynomite.data.stamp import HybridClock, milliseconds, unpack
 from trio_dynomite.errors import MigrationError
 from trio_dynomite.membership.member import decode_member
-from trio_dynomite.storage.backup_names import backups_in, why_no_newest
+from trio_dynomite.storage.backup_names import backups_in, time_in, why_no_newest
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
-from trio_dynomite.storage.store import Store
+from trio_dynomite.storage.store import OUTDATED, Store
 from trio_dynomite.topology import partitioner
 from trio_dynomite.topology.divided import holds, part_ends
 from trio_dynomite.topology.view import View
@@ -62,6 +62,10 @@ class _Backup:
     def has_at(self, position: int) -> bool:
         """Like `has`, for a part of a slot."""
         return self.slots is None or holds(self.ring, self.identity["holdings"].get("owner", ""), position)
+
+    def may_predate(self, cutoff: int) -> bool:
+        """Whether it may have counters that were deleted before `cutoff`. Only its name tells its time."""
+        return (time_in(self.path.name) or 0) <= milliseconds(cutoff)
 
     def cutoff(self, slot: int) -> int:
         """Its cutoff, or 0 if that may be of a part of the slot, and nothing says of which one.
@@ -217,6 +221,8 @@ def _merge_keys(
     for source in [one for one in sources if len(one.store.records[slot])]:
         # A former owner has missed the deletions, whatever its cutoff says.
         cutoff = source.store.cutoffs[slot] if has_them(source) == has_them(sources[0]) else 0
+        if cutoff < store.cutoffs[slot] and source.may_predate(store.cutoffs[slot]):
+            cutoff = OUTDATED
         try:
             for name, record in source.store.walk(slot):
                 if not is_hidden(name) and is_wanted(name):

@@ -17,7 +17,7 @@ from trio_dynomite.commands.dump.dump import decode
 from trio_dynomite.coordinator.loans.messages import bodies_of
 from trio_dynomite.data.databases import journal_of
 from trio_dynomite.data.effect import PUT
-from trio_dynomite.data.stamp import NODE_BITS
+from trio_dynomite.data.stamp import NODE_BITS, cutoff_at
 from trio_dynomite.errors import MigrationError
 from trio_dynomite.membership.member import Member, encode_member
 from trio_dynomite.protocol.frames import encode_body
@@ -68,6 +68,18 @@ def test_an_older_backup_brings_no_deleted_key_back(tmp_path: Path, behind: str,
     strings = {(0, b"stays"): b"old", (0, b"changed"): b"new", (0, b"only here"): b"v", (3, b"other"): b"old"}
     assert read(tmp_path) == {**strings, (0, b"{collected}set"): [b"b"]}
     assert {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")} == files
+
+
+@pytest.mark.parametrize(
+    ("made", "is_copied"), [("19800101T000000.000Z", False), ("20990101T000000.000Z", True)]
+)
+def test_only_a_backup_from_after_a_cutoff_has_new_counters(
+    tmp_path: Path, made: str, is_copied: bool
+) -> None:
+    back_up(tmp_path / "node1" / made, lambda ks: ks.count(b"counter", 5))
+    back_up(tmp_path / "node2", lambda ks: raise_cutoff(ks.store, redis_slot(b"counter"), cutoff_at(NOW + 9)))
+
+    assert ((0, b"counter") in read(tmp_path)) == is_copied
 
 
 def test_a_transaction_that_is_only_in_the_journal_is_copied(tmp_path: Path) -> None:
