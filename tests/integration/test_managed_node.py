@@ -72,7 +72,7 @@ def test_a_crashed_server_is_reported_and_replaced(
     assert server_of(node) != first
     assert node.command("GET", "key") == (b"value" if settings.get("append_only") == "always" else None)
     kinds = [problem["kind"] for problem in get(node, "/api/cluster").json()["problems"]]
-    assert ("server_emptied" in kinds) == (settings.get("append_only") == "no")
+    assert ("server_lost_data" in kinds) == (settings.get("append_only") == "no")
     assert node.command("SET", "key", "again") == b"OK"
     assert node.command("GET", "key") == b"again"
 

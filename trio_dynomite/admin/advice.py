@@ -209,12 +209,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             f"{_CHECK_DISK} The next snapshot writes the file again:",
             ("backup", "--node", "{name}"),
         ),
-        "server_emptied": Advice(
+        "server_lost_data": Advice(
             WARNING,
-            "The storage server of {name} has lost its data",
-            "It was restarted or flushed, and no other rack has its keys.",
-            "Import a backup, if you have one. To keep data, turn on the server's append-only file, or add a"
-            " rack.",
+            "The storage server of {name} has lost data",
+            "It was restarted or flushed, and most replicas of its keys were behind, so writes may be gone.",
+            "Import a backup if keys are missing. To keep data, turn on the servers' append-only files, or"
+            " add racks.",
         ),
         "eviction_refused": Advice(
             WARNING,

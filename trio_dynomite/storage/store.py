@@ -137,10 +137,10 @@ class Store(Listing):
     """Whether it was opened with records of an earlier run."""
     may_lack_writes: bool = False
     """Whether these records may be older than the last write that the node acknowledged."""
-    had_data: bool = False
-    """Whether an earlier run in this process has stored data on the storage server."""
-    was_emptied: bool = False
-    """Whether the server has lost that data."""
+    earlier_witness: int = 0
+    """`witness` at the end of an earlier run in this process."""
+    has_gone_back: bool = False
+    """Whether the storage server has lost data since then."""
     was_damaged: bool = False
     """Whether this run or an earlier one has set aside a snapshot that it could not read."""
     damage: str = ""
@@ -456,6 +456,11 @@ class Store(Listing):
         """Return the record of an unknown key."""
         absent_at = self.absent_at[slot]
         return (absent_at, None, 0, 0, None) if absent_at else ABSENT
+
+    @property
+    def witness(self) -> int:
+        """A number on a storage server that rises with the writes; 0 if there is none."""
+        return 0
 
     def may_count_on(self, slot: int, dead: Record) -> bool:
         """Whether counts may begin on this tombstone of a key or element. If not, a value must be written.

@@ -84,6 +84,8 @@ class Holdings:
     """The node may lack writes that it has acknowledged in an earlier run."""
     has_caught_up: bool = False
     """It was behind in this run, and has read enough replicas since."""
+    were_most_behind: bool = False
+    """When it caught up, so were most replicas of one of its ranges. Quorum writes may be lost."""
     is_behind_on_formers: bool = False
     """It has caught up after an edit, so not on the ranges that it gave up."""
     waits_for: str = ""

@@ -88,6 +88,8 @@ def check_quorums(roster: Roster) -> None:
             is_catching_up = not _may_have_lost_writes(roster, read | connected)
         else:
             holdings.is_behind_on_formers = bool(_former_groups(roster))
+            groups = [names for names in _quorum_groups(roster) if roster.node.name in names]
+            holdings.were_most_behind = any([_are_most_behind(roster, names) for names in groups])
             roster.runs.caught_up()
             roster.identity.keep()
     if (reason, is_catching_up) != (own.no_quorum, own.is_catching_up):
@@ -115,10 +117,13 @@ def _may_have_lost_writes(roster: Roster, read: set[str]) -> str:
         others = [roster.peers[name] for name in names if name in roster.peers]
         unread = [peer for peer in others if peer.name not in read]
         if roster.node.name in names and 2 * (len(unread) + 1) > len(names):
-            are_most_behind = 2 * (len(roster.runs.were_behind.intersection(names)) + 1) > len(names)
-            is_awaited = _is_silent if are_most_behind else _may_have_data
+            is_awaited = _is_silent if _are_most_behind(roster, names) else _may_have_data
             awaited.update([peer.name for peer in unread if is_awaited(roster, peer)])
     return ", ".join(sorted(awaited))
+
+
+def _are_most_behind(roster: Roster, names: tuple[str, ...]) -> bool:
+    return 2 * (len(roster.runs.were_behind.intersection(names)) + 1) > len(names)
 
 
 def _quorum_groups(roster: Roster) -> set[tuple[str, ...]]:

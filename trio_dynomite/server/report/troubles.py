@@ -107,7 +107,7 @@ def incident_totals(server: Server) -> dict[str, int]:
         "out_of_memory": engine.counters.out_of_memory,
         "server_refuses": engine.store.server_refusals,
         "eviction_refused": engine.store.eviction_refusals,
-        "server_emptied": int(engine.store.was_emptied and _has_only_copy(engine)),
+        "server_lost_data": int(engine.store.has_gone_back and engine.roster.holdings.were_most_behind),
         "name_conflicts": engine.roster.gossip_view.name_conflicts,
         "flush_failed": statistics.failed_flushes,
         "clients_refused": statistics.rejected,
@@ -117,10 +117,6 @@ def incident_totals(server: Server) -> dict[str, int]:
         "internal_errors": engine.counters.internal_errors,
         "digests_drifted": engine.repair.drifted,
     }
-
-
-def _has_only_copy(engine: Engine) -> bool:
-    return any([route.is_replica and len(route.placement.all) == 1 for route in engine.table.routes])
 
 
 def refuses_writes(engine: Engine) -> bool:

@@ -31,7 +31,9 @@ class Witness:
 
     def note_advance(self, reply: bytes) -> None:
         """Take the new value, which must follow the last one."""
-        if not failed(reply):
-            before, self.value = self.value, int(reply[1:])
-            if before and self.value != before + 1:
-                self.on_missed()
+        if failed(reply):
+            return
+        if self.value and int(reply[1:]) != self.value + 1:
+            self.on_missed()
+        else:
+            self.value = int(reply[1:])

@@ -106,9 +106,9 @@ class ListedStore(BatchedStore):
         self.unsettled = partial(bytes, notes.get(_UNSETTLED, b""))
         if self.room is not None:
             self.room.witness.value = int(notes.get(WITNESS, 0))
+            self.has_gone_back |= self.witness < self.earlier_witness
         # Cutoffs that were written after another program's flush would make the lost keys look deleted.
         was_flushed = self.may_lack_writes and not self.identity
-        self.was_emptied = self.had_data and not self.identity
         for name, value in notes.items():
             if name[:1] == _CUTOFF and not was_flushed:
                 Store.set_cutoff(self, int.from_bytes(name[1:]), unpack(value))

@@ -370,6 +370,11 @@ class RemoteStore(Store):
         else:
             self._send_all([(trial, self.unwritten.entries[trial])])
 
+    @property
+    def witness(self) -> int:
+        """As in `Store`."""
+        return 0 if self.room is None else self.room.witness.value
+
     def _advance_witness(self) -> None:
         """Make the server's data differ from all earlier copies of it. That checks the witness, too."""
         self._witnessed = self.sent

@@ -11,10 +11,11 @@ from trio_dynomite.storage.remote.listed import ListedStore
 pytestmark = pytest.mark.usefixtures("few_slots")
 
 
-def begun(wire: SyncConnection, *, may_lack_writes: bool = False) -> ListedStore:
+def begun(wire: SyncConnection, *, may_lack_writes: bool = False, earlier_witness: int = 0) -> ListedStore:
     store = RemoteNode(wire).store
     assert isinstance(store, ListedStore)
     store.room, store.may_lack_writes = Room(), may_lack_writes
+    store.earlier_witness = earlier_witness
     store.begin(lambda: None)
     wire.pump()
     return store
@@ -81,6 +82,9 @@ def test_an_older_copy_ends_the_session(wire: SyncConnection, is_idle: bool) -> 
     with pytest.raises(AssertionError, match="swapped or reloaded"):
         wire.pump()
     wire.ask_anew("PING")
+    after = begun(wire, earlier_witness=store.witness)
+    assert after.has_gone_back
+    assert not begun(wire, earlier_witness=after.witness).has_gone_back
 
 
 def test_a_new_identity_does_not_hide_a_flush(wire: SyncConnection) -> None:
