@@ -6,6 +6,7 @@ import pytest
 from attrs import evolve
 
 from tests.sim.joining import Writer, a_node, diverged, nobody_yet, wait_serving
+from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.sim_node import PEER_PORT
@@ -174,6 +175,7 @@ def test_newcomer_with_a_taken_token_is_refused() -> None:
 
     assert simulation.nodes["d"].engine.own.state is NodeState.JOINING
     assert any("token 16383 in dc1/rack-b belongs to b" in note for note in simulation.notes)
+    assert why_not_ready(simulation.nodes["d"].engine).startswith(f"refused by the seed a:{PEER_PORT}: token")
     assert len(simulation.nodes["a"].engine.table.view.nodes) == 3
 
 

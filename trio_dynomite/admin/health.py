@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from trio_dynomite.admin.endpoint import Endpoint
 from trio_dynomite.admin.permission import may_read
 from trio_dynomite.admin.replies import json_reply
+from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
 from trio_dynomite.wording import counted
 
@@ -37,7 +38,11 @@ def why_not_ready(engine: Engine) -> str:
         return f"refused by {peer.name}: {peer.refusal}"
     if engine.roster.holdings.waits_for:
         return engine.roster.holdings.waits_for
-    if state is NodeState.JOINING and engine.roster.members.begins_no_cluster:
+    members = engine.roster.members
+    if state is NodeState.JOINING and not members.is_introduced and members.seeds.refusals:
+        address, reason = min(members.seeds.refusals.items())
+        return f"refused by the seed {joined(*address)}: {reason}"
+    if state is NodeState.JOINING and members.begins_no_cluster:
         return f"joining: no seed has answered; {_NO_CLUSTER}"
     if state is NodeState.JOINING:
         return "joining: the node is waiting for its peers"
