@@ -323,6 +323,26 @@ def test_empty_node_whose_seeds_have_all_left_begins_no_second_cluster(engine: s
     assert values(simulation, "c", Level.DC_QUORUM) == {VALUE}
 
 
+@pytest.mark.parametrize("down_s", [4.5, 5.0])
+def test_seeds_that_all_restart_empty_wait_for_the_running_nodes(down_s: float) -> None:
+    simulation = on_disks(seeds="ab")
+    fill(simulation, "a")
+    simulation.run_for(5.0)
+    for name in "ab":
+        simulation.crash(name)
+        simulation.nodes[name].disk = None
+    simulation.run_for(down_s)
+    ends_s = simulation.timeline.now_s + 8.0
+
+    start(simulation, "ab")
+    while (engine := simulation.nodes["a"].engine).own.state is not NodeState.NORMAL:
+        assert simulation.timeline.now_s < ends_s
+        simulation.run_for(0.01)
+
+    assert "c" in engine.roster.peers
+    assert values(simulation, "a", Level.DC_ONE) == {VALUE}
+
+
 def test_seed_under_another_host_name_can_be_the_first_to_join() -> None:
     simulation = nobody_yet()
     simulation.add(a_node("a", "rack-a"), seeds=["a", "b"])

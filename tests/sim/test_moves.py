@@ -9,6 +9,7 @@ import pytest
 from attrs import evolve
 from msgspec.structs import replace
 
+from trio_dynomite.cluster.peers.members import FIRST_S
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import HAS_TOKENS, Proposal
 from trio_dynomite.membership.seeds import ListedSeeds
@@ -27,6 +28,13 @@ KEYS = [b"key:%d" % number for number in range(100)]
 VALUE = b"v" * 100
 FOUND = {b"$100\r\n%b\r\n" % VALUE}
 QUICKLY, SLOWLY = Repair(interval=0), Repair(interval=0, move_rate=2000)
+
+
+def begin(simulation: Simulation) -> None:
+    """Start a new cluster. With seeds, its nodes first wait for calls of a running one."""
+    for node in simulation.nodes.values():
+        node.start()
+    simulation.run_for(2 * FIRST_S)
 
 
 def cluster(*racks: int, repair: Repair = QUICKLY, tokens: tuple[int, ...] | None = None) -> Simulation:
@@ -351,7 +359,7 @@ def test_a_node_that_is_listed_first_and_has_never_run_takes_no_slots(
     simulation = Simulation(seeded if had_seeds else closed, 1)
     if has_disks:
         simulation.give_disks()
-    simulation.start()
+    begin(simulation)
     for key in KEYS[::10]:
         simulation.ask(A, Level.DC_QUORUM, b"SET", key, VALUE)
     added = [evolve(node, name=f"a-{node.name}", host=f"a-{node.name}") for node in closed.nodes]
@@ -544,7 +552,7 @@ def test_scripts_reach_undeclared_keys_while_the_only_route_is_divided_and_unite
     simulation = Simulation(evolve(settings, cluster=evolve(settings.cluster, primaries="one rack")), 3)
     for node in simulation.settings.nodes:
         simulation.add(node, [A, B])
-    simulation.start()
+    begin(simulation)
     settle(simulation)
     script = b"redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])"
     replies, keys = list[Any](), cycle(KEYS[:7])
@@ -574,7 +582,7 @@ def increments_beside_a_late_primary(late_s: float) -> list[list[Any]]:
     simulation = Simulation(evolve(settings, cluster=evolve(settings.cluster, primaries="one rack")), 0)
     for node in simulation.settings.nodes:
         simulation.add(node, [A, B])
-    simulation.start()
+    begin(simulation)
     ask(simulation, A, lambda plan: plan)
     settle(simulation)
     connections = {name: Connection.open(node, Level.DC_QUORUM) for name, node in simulation.nodes.items()}
@@ -612,7 +620,7 @@ def test_pipelines_keep_their_order_when_their_keys_get_different_primaries(is_l
     simulation = Simulation(evolve(settings, cluster=evolve(settings.cluster, primaries="one rack")), 0)
     for node in simulation.settings.nodes:
         simulation.add(node, [A, B])
-    simulation.start()
+    begin(simulation)
     settle(simulation)
     script, sent = b"redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])", list[list[Any]]()
 

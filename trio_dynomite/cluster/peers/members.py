@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 EXCHANGE_S = 2.0
 """Between two exchanges with a random peer."""
 FIRST_S = 2.5
-"""How long a node without other seeds waits for connections from nodes that know it."""
+"""How long a node waits for connections from nodes that know it, before it begins a cluster."""
 UNKNOWN_CLUSTER = (
     "needs the other nodes, which this node's data of an older version does not name: start one of them, or"
     " start this node once without cluster.seeds if there are none"
@@ -757,11 +757,19 @@ class Members:
         is_new = self.roster.holdings.ring is None and len(self.known) == 1
         return bool(self.seeds.silent) and (is_new or not self.roster.store.is_restored)
 
+    @property
+    def _may_be_called(self) -> bool:
+        """Whether a running cluster may be about to call. If all its seeds are empty, they do not know it."""
+        roster, now_s = self.roster, self.roster.turn.mono_s
+        waited_s = 0.0 if self._since_s is None else now_s - self._since_s
+        is_new = roster.store.capabilities.can_list and roster.holdings.ring is None and not self._was_alone
+        return (is_new and waited_s < min(FIRST_S, self.wait_s)) or now_s - self._stranger_s < FIRST_S
+
     def _introduced(self, how: str) -> None:
         if self._was_learner and self._may_be_owner:
             return  # it begins no ring, but waits for the owners
-        if self.roster.turn.mono_s - self._stranger_s < FIRST_S and not self._does_any_serve:
-            return  # it will call again
+        if self._may_be_called and not self._does_any_serve:
+            return
         if not self.is_introduced:
             self.is_introduced = True
             if self._may_be_owner:
