@@ -3,6 +3,9 @@
 import pytest
 from attrs import evolve
 
+from tests.sim.joining import a_node
+from tests.sim.test_full_stop import members, on_disks
+from tests.sim.test_missing_data import fill
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.layouts import layout
@@ -116,6 +119,20 @@ def test_an_address_that_moves_to_another_cluster_does_not_join_the_two() -> Non
         assert theirs.ask(name, Level.DC_ONE, b"GET", b"of ours") == b"$-1\r\n"
     for name in (A, B):
         assert ours.ask(name, Level.DC_ONE, b"GET", b"of theirs") == b"$-1\r\n"
+
+
+def test_cluster_without_an_id_takes_no_caller_that_expects_another_node() -> None:
+    ours = on_disks()
+    fill(ours, "a")
+    ours.run_for(5.0)
+    ours.crash("c")
+    for name in "xy":
+        ours.add(a_node(name, f"rack-{name}"), seeds=["x", "y", "z"]).start()
+    ours.nodes["c"] = ours.nodes["x"]  # it has the address of the stopped node
+
+    ours.run_for(12.0)
+
+    assert (members(ours, "a"), members(ours, "x")) == ("abc", "xy")
 
 
 def test_node_with_data_of_another_cluster_is_refused() -> None:

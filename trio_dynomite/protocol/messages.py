@@ -73,6 +73,8 @@ class History(Fields):
     """In a WELCOME: the ranges of a ring before the caller's (`FormerRange` in `peers/holdings.py`)."""
     deleted_far: tuple[str, ...] = ()
     """The nodes of deleted datacenters, for which the sender keeps tombstones (`peers/unlisted.py`)."""
+    callee: str = ""
+    """In a HELLO: the node that the sender expects at this address."""
 
 
 @frozen

@@ -164,12 +164,14 @@ class Identity:
         is_like_us = self.roster.members.is_open and self.is_durable
         return peer.name in self.durable_nodes or is_like_us
 
-    def claim(self, caller: Node | None = None, ring: int | None = None) -> list[Any] | None:
+    def claim(
+        self, caller: Node | None = None, ring: int | None = None, *, callee: str = ""
+    ) -> list[Any] | None:
         """The identity as the last field of a message, or of the answer to a caller; None if none is sent."""
         if not (self.run and self.roster.own.abilities):
             return None
         history = self.roster.runs.history(caller, self.roster.own.view.nodes, ring)
-        history.deleted_far = tuple(self.roster.unlisted.awaited)
+        history.deleted_far, history.callee = tuple(self.roster.unlisted.awaited), callee
         return Claim(self.run, self.data, self.founders, history).packed()
 
     def _note_history(self, peer: Peer, history: History | None) -> None:
@@ -216,7 +218,9 @@ class Identity:
         if claim.founders and not self.founders and not (is_expected or self._takes_anybody(peer)):
             if peer is not None:
                 return Refuse(f"{_UNMET}, in which {name!r} is at another address")
-            if not self.roster.members.takes_stranger():
+            # Another cluster keeps calling the addresses of its stopped nodes.
+            is_meant = claim.history is not None and claim.history.callee == self.roster.node.name
+            if not (is_meant and self.roster.members.takes_stranger()):
                 return Refuse(f"{_UNMET}, and knows no {name!r}: give it cluster.seeds that run")
         return self._why_second(name, peer, claim.run, is_expected=is_expected)
 

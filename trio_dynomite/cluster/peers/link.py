@@ -181,7 +181,7 @@ class Link:
             node.datacenter,
             node.rack,
             member=encode_member(roster.members.own),
-            identity=roster.identity.claim(),
+            identity=roster.identity.claim(callee=self.peer.name),
             **asdict(roster.report(self.peer)),
         )
         self.pipe.write(hello.encoded())
