@@ -71,7 +71,7 @@ def test_an_older_backup_brings_no_deleted_key_back(tmp_path: Path, behind: str,
 
 
 @pytest.mark.parametrize(
-    ("made", "is_copied"), [("19800101T000000.000Z", False), ("20990101T000000.000Z", True)]
+    ("made", "is_copied"), [("19800101T000000.000Z", False), ("22990101T000000.000Z", True)]
 )
 def test_only_a_backup_from_after_a_cutoff_has_new_counters(
     tmp_path: Path, made: str, is_copied: bool
