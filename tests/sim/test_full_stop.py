@@ -168,6 +168,26 @@ def test_wiped_node_is_no_quorum_while_its_seeds_are_stopped() -> None:
     assert_whole(simulation)
 
 
+@pytest.mark.parametrize(("seeds", "has_quorum"), [("abc", True), ("acd", False)])
+def test_two_wiped_nodes_name_their_stopped_seeds_and_wait_for_most(seeds: str, has_quorum: bool) -> None:
+    simulation = on_disks(seeds, "abcd")
+    fill(simulation, "a")
+    for name in "abcd":
+        simulation.crash(name)
+    for name in "ab":
+        simulation.nodes[name].disk = None
+    simulation.give_disks()
+
+    start(simulation, "ab", 6.0)
+
+    assert troubles(simulation, "a")["seeds_unmet"].reason.startswith("c:")
+    assert (values(simulation, "a", Level.DC_QUORUM) == {ABSENT}) == has_quorum
+    start(simulation, "cd")
+    wait_serving(simulation)
+    assert values(simulation, "a", Level.DC_QUORUM) == {VALUE}
+    assert "seeds_unmet" not in troubles(simulation, "a")
+
+
 @pytest.mark.parametrize("alone_s", [5.0, 0.0])
 def test_node_that_joins_a_wiped_one_removes_no_stopped_owner(alone_s: float) -> None:
     simulation = on_disks()

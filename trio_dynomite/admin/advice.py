@@ -74,6 +74,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "It knows no other node, and its seeds do not answer. It may have the only copy of its writes.",
             "Start the other nodes, or correct cluster.seeds.",
         ),
+        "seeds_unmet": Advice(
+            WARNING,
+            "{name} has never met some of its seeds",
+            "It began without data, and {raw_reason} may have keys that read as absent here.",
+            "Start these nodes, or delete them from cluster.seeds.",
+        ),
         "seeds_lack_others": Advice(
             NOTICE,
             "{name} is its own only seed",

@@ -26,7 +26,9 @@ _ORDER = (CRITICAL, WARNING, NOTICE)
 _SYNCING = frozenset({"WRITES_ONLY", "RESUMING"})
 _GRACE_S = {"link_down": 10.0, "move_stuck": 5.0, "rings_differ": 30.0, "tombstones_held": 86_400.0}
 """These problems are reported only after this many seconds."""
-_SHARED = frozenset({"rings_differ", "peers_behind", "slots_moving", "move_stuck", "nodes_refuse"})
+_SHARED = frozenset(
+    {"rings_differ", "peers_behind", "slots_moving", "move_stuck", "nodes_refuse", "seeds_unmet"}
+)
 """Several nodes report the same problem: the worst is shown."""
 _OF_OTHERS = frozenset({"hints_lost", "tombstones_held", "peers_behind", "slots_moving", "move_stuck"})
 """These are not about the node that reports them."""

@@ -77,7 +77,7 @@ class Holdings:
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     is_guess: bool = False
-    """The node has begun `ring` alone, and no seed has answered since. It may be wiped or restored."""
+    """The node may be wiped or restored: it has begun `ring` without seeds that it still lacks."""
     may_predate_moves: bool = False
     """The data may be a backup from before a change of the ring, and not all peers have confirmed `ring`."""
     is_behind: bool = False

@@ -147,6 +147,11 @@ class Identity:
         return {self.data, 0} if self._is_upgraded else {self.data}
 
     @property
+    def may_be_wiped(self) -> bool:
+        """Whether this node's data began empty, and has not been in a whole cluster since."""
+        return self.is_durable and not (self.founders or self._is_upgraded)
+
+    @property
     def is_durable(self) -> bool:
         """Whether this node's records are there when it starts again."""
         return self.roster.node.name in self.durable_nodes

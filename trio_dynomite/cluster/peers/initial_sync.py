@@ -56,6 +56,7 @@ def _finish(roster: Roster) -> None:
         # Seeds that have left may have had other host names. A mere kill must not wait for them.
         may_be_backup = roster.holdings.ring is not None and not _is_often_behind(roster)
         is_unsure = members.may_lack_others or (may_be_backup and members.may_lack_owners)
+        is_unsure |= roster.holdings.ring is None and members.may_lack_most
         roster.holdings.is_guess |= roster.identity.is_durable and is_unsure
     roster.holdings.complete(roster.own.view)
     check_quorums(roster)
@@ -72,7 +73,7 @@ def _finish(roster: Roster) -> None:
 def check_quorums(roster: Roster) -> None:
     """Decide whether this node counts for quorums, and report a change to its peers."""
     own, holdings = roster.own, roster.holdings
-    if holdings.is_guess and (roster.settings.accepts_loss or not roster.members.may_lack_owners):
+    if holdings.is_guess and (roster.settings.accepts_loss or _is_ring_confirmed(roster)):
         holdings.is_guess = False
         roster.identity.keep()
     if holdings.may_predate_moves and own.has_all_data and _do_all_agree(roster):
@@ -98,6 +99,10 @@ def check_quorums(roster: Roster) -> None:
             roster.log("quorum.refused", reason=f"a quorum {reason}")
         roster.coordinator.routes_changed()
         roster.report_state()
+
+
+def _is_ring_confirmed(roster: Roster) -> bool:
+    return not (roster.members.may_lack_owners or roster.members.may_lack_most)
 
 
 def _do_all_agree(roster: Roster) -> bool:

@@ -347,7 +347,19 @@ class Members:
     @property
     def may_lack_owners(self) -> bool:
         """Like `may_lack_others`, also if it knows others, but no owner confirms its ring."""
-        return self.may_lack_others or (self.seeds.has_unmet and not self._is_ring_confirmed)
+        return self.may_lack_others or (bool(self.unmet_seeds) and not self._is_ring_confirmed)
+
+    @property
+    def may_lack_most(self) -> bool:
+        """Whether most seeds are unmet, and the peers are as unsure. Wiped nodes would confirm each other."""
+        if not self.seeds.are_most_unmet(self.known):
+            return False
+        return not any([peer.is_serving and peer.counts_for_quorums for peer in self.roster.peers.values()])
+
+    @property
+    def unmet_seeds(self) -> list[Address]:
+        """The seeds that this node has never known as members."""
+        return self.seeds.unmet(self.known)
 
     @property
     def _is_ring_confirmed(self) -> bool:
@@ -661,7 +673,7 @@ class Members:
 
         If there are none, this node is the first of its cluster."""
         peers = [(address_of(peer.node), peer.is_up) for peer in self.roster.peers.values()]
-        return self.seeds.check(listed, address_of(self.own), peers, self.known)
+        return self.seeds.check(listed, address_of(self.own), peers)
 
     def answered(
         self, address: Address, name: str, members: Iterable[bytes], plan: bytes = b""

@@ -37,10 +37,10 @@ class Seeds:
     That is stored, because a member that has left cannot show it again in the next run."""
     are_connected: bool = False
     """All seeds and members were connected at the last check."""
-    has_unmet: bool = False
-    """At that check, a seed was no member, present or forgotten."""
     has_only_itself: bool = False
     """At that check, the list of seeds named no other node."""
+    _all: Collection[Address] = ()
+    """The seeds at that check."""
 
     def meet(self, address: Address) -> None:
         """Add a seed."""
@@ -60,23 +60,27 @@ class Seeds:
         self.answered |= {(host, port): name for host, port, name in stored}
 
     def check(
-        self,
-        listed: Collection[Address],
-        own: Address,
-        peers: Collection[tuple[Address, bool]],
-        known: Mapping[str, Member],
+        self, listed: Collection[Address], own: Address, peers: Collection[tuple[Address, bool]]
     ) -> list[Address]:
         """Return the seeds and peers without a connection. `peers` says of each one whether it is up."""
         ours = {*self.ourselves, own}
         connected = ours.union([address for address, is_up in peers if is_up])
         away = [address for address, is_up in peers if not is_up]
-        found = [one for one in dict.fromkeys([*listed, *self.met, *away]) if one not in connected]
+        self._all = dict.fromkeys([*listed, *self.met])
+        found = [one for one in dict.fromkeys([*self._all, *away]) if one not in connected]
         self.answered = {one: self.answered[one] for one in found if one in self.answered}
         self.refusals = {one: self.refusals[one] for one in found if one in self.refusals}
-        unmet = set(found).difference(map(address_of, known.values()))
-        self.has_unmet = any([self.answered.get(one) not in known for one in unmet])
         self.are_connected, self.has_only_itself = not found, ours.issuperset(listed)
         return found
+
+    def unmet(self, known: Mapping[str, Member]) -> list[Address]:
+        """The seeds that are no members, present or forgotten."""
+        met = self.ourselves.union(map(address_of, known.values()))
+        return [one for one in self._all if one not in met and self.answered.get(one) not in known]
+
+    def are_most_unmet(self, known: Mapping[str, Member]) -> bool:
+        """Whether these are a majority."""
+        return 2 * len(self.unmet(known)) > len(self._all)
 
     def may_know_more(self, silent: Collection[Address | str], known: Mapping[str, Member]) -> bool:
         """Whether a seed that is silent, or refuses this node, may be of a ring that it has not heard of.

@@ -77,7 +77,7 @@ class Proposals:
         if plans.plan is not None:
             return plans.plan
         plan = Plan.of(roster.own.view.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads)
-        is_unsure = roster.members.seeds.has_unmet or len(plan.shares) == 1  # it may be its own only seed
+        is_unsure = bool(roster.members.unmet_seeds) or len(plan.shares) == 1  # it may be its own only seed
         plan = replace(plan, may_lack_owners=is_unsure and not roster.identity.founders)
         return plan.with_shares([replace(one, weight=self.weights.get(one.name, 1)) for one in plan.shares])
 

@@ -14,6 +14,7 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.config.security import CERTIFICATE_DAYS
 from trio_dynomite.coordinator.routing.edits import awaited_formers
+from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
 from trio_dynomite.storage.usage import NO_EVICTION
 
@@ -145,6 +146,8 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("writes_in_doubt", reason=f"it needs {', '.join(awaited)} to keep or withdraw them")
     if roster.has_served and roster.members.may_lack_others:
         yield Trouble("members_unknown")
+    elif roster.has_served and roster.identity.may_be_wiped and (unmet := roster.members.unmet_seeds):
+        yield Trouble("seeds_unmet", reason=", ".join([joined(*address) for address in unmet]))
     if roster.members.seeds.has_only_itself and roster.identity.is_durable and roster.peers:
         yield Trouble("seeds_lack_others")
     if roster.gossip_view.is_name_taken:
