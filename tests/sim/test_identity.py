@@ -121,13 +121,14 @@ def test_an_address_that_moves_to_another_cluster_does_not_join_the_two() -> Non
         assert ours.ask(name, Level.DC_ONE, b"GET", b"of theirs") == b"$-1\r\n"
 
 
-def test_cluster_without_an_id_takes_no_caller_that_expects_another_node() -> None:
+@pytest.mark.parametrize("seeds", ["xyz", "xy"])
+def test_cluster_without_an_id_takes_no_caller_that_expects_another_node(seeds: str) -> None:
     ours = on_disks()
     fill(ours, "a")
     ours.run_for(5.0)
     ours.crash("c")
     for name in "xy":
-        ours.add(a_node(name, f"rack-{name}"), seeds=["x", "y", "z"]).start()
+        ours.add(a_node(name, f"rack-{name}"), seeds=list(seeds)).start()
     ours.nodes["c"] = ours.nodes["x"]  # it has the address of the stopped node
 
     ours.run_for(12.0)

@@ -74,7 +74,7 @@ class History(Fields):
     deleted_far: tuple[str, ...] = ()
     """The nodes of deleted datacenters, for which the sender keeps tombstones (`peers/unlisted.py`)."""
     callee: str = ""
-    """In a HELLO: the node that the sender expects at this address."""
+    """In a HELLO or a question for the members: the node that the sender expects at this address."""
 
 
 @frozen

@@ -220,12 +220,14 @@ class Identity:
         if foreign is not None:
             self._foreign = name, foreign, self.roster.turn.mono_s
             return Refuse(foreign)
+        callee, own_name = "" if claim.history is None else claim.history.callee, self.roster.node.name
+        # Another cluster keeps calling the addresses of its stopped nodes.
+        if claim.founders and not self.founders and peer is None and callee not in ("", own_name):
+            return Refuse(f"this is {own_name!r}, not {callee!r}, and it knows no {name!r}")
         if claim.founders and not self.founders and not (is_expected or self._takes_anybody(peer)):
             if peer is not None:
                 return Refuse(f"{_UNMET}, in which {name!r} is at another address")
-            # Another cluster keeps calling the addresses of its stopped nodes.
-            is_meant = claim.history is not None and claim.history.callee == self.roster.node.name
-            if not (is_meant and self.roster.members.takes_stranger()):
+            if not (callee == own_name and self.roster.members.takes_stranger()):
                 return Refuse(f"{_UNMET}, and knows no {name!r}: give it cluster.seeds that run")
         return self._why_second(name, peer, claim.run, is_expected=is_expected)
 

@@ -172,6 +172,11 @@ class Members:
         if is_alone and self.roster.has_served and self.own.tokens and self._is_empty:
             self._withhold()
 
+    def expected_at(self, address: Address) -> str:
+        """The member that a question to this address is meant for; "" if any node may answer it."""
+        peers = () if address in self.seeds.met else self.roster.peers.values()
+        return next((peer.name for peer in peers if address_of(peer.node) == address), "")
+
     @property
     def _is_empty(self) -> bool:
         store = self.roster.store

@@ -52,7 +52,8 @@ class Question:
         roster = self.roster
         cluster = roster.settings.cluster, roster.settings.fingerprint
         who = [roster.members.introduction(self.address)]
-        self.pipe.write(AskMembers(PROTOCOL, *cluster, who, roster.identity.claim()).encoded())
+        claim = roster.identity.claim(callee=roster.members.expected_at(self.address))
+        self.pipe.write(AskMembers(PROTOCOL, *cluster, who, claim).encoded())
 
     def received(self, data: bytes) -> None:
         """Bytes from the seed."""
