@@ -188,6 +188,29 @@ def test_two_wiped_nodes_name_their_stopped_seeds_and_wait_for_most(seeds: str, 
     assert "seeds_unmet" not in troubles(simulation, "a")
 
 
+def test_wiped_rack_is_no_quorum_while_the_other_of_two_seeds_is_stopped() -> None:
+    simulation = nobody_yet()
+    for name, rack, token in zip("abcdef", "112233", [(31,), (63,)] * 3, strict=True):
+        simulation.add(a_node(name, f"rack-{rack}", token), seeds=["a", "c"])
+    simulation.give_disks()
+    start(simulation, "abcdef")
+    wait_serving(simulation)
+    fill(simulation, "a")
+    for name in "abcdef":
+        simulation.crash(name)
+    for name in "ab":
+        simulation.nodes[name].disk = None
+    simulation.give_disks()
+
+    start(simulation, "ab", 6.0)
+
+    assert b"cluster.seeds" in simulation.ask("a", Level.DC_QUORUM, b"GET", KEYS[0])
+    assert all("no_quorum" in troubles(simulation, name) for name in "ab")
+    start(simulation, "cdef")
+    wait_serving(simulation)
+    assert values(simulation, "a", Level.DC_QUORUM) == {VALUE}
+
+
 @pytest.mark.parametrize("alone_s", [5.0, 0.0])
 def test_node_that_joins_a_wiped_one_removes_no_stopped_owner(alone_s: float) -> None:
     simulation = on_disks()

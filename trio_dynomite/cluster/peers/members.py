@@ -356,10 +356,14 @@ class Members:
 
     @property
     def may_lack_most(self) -> bool:
-        """Whether most seeds are unmet, and the peers are as unsure. Wiped nodes would confirm each other."""
-        if not self.seeds.are_most_unmet(self.known):
+        """Whether most seeds are unmet, and the peers are as unsure. Wiped nodes would confirm each other.
+
+        Half of the seeds are enough if it knows only its own rack, which is one replica."""
+        peers, place = self.roster.peers.values(), (self.own.datacenter, self.own.rack)
+        is_one_rack = all([(peer.node.datacenter, peer.node.rack) == place for peer in peers])
+        if not self.seeds.are_most_unmet(self.known, or_half=bool(peers) and is_one_rack):
             return False
-        return not any([peer.is_serving and peer.counts_for_quorums for peer in self.roster.peers.values()])
+        return not any([peer.is_serving and peer.counts_for_quorums for peer in peers])
 
     @property
     def unmet_seeds(self) -> list[Address]:

@@ -78,9 +78,10 @@ class Seeds:
         met = self.ourselves.union(map(address_of, known.values()))
         return [one for one in self._all if one not in met and self.answered.get(one) not in known]
 
-    def are_most_unmet(self, known: Mapping[str, Member]) -> bool:
+    def are_most_unmet(self, known: Mapping[str, Member], *, or_half: bool) -> bool:
         """Whether these are a majority."""
-        return 2 * len(self.unmet(known)) > len(self._all)
+        unmet = len(self.unmet(known))
+        return unmet > 0 and 2 * unmet + or_half > len(self._all)
 
     def may_know_more(self, silent: Collection[Address | str], known: Mapping[str, Member]) -> bool:
         """Whether a seed that is silent, or refuses this node, may be of a ring that it has not heard of.
