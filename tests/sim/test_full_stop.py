@@ -420,6 +420,26 @@ def test_first_node_of_a_new_cluster_gets_its_quorum(remedy: str) -> None:
     assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"k", b"v") == OK
 
 
+@pytest.mark.parametrize("has_disks", [False, True])
+def test_empty_node_that_served_before_its_seeds_joins_their_rack(has_disks: bool) -> None:
+    simulation = nobody_yet()
+    for name, rack in zip("abc", "112", strict=True):
+        simulation.add(a_node(name, f"rack-{rack}"), seeds=["b", "c"])
+    if has_disks:
+        simulation.give_disks()
+    start(simulation, "a", 6.0)
+    simulation.crash("a")
+    start(simulation, "bc", 4.0)
+    fill(simulation, "b")
+    start(simulation, "a", 10.0)
+
+    wait_serving(simulation)
+
+    assert all(node.tokens for node in simulation.nodes["a"].engine.table.view.nodes.values())
+    assert values(simulation, "a", Level.DC_QUORUM) == {VALUE}
+    assert not troubles(simulation, "a")
+
+
 def test_single_node_keeps_its_quorum_with_a_seed_that_is_yet_to_start() -> None:
     simulation = on_disks(seeds="a", names="a")
     simulation.crash("a")

@@ -723,9 +723,9 @@ class Members:
     def give_way(self, refusal: str) -> None:
         """Give up the token that this new node has for lack of a configured one, if its rack has an owner."""
         roster, own = self.roster, self.own
-        is_new = self.is_open and not (
-            roster.settings.has_tokens or roster.has_served or roster.holdings.ring
-        )
+        is_unused = len(self.known) == 1 and self.plans.plan is None and self._is_empty
+        has_begun = (roster.has_served or roster.holdings.ring) and not is_unused  # its seeds may be late
+        is_new = self.is_open and not (roster.settings.has_tokens or has_begun)
         if is_new and own.tokens and is_token_taken(refusal):
             self._announce(())
             self._update_ring()
