@@ -71,7 +71,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
         "members_unknown": Advice(
             WARNING,
             "{name} has not found its cluster",
-            "It knows no other node, and its seeds do not answer. It may have the only copy of its writes.",
+            "Its seeds do not answer, or refuse it. It may have the only copy of its writes.",
             "Start the other nodes, or correct cluster.seeds.",
         ),
         "seeds_unmet": Advice(

@@ -148,7 +148,8 @@ def _unavailable(
             text, details = f"Some writes wait{where}", (_TAKEOVER, "", "")
         else:
             text = f"Clients{where} get NOREPLICAS"
-            way_out = _way_out(datacenter, [nodes[name] for name in missing], lost, refusing)
+            is_whole = "no_quorum" not in [one.kind for name in names for one in troubles.get(name, ())]
+            way_out = _way_out(datacenter, [nodes[name] for name in missing], lost, refusing, is_whole)
             way_out = (_EDITED, "") if settings.is_edited else way_out
             details = _needs(datacenter, lost, nodes.values()), *way_out
         yield _problem("keys_unavailable", CRITICAL, missing, since, text, *details)
@@ -182,8 +183,9 @@ def _way_out(
     missing: Sequence[Mapping[str, Any]],
     lost: Sequence[Mapping[str, Any]],
     refusing: set[str],
+    is_whole: bool,
 ) -> tuple[str, str]:
-    """Advice and a command."""
+    """Advice and a command. `is_whole`: no replica says that it may lack writes."""
     if stopped := [one["name"] for one in missing if one["liveness"] != "up" and one["name"] not in refusing]:
         start = f"Start {words.names(stopped, 'or')}."
     elif running := [node["name"] for node in missing]:
@@ -191,7 +193,8 @@ def _way_out(
     else:
         start = "See which nodes are reached from there."
     levels = datacenter["read_consistency"], datacenter["write_consistency"]
-    if levels == (Level.DC_ONE.name, Level.DC_ONE.name) or not all([part["serving"] for part in lost]):
+    is_one_enough = is_whole and all([part["serving"] for part in lost])
+    if levels == (Level.DC_ONE.name, Level.DC_ONE.name) or not is_one_enough:
         return start, ""
     one = Level.DC_ONE.name
     return (
