@@ -121,6 +121,17 @@ def test_an_address_that_moves_to_another_cluster_does_not_join_the_two() -> Non
         assert ours.ask(name, Level.DC_ONE, b"GET", b"of theirs") == b"$-1\r\n"
 
 
+def test_cluster_gets_an_id_if_its_seeds_have_other_addresses_than_they_announce(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("trio_dynomite.testing.sim_node.PEER_PORT", 2)  # of the seeds only
+    simulation = on_disks()
+    simulation.run_for(12.0)
+
+    (cluster,) = clusters(simulation)
+    assert cluster
+
+
 @pytest.mark.parametrize("seeds", ["xyz", "xy"])
 def test_cluster_without_an_id_takes_no_caller_that_expects_another_node(seeds: str) -> None:
     ours = on_disks()

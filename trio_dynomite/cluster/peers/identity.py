@@ -401,7 +401,7 @@ class Identity:
             return []
         here[self.roster.node.name] = self.data
         if members.is_open:  # there is no list of all nodes: all known ones must be connected
-            return list(here.values()) if members.seeds.are_connected else []
+            return list(here.values()) if members.seeds.are_among(here) else []
         electors = set(self.durable_nodes or members.known)
         voices = [data for name, data in here.items() if name in electors]
         return voices if 2 * len(voices) > len(electors) else []

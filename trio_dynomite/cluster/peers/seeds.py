@@ -41,6 +41,8 @@ class Seeds:
     """At that check, the list of seeds named no other node."""
     _all: Collection[Address] = ()
     """The seeds at that check."""
+    _unconnected: Collection[Address] | None = None
+    """The result of that check; None before the first."""
 
     def meet(self, address: Address) -> None:
         """Add a seed."""
@@ -71,7 +73,14 @@ class Seeds:
         self.answered = {one: self.answered[one] for one in found if one in self.answered}
         self.refusals = {one: self.refusals[one] for one in found if one in self.refusals}
         self.are_connected, self.has_only_itself = not found, ours.issuperset(listed)
+        self._unconnected = found
         return found
+
+    def are_among(self, connected: Collection[str]) -> bool:
+        """Like `are_connected`, but a seed may be one of these peers under another host name."""
+        if self._unconnected is None:
+            return False
+        return all([self.answered.get(address) in connected for address in self._unconnected])
 
     def unmet(self, known: Mapping[str, Member]) -> list[Address]:
         """The seeds that are no members, present or forgotten."""
