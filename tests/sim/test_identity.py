@@ -147,6 +147,21 @@ def test_cluster_without_an_id_takes_no_caller_that_expects_another_node(seeds: 
     assert (members(ours, "a"), members(ours, "x")) == ("abc", "xy")
 
 
+@pytest.mark.parametrize("seeds", ["xyz", "xy"])
+def test_caller_without_an_id_joins_no_cluster_at_a_stopped_nodes_address(seeds: str) -> None:
+    ours = on_disks(seeds="abcd")
+    for name in "xy":
+        ours.add(a_node(name, f"rack-{name}"), seeds=list(seeds)).start()
+    ours.run_for(12.0)
+    assert clusters(ours, *"abc") == {0}
+    ours.crash("c")
+    ours.nodes["c"] = ours.nodes["x"]
+
+    ours.run_for(12.0)
+
+    assert (members(ours, "a"), members(ours, "x")) == ("abc", "xy")
+
+
 def test_node_with_data_of_another_cluster_is_refused() -> None:
     simulation = Simulation(layout([1, 1, 1]), seed=1)
     simulation.give_disks()

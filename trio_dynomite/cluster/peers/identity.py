@@ -222,7 +222,9 @@ class Identity:
             return Refuse(foreign)
         callee, own_name = "" if claim.history is None else claim.history.callee, self.roster.node.name
         # Another cluster keeps calling the addresses of its stopped nodes.
-        if claim.founders and not self.founders and peer is None and callee not in ("", own_name):
+        may_be_other = self.roster.members.is_open or bool(claim.founders)
+        is_stranger = peer is None and may_be_other and not (claim.founders and self.founders)
+        if is_stranger and callee not in ("", own_name):
             return Refuse(f"this is {own_name!r}, not {callee!r}, and it knows no {name!r}")
         if claim.founders and not self.founders and not (is_expected or self._takes_anybody(peer)):
             if peer is not None:
