@@ -132,8 +132,11 @@ def test_cluster_gets_an_id_if_its_seeds_have_other_addresses_than_they_announce
     assert cluster
 
 
-@pytest.mark.parametrize("seeds", ["xyz", "xy"])
-def test_cluster_without_an_id_takes_no_caller_that_expects_another_node(seeds: str) -> None:
+@pytest.mark.parametrize(("seeds", "seed_port"), [("xyz", 1), ("xy", 1), ("x", 2)])
+def test_cluster_without_an_id_takes_no_caller_that_expects_another_node(
+    seeds: str, seed_port: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("trio_dynomite.testing.sim_node.PEER_PORT", seed_port)  # the nodes announce 1
     ours = on_disks()
     fill(ours, "a")
     ours.run_for(5.0)

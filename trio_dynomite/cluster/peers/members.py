@@ -174,8 +174,10 @@ class Members:
 
     def expected_at(self, address: Address) -> str:
         """The member that a question to this address is meant for; "" if any node may answer it."""
-        peers = () if address in self.seeds.met else self.roster.peers.values()
-        return next((peer.name for peer in peers if address_of(peer.node) == address), "")
+        peers = {} if address in self.seeds.met else self.roster.peers
+        answered = self.seeds.answered.get(address, "")  # a seed may announce another host name
+        found = (name for name, peer in peers.items() if address_of(peer.node) == address)
+        return next(found, answered if answered in peers else "")
 
     @property
     def _is_empty(self) -> bool:
