@@ -3,11 +3,12 @@
 import pytest
 from attrs import evolve
 
-from tests.sim.joining import a_node
+from tests.sim.joining import a_node, nobody_yet
 from tests.sim.test_full_stop import members, on_disks
 from tests.sim.test_missing_data import fill
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.model import Level, NodeState
+from trio_dynomite.protocol.messages import Claim
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
@@ -163,6 +164,21 @@ def test_caller_without_an_id_joins_no_cluster_at_a_stopped_nodes_address(seeds:
     ours.run_for(12.0)
 
     assert (members(ours, "a"), members(ours, "x")) == ("abc", "xy")
+
+
+def test_empty_seeds_that_have_swapped_addresses_take_the_node_that_kept_running() -> None:
+    before = on_disks(seeds="ab")
+    before.run_for(5.0)
+    caller = before.nodes["c"].engine.roster
+    assert caller.identity.founders
+    after = nobody_yet(2)
+    for name in "ab":
+        after.add(a_node(name, f"rack-{name}"), seeds=["a", "b"]).start()
+    after.run_for(1.5)
+    who, identity = [caller.members.introduction(("b", 1))], after.nodes["a"].engine.roster.identity
+
+    assert identity.why_refuse(who, Claim.read(caller.identity.claim(callee="b"))) is None
+    assert identity.why_refuse(who, Claim.read(caller.identity.claim(callee="d"))) is not None
 
 
 def test_node_with_data_of_another_cluster_is_refused() -> None:

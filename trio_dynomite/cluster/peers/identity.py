@@ -221,15 +221,18 @@ class Identity:
             self._foreign = name, foreign, self.roster.turn.mono_s
             return Refuse(foreign)
         callee, own_name = "" if claim.history is None else claim.history.callee, self.roster.node.name
+        # Nodes that have restarted empty together may have swapped their addresses.
+        may_be_swapped = self.roster.members.is_open and not self.founders and callee in self.roster.peers
+        is_called = callee == own_name or may_be_swapped
         # Another cluster keeps calling the addresses of its stopped nodes.
         may_be_other = self.roster.members.is_open or bool(claim.founders)
         is_stranger = peer is None and may_be_other and not (claim.founders and self.founders)
-        if is_stranger and callee not in ("", own_name):
+        if is_stranger and callee and not is_called:
             return Refuse(f"this is {own_name!r}, not {callee!r}, and it knows no {name!r}")
         if claim.founders and not self.founders and not (is_expected or self._takes_anybody(peer)):
             if peer is not None:
                 return Refuse(f"{_UNMET}, in which {name!r} is at another address")
-            if not (callee == own_name and self.roster.members.takes_stranger()):
+            if not (is_called and self.roster.members.takes_stranger()):
                 return Refuse(f"{_UNMET}, and knows no {name!r}: give it cluster.seeds that run")
         return self._why_second(name, peer, claim.run, is_expected=is_expected)
 
