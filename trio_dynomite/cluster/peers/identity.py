@@ -220,21 +220,27 @@ class Identity:
         if foreign is not None:
             self._foreign = name, foreign, self.roster.turn.mono_s
             return Refuse(foreign)
-        callee, own_name = "" if claim.history is None else claim.history.callee, self.roster.node.name
-        # Nodes that have restarted empty together may have swapped their addresses.
-        may_be_swapped = self.roster.members.is_open and not self.founders and callee in self.roster.peers
-        is_called = callee == own_name or may_be_swapped
-        # Another cluster keeps calling the addresses of its stopped nodes.
-        may_be_other = self.roster.members.is_open or bool(claim.founders)
-        is_stranger = peer is None and may_be_other and not (claim.founders and self.founders)
-        if is_stranger and callee and not is_called:
-            return Refuse(f"this is {own_name!r}, not {callee!r}, and it knows no {name!r}")
-        if claim.founders and not self.founders and not (is_expected or self._takes_anybody(peer)):
-            if peer is not None:
-                return Refuse(f"{_UNMET}, in which {name!r} is at another address")
-            if not (is_called and self.roster.members.takes_stranger()):
-                return Refuse(f"{_UNMET}, and knows no {name!r}: give it cluster.seeds that run")
+        if not is_expected and (reason := self._why_unexpected(name, peer, claim)):
+            return Refuse(reason)
         return self._why_second(name, peer, claim.run, is_expected=is_expected)
+
+    def _why_unexpected(self, name: str, peer: Peer | None, claim: Claim) -> str:
+        """Why an unknown or moved caller may be of another cluster, if no two ids can show that."""
+        members, own_name = self.roster.members, self.roster.node.name
+        if (claim.founders and self.founders) or not (claim.founders or members.is_open):
+            return ""
+        callee = "" if claim.history is None else claim.history.callee
+        # Nodes that have restarted empty together may have swapped their addresses.
+        may_be_swapped = members.is_open and not self.founders and callee in self.roster.peers
+        is_called = callee == own_name or may_be_swapped
+        if peer is None and callee and not is_called:  # a cluster keeps calling its stopped nodes' addresses
+            return f"this is {own_name!r}, not {callee!r}, and it knows no {name!r}"
+        if not claim.founders or self._takes_anybody(peer):
+            return ""
+        if peer is not None:
+            return f"{_UNMET}, in which {name!r} is at another address"
+        is_taken = is_called and members.takes_stranger()
+        return "" if is_taken else f"{_UNMET}, and knows no {name!r}: give it cluster.seeds that run"
 
     def note_refused(self, name: str, datacenter: str) -> None:
         """Note a caller of this cluster that was refused."""
