@@ -19,7 +19,7 @@ from trio_dynomite.logs import get_logger
 from trio_dynomite.membership.seeds import Seed, addresses, joined
 from trio_dynomite.network.calling import Caller, UnprovenError
 from trio_dynomite.network.hub.connecting import connect, is_unknown_host
-from trio_dynomite.network.seeds.sources import Listed, NoSeedsError, SeedsError, Source
+from trio_dynomite.network.seeds.sources import OFTEN_S, Listed, NoSeedsError, SeedsError, Source
 
 EAGER_S, PATIENT_S = 0.5, 5.0
 """The time between two rounds: first until this node knows the members of its cluster, then after that."""
@@ -77,6 +77,9 @@ class Asking:
         async with trio.open_nursery() as questions:
             for address in to_ask:
                 questions.start_soon(self._ask, address)
+        # Nodes that restart at new addresses must be called before they begin a cluster of their own.
+        if any(map(self._logged.get, to_ask)) and not self._logged.get(SOURCE):
+            self._due_s = min(self._due_s, trio.current_time() + OFTEN_S)
 
     async def _read(self) -> None:
         try:

@@ -15,7 +15,7 @@ from structlog.testing import capture_logs
 from trio_dynomite.cluster.peers.seeds import Seeds
 from trio_dynomite.membership.seeds import Seed
 from trio_dynomite.network.seeds.asking import RETRY_FIRST_S, SOURCE, Asking
-from trio_dynomite.network.seeds.sources import NoSeedsError, SeedsError
+from trio_dynomite.network.seeds.sources import OFTEN_S, NoSeedsError, SeedsError
 
 
 @define
@@ -117,6 +117,17 @@ async def test_a_seed_that_does_not_listen_is_reported_once() -> None:
     (line,) = logs
     assert line["event"].startswith(f"seed 127.0.0.1:{port}: ")
     assert line["event"].endswith("Connection refused")
+
+
+async def test_list_is_read_again_soon_while_a_seed_is_away(mock_clock: trio.testing.MockClock) -> None:
+    moved = [Seed("127.0.0.1", await a_closed_port())]
+    task, _, members = asking([Seed("127.0.0.1", await a_closed_port())], moved)
+    await task.round()
+
+    mock_clock.jump(OFTEN_S)
+    await task.round()
+
+    assert members.asked[-1] == [moved[0].address]
 
 
 async def test_new_seed_is_asked_immediately(autojump_clock: trio.testing.MockClock) -> None:
