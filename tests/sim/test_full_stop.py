@@ -13,6 +13,7 @@ from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.server.report.troubles import Trouble, Troubles
+from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.topology import changes
 
@@ -343,6 +344,19 @@ def test_node_that_is_its_own_only_seed_says_so_once_there_are_others() -> None:
     simulation = two_in_a_plan()
 
     assert [name for name in "ax" if "seeds_lack_others" in troubles(simulation, name)] == ["a"]
+
+
+def test_other_nodes_of_the_file_count_as_seeds() -> None:
+    simulation = Simulation(layout([1, 1, 1]), 1)
+    for node in simulation.settings.nodes:
+        simulation.add(node, seeds=[node.name]).settings = evolve(
+            simulation.settings, cluster=evolve(simulation.settings.cluster, seeds=())
+        )
+    simulation.give_disks()
+    start(simulation, simulation.nodes, 5.0)
+
+    assert simulation.nodes["d1r1n1"].engine.roster.members.seeds.has_only_itself
+    assert not troubles(simulation, "d1r1n1")
 
 
 @pytest.mark.parametrize("engine", ["memory", "a wiped disk"])

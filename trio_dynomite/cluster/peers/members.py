@@ -368,6 +368,11 @@ class Members:
         return not any([peer.is_serving and peer.counts_for_quorums for peer in peers])
 
     @property
+    def is_only_seed(self) -> bool:
+        """Whether neither its seeds nor its file name another node."""
+        return self.seeds.has_only_itself and len(self._suggested) == 1
+
+    @property
     def unmet_seeds(self) -> list[Address]:
         """The seeds that this node has never known as members."""
         return self.seeds.unmet(self.known)
