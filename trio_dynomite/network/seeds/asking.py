@@ -78,7 +78,8 @@ class Asking:
             for address in to_ask:
                 questions.start_soon(self._ask, address)
         # Nodes that restart at new addresses must be called before they begin a cluster of their own.
-        if any(map(self._logged.get, to_ask)) and not self._logged.get(SOURCE):
+        is_backing_off = self._retry_s != RETRY_FIRST_S
+        if any(map(self._logged.get, to_ask)) and not is_backing_off:
             self._due_s = min(self._due_s, trio.current_time() + OFTEN_S)
 
     async def _read(self) -> None:

@@ -130,6 +130,20 @@ async def test_list_is_read_again_soon_while_a_seed_is_away(mock_clock: trio.tes
     assert members.asked[-1] == [moved[0].address]
 
 
+async def test_empty_list_is_read_again_soon_while_a_member_is_away(
+    mock_clock: trio.testing.MockClock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    away = "127.0.0.1", await a_closed_port()
+    monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: [away])
+    task, source, _ = asking([])
+    await task.round()
+
+    mock_clock.jump(OFTEN_S)
+    await task.round()
+
+    assert source.reads == 2
+
+
 async def test_new_seed_is_asked_immediately(autojump_clock: trio.testing.MockClock) -> None:
     task, _, members = asking([])
     members.is_introduced = True
