@@ -18,6 +18,9 @@ from attrs import define, field
 from trio_dynomite.protocol.pipe import Lost
 from trio_dynomite.storage.gate import Gate
 
+VOID = "(void)"
+"""Stands for the node at an address without a machine, where not even a refusal comes back."""
+
 
 @define(eq=False)
 class Timeline:
@@ -219,6 +222,10 @@ class Network:
     def is_cut(self, source: str, target: str) -> bool:
         """Whether data from `source` to `target` is blocked."""
         return (source, target) in self.cuts
+
+    def is_apart(self, a: str, b: str) -> bool:
+        """Whether an attempt to connect gets no answer."""
+        return b == VOID or self.is_cut(a, b) or self.is_cut(b, a)
 
     def delay_s(self, source: str, target: str) -> float:
         """The delay of the next data."""

@@ -13,6 +13,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.cluster.peers.question import Question
+from trio_dynomite.cluster.peers.seeds import Address
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.pulse import TICK_S
@@ -49,7 +50,7 @@ _SCRIPT_LOOK_S = 10.0
 _PAUSE_MAX_S, _TURNS_MAX_S = 0.9, 0.06
 _FLUSHES_MAX = 100
 PEER_PORT = 1
-"""The peer port of every node. Their hosts are their names."""
+"""The peer port of every node. Their hosts are their names, unless `Simulation.move` gives them others."""
 Turn = Callable[[Callable[[], None]], None]
 _Reply = tuple[Callable[[], None], Callable[[], None]]
 """What sends a reply, and what happens if it is dropped."""
@@ -109,7 +110,11 @@ class SimNode:
     settings: Settings
     """The settings of the cluster. If members join at run time, those that this node starts with."""
     seeds: list[str] = field(factory=list)
-    """The names of its seeds."""
+    """The hosts of its seeds."""
+    alias: str = ""
+    """Its name in its cluster, by default `name`. Nodes of two clusters can have the same."""
+    silent: set[Address] = field(factory=set)
+    """The seeds that were cut off or paused when it last asked them."""
     skew_ms: int = 0
     behind_s: float = 0.0
     """Seconds for which the whole machine was paused, which its clocks do not count."""
@@ -137,7 +142,7 @@ class SimNode:
     _sleeping: set[Peer] = field(factory=set)
     """The peers that it does not call until they are needed."""
     _has_turn_ahead: bool = False
-    _is_paused: bool = False
+    is_paused: bool = False
     _busy: int = 0
     _flushes: int = 0
     _waiting: list[Callable[[], None]] = field(factory=list)
@@ -156,7 +161,7 @@ class SimNode:
         run_id = f"{random.Random(f'{self.name} {self.run_number} {simulation.seed}').getrandbits(160):040x}"
         self.raw = raw = assemble(
             self.settings,
-            self.name,
+            self.alias or self.name,
             self._now(),
             run_id=run_id,
             rng=random.Random(simulation.rng.random()),
@@ -165,7 +170,7 @@ class SimNode:
         )
         self.engine, self.front = raw.engine, raw.server
         # The settings name no engine here, so they cannot tell whose data outlives a crash.
-        stored = [name for name, node in simulation.nodes.items() if node.disk or node.server]
+        stored = [node.alias or name for name, node in simulation.nodes.items() if node.disk or node.server]
         self.engine.roster.identity.durable_nodes = {*self.engine.roster.identity.durable_nodes, *stored}
         self.engine.read_mono_s = lambda: self._now()[1]
         self.front.scripts.clock = count(step=_SCRIPT_LOOK_S).__next__
@@ -185,6 +190,7 @@ class SimNode:
         self.engine.roster.on_down, self.engine.roster.on_called = self._on_down, self._on_called
         self._sleeping = set()
         members = self.engine.roster.members
+        members.seeds.silent = self.silent = set()
         members.on_joined = lambda peer: self._connect_later(peer, 0.001)
         store = self.engine.store
         if isinstance(store, RemoteStore):
@@ -231,11 +237,11 @@ class SimNode:
 
     def pause(self) -> None:
         """Pause, as with SIGSTOP. Events wait."""
-        self._is_paused = True
+        self.is_paused = True
 
     def resume(self) -> None:
         """Resume."""
-        self._is_paused = False
+        self.is_paused = False
         self._catch_up()
 
     def keep_busy(self, seconds: float) -> None:
@@ -270,7 +276,7 @@ class SimNode:
         """Handle bytes from a client. As in the loop around the native core, a free client's requests run
         before the turn begins."""
         native, client = self.front.native, session.client
-        is_awake = self.is_up and not (self._is_paused or self._busy)
+        is_awake = self.is_up and not (self.is_paused or self._busy)
         if is_awake and native is not None and client is not None and native.core.may_serve(client):
             while not native.core.serve(client, data, *self._now()):
                 self.engine.set_time(*self._now())
@@ -282,7 +288,7 @@ class SimNode:
         """Run `act` in a turn, and schedule further turns for the remaining work."""
         if not self.is_up:
             return
-        if self._is_paused or self._busy:
+        if self.is_paused or self._busy:
             self._waiting.append(act)
             return
         raw = self.raw
@@ -342,18 +348,18 @@ class SimNode:
         ):
             return
         simulation = self.simulation
-        cut = simulation.network.is_cut(self.name, peer.name) or simulation.network.is_cut(
-            peer.name, self.name
-        )
+        callee = simulation.hosts.get(peer.node.host, peer.name)
         if peer.is_asleep:
             self._sleeping.add(peer)
         elif peer.link is not None:
             self._connect_later(peer, _RETRY_S)
-        elif cut:
+        elif peer.node.host in simulation.hosts and self.engine.roster.members.is_displaced(peer):
+            self._failed(peer, run_number, refused=True)
+        elif simulation.network.is_apart(self.name, callee):
             simulation.timeline.after(
                 _CONNECT_TIMEOUT_S, lambda: self._failed(peer, run_number, refused=False)
             )
-        elif self._dial(peer):
+        elif self._dial(peer, callee):
             self._connect_later(peer, _RETRY_S)
         else:
             simulation.timeline.after(0.001, lambda: self._failed(peer, run_number, refused=True))
@@ -368,9 +374,9 @@ class SimNode:
             self.turn(lambda: self.engine.roster.connect_failed(peer, "not reached", refused=refused))
             self._connect_later(peer, _RETRY_S)
 
-    def _dial(self, peer: Peer) -> bool:
-        """Open a link to a peer. False: the connection is refused."""
-        other = self.simulation.nodes.get(peer.name)
+    def _dial(self, peer: Peer, callee: str) -> bool:
+        """Open a link to the node at a peer's address. False: the connection is refused."""
+        other = self.simulation.nodes.get(callee)
         if other is None or not other.is_open:
             return False
         near, far = self.simulation.network.pair(self.name, other.name, self.run_turn(), other.run_turn())
@@ -404,16 +410,27 @@ def _without_core(partitioner: Partitioner) -> Store:
 
 def ask_seeds(node: SimNode, turn: Turn) -> None:
     """Ask every seed that is reachable, in a turn of `node`."""
-    nodes, network = node.simulation.nodes, node.simulation.network
-    for address in node.engine.roster.members.to_ask([(name, PEER_PORT) for name in node.seeds]):
-        other = nodes.get(address[0])
-        if other is not None and other.is_up and not network.is_cut(node.name, other.name):
+    simulation, network = node.simulation, node.simulation.network
+    to_ask = node.engine.roster.members.to_ask([(host, PEER_PORT) for host in node.seeds])
+    node.silent.intersection_update(to_ask)
+    for address in to_ask:
+        callee = simulation.hosts.get(address[0], address[0])
+        other = simulation.nodes.get(callee)
+        if network.is_apart(node.name, callee):
+            node.silent.add(address)
+        elif other is None or not other.is_up:
+            node.silent.discard(address)
+        else:
             _ask(node, turn, address, other)
 
 
 def _ask(node: SimNode, turn: Turn, address: tuple[str, int], other: SimNode) -> None:
     near, far = node.simulation.network.pair(node.name, other.name, turn, other.run_turn())
     near.handler = question = Question(node.engine.roster, address, near)
+    silent = node.silent
+    question.on_closed = lambda: silent.discard(address) if question.is_answered else None
+    if other.is_paused:
+        silent.add(address)
 
     def accept() -> None:
         far.handler = other.engine.roster.accept(far)

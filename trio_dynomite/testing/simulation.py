@@ -25,7 +25,7 @@ from trio_dynomite.protocol.pipe import Lost
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.testing.client import Client, OnReply
 from trio_dynomite.testing.disk import SimDisk
-from trio_dynomite.testing.network import Network, SimPipe, Timeline
+from trio_dynomite.testing.network import VOID, Network, SimPipe, Timeline
 from trio_dynomite.testing.server import SimServer
 from trio_dynomite.testing.sim_node import SimNode
 
@@ -40,6 +40,8 @@ class Simulation:
     timeline: Timeline = field(init=False)
     network: Network = field(init=False)
     nodes: dict[str, SimNode] = field(factory=dict)
+    hosts: dict[str, str] = field(factory=dict)
+    """Host → the node that has it. Calls to other hosts reach the node that they are meant for."""
     crashes: int = 0
     """The number of crashes."""
     notes: list[str] = field(factory=list)
@@ -52,11 +54,14 @@ class Simulation:
         for node in self.settings.nodes:
             self.nodes[node.name] = SimNode(self, node.name, self.settings)
 
-    def add(self, node: NodeSettings, seeds: list[str]) -> SimNode:
-        """Add a node that knows only its seeds. The caller starts it."""
+    def add(self, node: NodeSettings, seeds: list[str], *, name: str = "") -> SimNode:
+        """Add a node that knows only its seeds. The caller starts it.
+
+        `name` tells it from a node of another cluster that has the same name."""
         cluster = evolve(self.settings.cluster, seeds=ListedSeeds(()))
         settings = evolve(self.settings, cluster=cluster, nodes=(node,))
-        made = self.nodes[node.name] = SimNode(self, node.name, settings, seeds)
+        made = SimNode(self, name or node.name, settings, seeds, alias=node.name)
+        self.nodes[made.name] = made
         return made
 
     def give_disks(self) -> None:
@@ -175,6 +180,17 @@ class Simulation:
     def restart(self, name: str) -> None:
         """Restart a crashed node with empty memory."""
         self.nodes[name].start()
+
+    def move(self, name: str, host: str, *, leaves_void: bool = False) -> None:
+        """Give a stopped node another host. Its former one refuses connections, or is silent with
+        `leaves_void`, unless another node has taken it."""
+        node = self.nodes[name]
+        own = node.settings.node(node.alias or name)
+        if self.hosts.get(own.host, name) == name:
+            self.hosts[own.host] = VOID if leaves_void else ""
+        self.hosts[host] = name
+        nodes = [evolve(one, host=host) if one is own else one for one in node.settings.nodes]
+        node.settings = evolve(node.settings, nodes=tuple(nodes))
 
     def isolate(self, names: Iterable[str]) -> None:
         """Cut these nodes off from all others, in both directions."""
