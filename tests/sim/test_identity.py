@@ -4,11 +4,10 @@ import pytest
 from attrs import evolve
 
 from tests.sim.joining import a_node, nobody_yet
-from tests.sim.test_full_stop import members, on_disks
-from tests.sim.test_missing_data import fill
+from tests.sim.test_full_stop import members, on_disks, start
+from tests.sim.test_missing_data import VALUE, fill, values
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.model import Level, NodeState
-from trio_dynomite.protocol.messages import Claim
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
@@ -166,19 +165,66 @@ def test_caller_without_an_id_joins_no_cluster_at_a_stopped_nodes_address(seeds:
     assert (members(ours, "a"), members(ours, "x")) == ("abc", "xy")
 
 
-def test_empty_seeds_that_have_swapped_addresses_take_the_node_that_kept_running() -> None:
-    before = on_disks(seeds="ab")
-    before.run_for(5.0)
-    caller = before.nodes["c"].engine.roster
-    assert caller.identity.founders
-    after = nobody_yet(2)
-    for name in "ab":
-        after.add(a_node(name, f"rack-{name}"), seeds=["a", "b"]).start()
-    after.run_for(1.5)
-    who, identity = [caller.members.introduction(("b", 1))], after.nodes["a"].engine.roster.identity
+def in_memory(seeds: str, names: str) -> Simulation:
+    simulation = nobody_yet()
+    for name in names:
+        simulation.add(a_node(name, f"rack-{name}"), seeds=list(seeds))
+        simulation.move(name, name)
+    start(simulation, names, 7.0)
+    assert 0 not in clusters(simulation)
+    fill(simulation, "a")
+    return simulation
 
-    assert identity.why_refuse(who, Claim.read(caller.identity.claim(callee="b"))) is None
-    assert identity.why_refuse(who, Claim.read(caller.identity.claim(callee="d"))) is not None
+
+@pytest.mark.parametrize("hosts", [{"a": "b", "b": "a"}, {"a": "b"}, {"a": "x"}, {"a": "x", "b": "y"}])
+def test_empty_seeds_at_other_addresses_take_the_node_that_kept_running(hosts: dict[str, str]) -> None:
+    simulation = in_memory("abc", "abcd")
+    for name in "abc":
+        simulation.crash(name)
+    for name, host in hosts.items():
+        simulation.move(name, host)
+    for node in simulation.nodes.values():
+        node.seeds = [hosts.get(name, name) for name in "abc"]
+
+    start(simulation, hosts, 6.0)
+
+    assert members(simulation, "a") == "abcd"
+    assert values(simulation, "a", Level.DC_ONE) == {VALUE}
+
+
+def test_seeds_in_memory_that_founded_a_cluster_in_a_partition_rejoin() -> None:
+    simulation = in_memory("ab", "abc")
+    simulation.isolate("c")
+    for name in "ab":
+        simulation.crash(name)
+    start(simulation, "ab", 8.0)
+    assert len(clusters(simulation) - {0}) == 2
+
+    simulation.network.heal()
+    simulation.run_for(5.0)
+
+    assert len(clusters(simulation)) == 1
+    assert values(simulation, "a", Level.DC_QUORUM) == {VALUE}
+
+
+@pytest.mark.parametrize("former", ["a member", "a seed that has left"])
+def test_new_cluster_with_the_same_node_names_stays_apart_at_a_former_address(former: str) -> None:
+    simulation = on_disks()
+    simulation.run_for(5.0)
+    if former == "a member":
+        simulation.crash("b")
+    else:
+        simulation.nodes["c"].seeds.append("x")
+    hosts = ["b" if former == "a member" else "x", "y"]
+    for name, host in zip("ab", hosts, strict=True):
+        simulation.add(a_node(name, f"rack-{name}"), seeds=hosts, name=f"other {name}")
+        simulation.move(f"other {name}", host)
+    simulation.hosts |= {"a": "a", "b": "other a" if former == "a member" else "b"}
+
+    start(simulation, ["other a", "other b"], 10.0)
+
+    assert (members(simulation, "c"), members(simulation, "other a")) == ("abc", "ab")
+    assert len(clusters(simulation, "c", "other a") - {0}) == 2
 
 
 def test_node_with_data_of_another_cluster_is_refused() -> None:

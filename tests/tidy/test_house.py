@@ -20,7 +20,7 @@ NURSERIES = [
     "cli.migration.nursery:open_nursery",
     "client.on_trio:Dynomite.__aenter__",
     "client.trio_io:TrioIO.run",
-    "network.seeds.asking:Asking.round",
+    "network.seeds.asking:Asking.run",
     "network.supervisor:Supervisors.run",
     "node.lifecycle:run",
     "node.process:NodeProcess.run",

@@ -71,7 +71,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
         "members_unknown": Advice(
             WARNING,
             "{name} has not found its cluster",
-            "Its seeds do not answer, or refuse it. It may have the only copy of its writes.",
+            "Its seeds are missing or silent, or refuse it. It may have the only copy of its writes.",
             "Start the other nodes, or correct cluster.seeds.",
         ),
         "seeds_unmet": Advice(

@@ -73,8 +73,15 @@ class History(Fields):
     """In a WELCOME: the ranges of a ring before the caller's (`FormerRange` in `peers/holdings.py`)."""
     deleted_far: tuple[str, ...] = ()
     """The nodes of deleted datacenters, for which the sender keeps tombstones (`peers/unlisted.py`)."""
-    callee: str = ""
-    """In a HELLO or a question for the members: the node that the sender expects at this address."""
+
+
+class Expectation(Fields):
+    """Whom a caller means to reach. Addresses get reused, also by other clusters of the same name."""
+
+    name: str
+    """The member that it knows at this address; "" if it calls a seed."""
+    addresses: tuple[int, ...]
+    """Hashes of the addresses of its seeds and members."""
 
 
 @frozen
@@ -85,19 +92,25 @@ class Claim:
     data: int = 0
     founders: frozenset[int] = frozenset()
     history: History | None = None
+    expects: Expectation | None = None
+    """In a HELLO or a question for the members."""
 
     @classmethod
     def read(cls, identity: Any) -> Claim:
         """Read the field `identity` of a message. A value of another form is ignored."""
         if not isinstance(identity, list) or len(identity) < 3:
             return cls()
-        history = checked(identity[3], History) if len(identity) > 3 else None
-        return cls(*checked(identity[:3], tuple[int, int, frozenset[int]]), history)
+        history, expects = [*identity[3:], None, None][:2]
+        return cls(
+            *checked(identity[:3], tuple[int, int, frozenset[int]]),
+            None if history is None else checked(history, History),
+            None if expects is None else checked(expects, Expectation),
+        )
 
     def packed(self) -> list[Any]:
         """Return the field `identity` of a message."""
-        history = [] if self.history is None else [self.history.sent_fields()]
-        return [self.run, self.data, sorted(self.founders), *history]
+        parts = [None if part is None else part.sent_fields() for part in (self.history, self.expects)]
+        return [self.run, self.data, sorted(self.founders), *parts]
 
 
 class Report(Message):

@@ -6,9 +6,11 @@ lowest. Nodes become founders when a majority of the cluster is connected for th
 overlap, so nodes that do this at the same time in different groups recognise each other, and all adopt the
 same founders.
 
-* A node without founders joins any cluster and merges its data. So do older versions, which send no identity.
-* Clusters without a common founder refuse each other. If no node's data outlives it, every restart forgets
-  the founders. Then two nodes belong together if each has the other in its configuration, at that address.
+* A node without founders joins a cluster and merges its data. So do older versions, which send no identity.
+* Clusters without a common founder refuse each other, unless no node's data outlives it: then every restart
+  forgets the founders.
+* Where the founders cannot decide, a caller is **familiar** if this node knows it at its address, or if it
+  knows this node's seeds. A member of another cluster calls only because it remembers this node's address.
 * If two processes use one name, the connected one stays, provided that it answers a ping sent after the other
   has connected. The other one ends with an error.
 """
@@ -22,9 +24,10 @@ import msgspec
 from attrs import define
 
 from trio_dynomite.cluster.peers.holdings import is_left_out
+from trio_dynomite.cluster.peers.seeds import address_of
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
+from trio_dynomite.protocol.messages import Claim, Expectation, History, Refuse, Report
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
@@ -170,14 +173,17 @@ class Identity:
         return peer.name in self.durable_nodes or is_like_us
 
     def claim(
-        self, caller: Node | None = None, ring: int | None = None, *, callee: str = ""
+        self, caller: Node | None = None, ring: int | None = None, *, callee: str | None = None
     ) -> list[Any] | None:
-        """The identity as the last field of a message, or of the answer to a caller; None if none is sent."""
+        """The identity for a call to `callee`, or for the answer to a caller; None if none is sent."""
         if not (self.run and self.roster.own.abilities):
             return None
         history = self.roster.runs.history(caller, self.roster.own.view.nodes, ring)
-        history.deleted_far, history.callee = tuple(self.roster.unlisted.awaited), callee
-        return Claim(self.run, self.data, self.founders, history).packed()
+        history.deleted_far, expects = tuple(self.roster.unlisted.awaited), None
+        if callee is not None:
+            peers = (address_of(peer.node) for peer in self.roster.peers.values())
+            expects = Expectation(callee, self.roster.members.seeds.hashes(peers))
+        return Claim(self.run, self.data, self.founders, history, expects).packed()
 
     def _note_history(self, peer: Peer, history: History | None) -> None:
         if history is None:
@@ -213,34 +219,38 @@ class Identity:
         if not members:
             return None
         member = decode_member(members[0])
-        name, address = member.name, (member.host, member.peer_port)
+        name, address, seeds = member.name, address_of(member), self.roster.members.seeds
         peer = self.roster.peers.get(name)
-        is_expected = peer is not None and (peer.node.host, peer.node.peer_port) == address
-        foreign = self.why_foreign(claim, is_expected=is_expected)
+        is_expected = peer is not None and address_of(peer.node) == address
+        hashes = () if claim.expects is None else claim.expects.addresses
+        is_familiar = is_expected or seeds.are_shared(address, hashes)
+        foreign = self.why_foreign(claim, is_familiar=is_familiar)
         if foreign is not None:
             self._foreign = name, foreign, self.roster.turn.mono_s
             return Refuse(foreign)
-        if not is_expected and (reason := self._why_unexpected(name, peer, claim)):
+        if not is_familiar and (reason := self._why_unfamiliar(name, peer, claim)):
             return Refuse(reason)
         return self._why_second(name, peer, claim.run, is_expected=is_expected)
 
-    def _why_unexpected(self, name: str, peer: Peer | None, claim: Claim) -> str:
-        """Why an unknown or moved caller may be of another cluster, if no two ids can show that."""
+    def _why_unfamiliar(self, name: str, peer: Peer | None, claim: Claim) -> str:
+        """Why such a caller may be of another cluster, if no two ids can show that."""
         members, own_name = self.roster.members, self.roster.node.name
         if (claim.founders and self.founders) or not (claim.founders or members.is_open):
             return ""
-        callee = "" if claim.history is None else claim.history.callee
-        # Nodes that have restarted empty together may have swapped their addresses.
-        may_be_swapped = members.is_open and not self.founders and callee in self.roster.peers
-        is_called = callee == own_name or may_be_swapped
-        if peer is None and callee and not is_called:  # a cluster keeps calling its stopped nodes' addresses
-            return f"this is {own_name!r}, not {callee!r}, and it knows no {name!r}"
-        if not claim.founders or self._takes_anybody(peer):
+        callee = None if claim.expects is None else claim.expects.name
+        if callee and callee != own_name:
+            return f"this is {own_name!r}, not {callee!r}, and it knows no {name!r} at your address"
+        if not claim.founders or (peer is not None and peer.is_up):
+            return ""  # it joins, or is the second process of its name
+        # Only the caller has an id. It may have a seed that has left, at this address.
+        is_meant = members.is_open and (bool(callee) or members.seeds.name_no_other)
+        if members.seeds.are_connected and (is_meant or callee is None):
             return ""
         if peer is not None:
             return f"{_UNMET}, in which {name!r} is at another address"
-        is_taken = is_called and members.takes_stranger()
-        return "" if is_taken else f"{_UNMET}, and knows no {name!r}: give it cluster.seeds that run"
+        if is_meant and members.admit_stranger():
+            return ""
+        return f"{_UNMET}, and knows no {name!r}: give it cluster.seeds that run"
 
     def note_refused(self, name: str, datacenter: str) -> None:
         """Note a caller of this cluster that was refused."""
@@ -249,21 +259,14 @@ class Identity:
         if not roster.members.is_open and roster.unlisted.note_call(name, datacenter, listed, now_s):
             self.keep()
 
-    def why_foreign(self, claim: Claim, *, is_expected: bool) -> str | None:
-        """Why a node belongs to another cluster of the same name; None if it does not.
-
-        `is_expected`: it has the address from this node's configuration."""
+    def why_foreign(self, claim: Claim, *, is_familiar: bool = True) -> str | None:
+        """Why a node belongs to another cluster of the same name; None if it does not."""
         if not claim.founders or not self.founders or claim.founders & self.founders:
             return None
-        if is_expected and not self.durable_nodes:
+        if is_familiar and not self.durable_nodes:
             return None
         name, theirs = self._cluster_name, min(claim.founders)
         return f"your cluster {name!r} is {theirs:016x}, this node's is {self.cluster:016x}: they are two"
-
-    def _takes_anybody(self, peer: Peer | None) -> bool:
-        """Whether this node has no other way to find its cluster."""
-        members = self.roster.members
-        return (peer is not None and peer.is_up) or (members.is_open and members.seeds.are_connected)
 
     def _why_second(self, name: str, peer: Peer | None, run: int, *, is_expected: bool) -> Refuse | None:
         """Why another process is the node `name`; None if this one can be."""
@@ -379,7 +382,7 @@ class Identity:
 
     def hear(self, acceptor: Acceptor, claim: Claim) -> None:
         """Process a peer's new founders."""
-        foreign = self.why_foreign(claim, is_expected=True)
+        foreign = self.why_foreign(claim)
         if foreign is None:
             self.join(claim.founders)
         else:

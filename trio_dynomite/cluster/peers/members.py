@@ -50,7 +50,7 @@ UNKNOWN_CLUSTER = (
 )
 UNANSWERED_SEEDS = (
     "needs the other nodes of cluster.seeds, which may have data that this new, wiped or restored node lacks:"
-    " start them, or delete them from cluster.seeds"
+    " start them, or correct cluster.seeds, where a single node names only itself"
 )
 
 
@@ -168,9 +168,13 @@ class Members:
 
     def _withhold_if_unused(self) -> None:
         """Let a node that has served alone and is empty meet a cluster as a new node."""
-        is_alone = len(self.known) == 1 and self.plans.plan is None
-        if is_alone and self.roster.has_served and self.own.tokens and self._is_empty:
+        if self.roster.has_served and self.own.tokens and self._is_unused:
             self._withhold()
+
+    @property
+    def _is_unused(self) -> bool:
+        """Whether this node is alone and empty."""
+        return len(self.known) == 1 and self.plans.plan is None and self._is_empty
 
     def expected_at(self, address: Address) -> str:
         """The member that a question to this address is meant for; "" if any node may answer it."""
@@ -354,7 +358,7 @@ class Members:
     @property
     def may_lack_owners(self) -> bool:
         """Like `may_lack_others`, also if it knows others, but no owner confirms its ring."""
-        return self.may_lack_others or (bool(self.unmet_seeds) and not self._is_ring_confirmed)
+        return self.may_lack_others or (bool(self.unmet_seeds) and not self._does_an_owner_agree)
 
     @property
     def may_lack_most(self) -> bool:
@@ -368,6 +372,11 @@ class Members:
         return not any([peer.is_serving and peer.counts_for_quorums for peer in peers])
 
     @property
+    def is_sure_of_ring(self) -> bool:
+        """Whether this node's data has a ring that is no guess."""
+        return self.roster.holdings.ring is not None and not self.roster.holdings.is_guess
+
+    @property
     def is_only_seed(self) -> bool:
         """Whether neither its seeds nor its file name another node."""
         return self.seeds.has_only_itself and len(self._suggested) == 1
@@ -378,7 +387,7 @@ class Members:
         return self.seeds.unmet(self.known)
 
     @property
-    def _is_ring_confirmed(self) -> bool:
+    def _does_an_owner_agree(self) -> bool:
         nodes = self.roster.own.view.nodes
         agreeing = [peer.name for peer in self.roster.peers.values() if peer.is_up and peer.has_same_ring]
         return any([nodes[name].tokens for name in agreeing if name in nodes])
@@ -684,12 +693,13 @@ class Members:
 
     # Seeds
 
-    def to_ask(self, listed: Collection[Address]) -> list[Address]:
+    def to_ask(self, listed: Collection[Address] | None) -> list[Address]:
         """The seeds and members without a connection, which should be asked for their members.
 
         If there are none, this node is the first of its cluster."""
-        peers = [(address_of(peer.node), peer.is_up) for peer in self.roster.peers.values()]
-        return self.seeds.check(listed, address_of(self.own), peers)
+        peers = self.roster.peers
+        addresses = {name: address_of(peer.node) for name, peer in peers.items()}
+        return self.seeds.check(listed, address_of(self.own), addresses, {n for n in peers if peers[n].is_up})
 
     def answered(
         self, address: Address, name: str, members: Iterable[bytes], plan: bytes = b""
@@ -730,10 +740,9 @@ class Members:
     def give_way(self, refusal: str) -> None:
         """Give up the token that this new node has for lack of a configured one, if its rack has an owner."""
         roster, own = self.roster, self.own
-        is_unused = len(self.known) == 1 and self.plans.plan is None and self._is_empty
-        has_begun = (roster.has_served or roster.holdings.ring) and not is_unused  # its seeds may be late
-        is_new = self.is_open and not (roster.settings.has_tokens or has_begun)
-        if is_new and own.tokens and is_token_taken(refusal):
+        if not (self.is_open and own.tokens and is_token_taken(refusal)) or roster.settings.has_tokens:
+            return
+        if not (roster.has_served or roster.holdings.ring) or self._is_unused:  # its seeds may be late
             self._announce(())
             self._update_ring()
             self._spread([self.own])
@@ -743,21 +752,25 @@ class Members:
         """Whether this node is alone, and can only join others."""
         return len(self.known) == 1 and not as_owner(self.own).tokens and self.plans.plan is None
 
-    def takes_stranger(self) -> bool:
-        """Whether an unknown caller's cluster may become this node's, now that its seeds have had their time.
+    def admit_stranger(self) -> bool:
+        """Take an unknown caller's cluster if the seeds have had their time, or else delay the start for it.
 
         They may all have been replaced. A node that began empty would then serve a second, empty cluster."""
-        now_s = self.roster.turn.mono_s
-        if not self.is_open or (self.roster.store.is_restored and not self._is_empty):
+        if self.roster.store.is_restored and not self._is_empty:
             return False
-        if self._since_s is not None and now_s - self._since_s > self.wait_s:
+        if self._waited_s > self.wait_s:
             return True
-        self._stranger_s = now_s
+        self._stranger_s = self.roster.turn.mono_s
         return False
 
-    def _wait_for_seeds(self, waited_s: float) -> None:
+    @property
+    def _waited_s(self) -> float:
+        return 0.0 if self._since_s is None else self.roster.turn.mono_s - self._since_s
+
+    def _wait_for_seeds(self) -> None:
         if self.begins_no_cluster:
             return
+        waited_s = self._waited_s
         serving = next((peer for peer in self.roster.peers.values() if peer.is_serving), None)
         if serving is not None and self._may_be_owner:
             self.exchange(serving)
@@ -789,9 +802,8 @@ class Members:
     def _may_be_called(self) -> bool:
         """Whether a running cluster may be about to call. If all its seeds are empty, they do not know it."""
         roster, now_s = self.roster, self.roster.turn.mono_s
-        waited_s = 0.0 if self._since_s is None else now_s - self._since_s
         is_new = roster.store.capabilities.can_list and roster.holdings.ring is None and not self._was_alone
-        return (is_new and waited_s < min(FIRST_S, self.wait_s)) or now_s - self._stranger_s < FIRST_S
+        return (is_new and self._waited_s < min(FIRST_S, self.wait_s)) or now_s - self._stranger_s < FIRST_S
 
     def _introduced(self, how: str) -> None:
         if self._was_learner and self._may_be_owner:
@@ -813,7 +825,7 @@ class Members:
             return
         self._since_s = now if self._since_s is None else self._since_s
         if not self.is_introduced:
-            self._wait_for_seeds(now - self._since_s)
+            self._wait_for_seeds()
         if self._may_be_owner:
             if self.roster.has_served and now - self._withheld_s > FIRST_S:  # it has met no cluster
                 self.own_tokens()

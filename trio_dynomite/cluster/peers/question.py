@@ -68,7 +68,7 @@ class Question:
         roster, self.is_answered = self.roster, True
         if isinstance(answer, MemberList):
             claim = Claim.read(answer.identity)
-            self.failure = roster.identity.why_foreign(claim, is_expected=True)
+            self.failure = roster.identity.why_foreign(claim)
             if self.failure is None and self.certificate is not None:
                 others = roster.members.known.keys() - {answer.name}
                 self.failure = why_not(self.certificate, (answer.name, self.address[0]), others)

@@ -1,7 +1,9 @@
 """The addresses at which a node asks for the members of its cluster, and what it has learned there."""
 
 from collections.abc import Callable, Collection, Iterable, Mapping
+from itertools import chain, islice
 
+import xxhash
 from attrs import define, field
 
 from trio_dynomite.membership.member import Member
@@ -10,11 +12,17 @@ from trio_dynomite.model import Node
 
 Address = tuple[str, int]
 """Host and peer port."""
+_HASHES_MAX = 256
+"""A call must fit into `HELLO_MAX`."""
 
 
 def address_of(node: Member | Node) -> Address:
     """Where its peers call a node."""
     return node.host, node.peer_port
+
+
+def _hash(address: Address) -> int:
+    return int(xxhash.xxh32_intdigest(f"{address[0]} {address[1]}".encode()))
 
 
 @define(eq=False)
@@ -35,14 +43,16 @@ class Seeds:
     """Who has answered at each address. A member may announce another name for its host.
 
     That is stored, because a member that has left cannot show it again in the next run."""
-    are_connected: bool = False
-    """All seeds and members were connected at the last check."""
     has_only_itself: bool = False
-    """At that check, the list of seeds named no other node."""
+    """At the last check, the list of seeds named no other node."""
+    are_all_away: bool = False
+    """At that check, no seed was connected. If they return empty, they do not know the cluster."""
     _all: Collection[Address] = ()
     """The seeds at that check."""
+    _others: Collection[Address] = ()
+    """The same without this node."""
     _unconnected: Collection[Address] | None = None
-    """The result of that check; None before the first."""
+    """The result of that check; None while the seeds are unknown."""
 
     def meet(self, address: Address) -> None:
         """Add a seed."""
@@ -62,19 +72,50 @@ class Seeds:
         self.answered |= {(host, port): name for host, port, name in stored}
 
     def check(
-        self, listed: Collection[Address], own: Address, peers: Collection[tuple[Address, bool]]
+        self,
+        listed: Collection[Address] | None,
+        own: Address,
+        peers: Mapping[str, Address],
+        up: Collection[str],
     ) -> list[Address]:
-        """Return the seeds and peers without a connection. `peers` says of each one whether it is up."""
+        """Return the seeds and peers without a connection.
+
+        `listed` is None while there is no list. `up` names the peers that are up."""
         ours = {*self.ourselves, own}
-        connected = ours.union([address for address, is_up in peers if is_up])
-        away = [address for address, is_up in peers if not is_up]
-        self._all = dict.fromkeys([*listed, *self.met])
+        connected = ours.union([peers[name] for name in up])
+        away = [address for name, address in peers.items() if name not in up]
+        self._all = dict.fromkeys([*(listed or ()), *self.met])
+        self._others = [one for one in self._all if one not in ours]
         found = [one for one in dict.fromkeys([*self._all, *away]) if one not in connected]
-        self.answered = {one: self.answered[one] for one in found if one in self.answered}
+        self.has_only_itself = listed is not None and ours.issuperset(listed)
+        is_any_up = any([one in connected or self.answered.get(one) in up for one in self._all])
+        self.are_all_away = bool(self._all) and not is_any_up
+        if listed is not None or self.met:
+            self.answered = {one: self.answered[one] for one in found if one in self.answered}
+            self._unconnected = found
         self.refusals = {one: self.refusals[one] for one in found if one in self.refusals}
-        self.are_connected, self.has_only_itself = not found, ours.issuperset(listed)
-        self._unconnected = found
         return found
+
+    @property
+    def are_connected(self) -> bool:
+        """Whether all seeds and members were connected at the last check."""
+        return self.are_among(())
+
+    @property
+    def name_no_other(self) -> bool:
+        """Whether no seed can show this node its cluster, not even one of a list that is yet to be read."""
+        return not (self._others or self.silent)
+
+    def hashes(self, peers: Iterable[Address]) -> tuple[int, ...]:
+        """The addresses of the seeds and these peers, for `are_shared`."""
+        return tuple(dict.fromkeys(map(_hash, islice(chain(self._all, peers), _HASHES_MAX))))
+
+    def are_shared(self, caller: Address, hashes: Collection[int]) -> bool:
+        """Whether a caller is one of the other seeds, or its `hashes` have at least half of them.
+
+        One address can have passed from another cluster to this node by chance, but hardly its seeds too."""
+        shared = len(set(map(_hash, self._others)).intersection(hashes))
+        return caller in self._others or 2 * shared >= len(self._others) > 0
 
     def are_among(self, connected: Collection[str]) -> bool:
         """Like `are_connected`, but a seed may be one of these peers under another host name."""

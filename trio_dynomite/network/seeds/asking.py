@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from math import inf
 
 import trio
 from attrs import define, field
@@ -16,13 +17,14 @@ from trio_dynomite.cluster.peers.members import Members
 from trio_dynomite.cluster.peers.question import Question
 from trio_dynomite.cluster.peers.seeds import Address
 from trio_dynomite.logs import get_logger
-from trio_dynomite.membership.seeds import Seed, addresses, joined
+from trio_dynomite.membership.seeds import addresses, joined
 from trio_dynomite.network.calling import Caller, UnprovenError
 from trio_dynomite.network.hub.connecting import connect, is_unknown_host
-from trio_dynomite.network.seeds.sources import OFTEN_S, Listed, NoSeedsError, SeedsError, Source
+from trio_dynomite.network.seeds.sources import Listed, NoSeedsError, SeedsError, Source
 
-EAGER_S, PATIENT_S = 0.5, 5.0
-"""The time between two rounds: first until this node knows the members of its cluster, then after that."""
+EAGER_S, HURRIED_S, PATIENT_S = 0.5, 1.0, 5.0
+"""The time between two questions to an address: until this node knows its cluster, while all seeds are away,
+and otherwise. Seeds that restart empty must be called before they begin a cluster of their own."""
 RETRY_FIRST_S = 1.0
 SOURCE = "source"
 ANSWER_S = 5.0
@@ -38,16 +40,20 @@ class Asking:
     caller: Caller
     members: Members
     source: Source
-    seeds: list[Seed] = field(factory=list)
+    seeds: list[Address] | None = None
+    """The last list; None until there is one."""
     wake: trio.Event = field(factory=trio.Event)
     """Set when there is a new address to ask."""
     silent: set[Address | str] = field(factory=lambda: {SOURCE})
     """The seeds that did not answer the last time or yet, and SOURCE until the list is read."""
-    is_read: bool = False
-    """Whether the list has been read at least once."""
-    _due_s: float = 0.0
-    """When to read the list again."""
-    _retry_s: float = RETRY_FIRST_S
+    _read_s: float = -inf
+    """When the list was last read."""
+    _retry_s: float = 0.0
+    """The pause after that, if it has failed."""
+    _asked_s: dict[Address, float] = field(factory=dict)
+    """When each address without a connection was last asked."""
+    _open: set[Address] = field(factory=set)
+    """The addresses whose answer is awaited."""
     _logged: dict[Address | str, str] = field(factory=dict)
     """The last logged problem of each address, and of the list."""
 
@@ -55,46 +61,62 @@ class Asking:
         """Ask the seeds repeatedly, until cancelled."""
         self.members.seeds.on_met = self.wake_up
         task_status.started()
-        while True:
-            await self.round()
-            self.wake = trio.Event()
-            with trio.move_on_after(PATIENT_S if self.members.is_introduced else EAGER_S):
-                await self.wake.wait()
+        async with trio.open_nursery() as questions:  # a seed that hangs delays no other
+            while True:
+                self.wake = trio.Event()
+                await self.round(questions)
+                with trio.move_on_after(min(self._pause_s, HURRIED_S)):
+                    await self.wake.wait()
 
     def wake_up(self) -> None:
-        """Begin the next round immediately."""
+        """Ask all addresses immediately."""
+        self._asked_s = dict.fromkeys(self._asked_s, -inf)
         self.wake.set()
 
-    async def round(self) -> None:
-        """Read the list if it is time, and ask all seeds once."""
-        if trio.current_time() >= self._due_s:
+    async def round(self, questions: trio.Nursery) -> None:
+        """Read the list if it is time, and start the questions that are due."""
+        if trio.current_time() - self._read_s >= self._period_s:
             await self._read()
-        if not self.is_read and not self.members.seeds.met:
-            return  # without a list, the node cannot know whether it has any seeds
-        to_ask = self._in_turn(lambda: self.members.to_ask(addresses(self.seeds)))
+        to_ask, now_s = self._in_turn(lambda: self.members.to_ask(self.seeds)), trio.current_time()
         self.silent.intersection_update([SOURCE, *to_ask])
-        self.silent.update([address for address in to_ask if address not in self._logged])
-        async with trio.open_nursery() as questions:
-            for address in to_ask:
+        self.silent.update([address for address in to_ask if address not in self._asked_s])
+        self._asked_s = {address: self._asked_s.get(address, -inf) for address in to_ask}
+        for address in to_ask:
+            if address not in self._open and now_s - self._asked_s[address] >= self._pause_s:
+                self._asked_s[address] = now_s
+                self._open.add(address)
                 questions.start_soon(self._ask, address)
-        # Nodes that restart at new addresses must be called before they begin a cluster of their own.
-        is_backing_off = self._retry_s != RETRY_FIRST_S
-        if any(map(self._logged.get, to_ask)) and not is_backing_off:
-            self._due_s = min(self._due_s, trio.current_time() + OFTEN_S)
+
+    @property
+    def _pause_s(self) -> float:
+        if not self.members.is_introduced:
+            return EAGER_S
+        return HURRIED_S if self.members.seeds.are_all_away else PATIENT_S
+
+    @property
+    def _period_s(self) -> float:
+        """The time between two readings of the list. Nodes that are away may return at new addresses."""
+        if self._retry_s:
+            return self._retry_s
+        is_calm = self.seeds is not None and not any(map(self._logged.get, self._asked_s)) and not self.silent
+        return self.source.period_s if is_calm else min(self.source.period_s, max(self._pause_s, HURRIED_S))
 
     async def _read(self) -> None:
+        retry_s, self._retry_s = self._retry_s, 0.0
         try:
             seeds = await self.source.read()
+            # A registry is empty after a full stop, too. A wiped node must not take itself for the cluster.
+            if not (seeds or isinstance(self.source, Listed) or self.members.is_sure_of_ring):
+                raise NoSeedsError("the list is empty, but must name at least this node")
+        except NoSeedsError as why:
+            self._note(SOURCE, f"{why}; it is read again later")
         except SeedsError as why:
-            is_silent = not self.is_read and not isinstance(why, NoSeedsError)
-            self._note(SOURCE, f"{why}; it is read again later", is_silent=is_silent)
-            self._due_s = trio.current_time() + self._retry_s
-            self._retry_s = min(self._retry_s * 2, self.source.period_s)
-            return
-        self._note(SOURCE, "" if seeds or isinstance(self.source, Listed) else "there are no seeds in it")
-        self._due_s = trio.current_time() + self.source.period_s
-        self._retry_s = RETRY_FIRST_S
-        self.seeds, self.is_read = seeds, True
+            self._note(SOURCE, f"{why}; it is read again later", is_silent=self.seeds is None)
+            self._retry_s = min(retry_s * 2 or RETRY_FIRST_S, self.source.period_s)
+        else:
+            self._note(SOURCE, "")
+            self.seeds = addresses(seeds)
+        self._read_s = trio.current_time()
 
     def _note(self, who: Address | str, trouble: str, *, is_silent: bool = False) -> None:
         """Log a problem once, and its end. `is_silent` means that the address gave no answer at all, not
@@ -108,13 +130,17 @@ class Asking:
             return
         self._logged[who] = trouble
         what = "seeds" if isinstance(who, str) else f"seed {joined(*who)}"
-        is_seed = isinstance(who, str) or who in addresses(self.seeds) or who in self.members.seeds.met
+        is_seed = isinstance(who, str) or who in (self.seeds or ()) or who in self.members.seeds.met
         if trouble:
             (log.warning if is_seed else log.info)(f"{what}: {trouble}")
         else:
             log.info(f"{what}: {'readable' if isinstance(who, str) else 'reachable'} again")
 
     async def _ask(self, address: Address) -> None:
+        await self._question(address)
+        self._open.discard(address)
+
+    async def _question(self, address: Address) -> None:
         try:
             line = await self.caller.call(partial(connect, *address))
         except trio.TooSlowError:

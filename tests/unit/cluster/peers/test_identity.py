@@ -76,22 +76,22 @@ def test_of_two_founders_of_one_cluster_the_lower_stand() -> None:
     identity = identity_of(identified(data_of(founders=[3, 7])), B)
     for told, expected in (([7, 9], [3, 7]), ([2, 7], [2, 7]), ([], [2, 7])):
         theirs = Claim(1, 1, frozenset(told))
-        assert identity.why_foreign(theirs, is_expected=False) is None
+        assert identity.why_foreign(theirs, is_familiar=False) is None
         identity.join(theirs.founders)
         assert identity.founders == set(expected)
 
 
 @pytest.mark.parametrize(
-    ("is_expected", "durable_nodes", "is_foreign"), [(True, (), False), (True, (A,), True)]
+    ("is_familiar", "durable_nodes", "is_foreign"), [(True, (), False), (True, (A,), True)]
 )
 def test_addresses_outweigh_founders_for_diskless_nodes(
-    is_expected: bool, durable_nodes: tuple[str, ...], is_foreign: bool
+    is_familiar: bool, durable_nodes: tuple[str, ...], is_foreign: bool
 ) -> None:
     identity = identity_of(identified(data_of()), B)
     identity.durable_nodes = durable_nodes
     others = Claim(1, 1, frozenset([8, 9]))
-    assert (identity.why_foreign(others, is_expected=is_expected) is not None) is is_foreign
-    assert identity.why_foreign(others, is_expected=False) is not None
+    assert (identity.why_foreign(others, is_familiar=is_familiar) is not None) is is_foreign
+    assert identity.why_foreign(others, is_familiar=False) is not None
 
 
 def hello(pair: Pair, *identity: object) -> list[tuple[int, list[object]]]:

@@ -14,8 +14,8 @@ from structlog.testing import capture_logs
 
 from trio_dynomite.cluster.peers.seeds import Seeds
 from trio_dynomite.membership.seeds import Seed
-from trio_dynomite.network.seeds.asking import RETRY_FIRST_S, SOURCE, Asking
-from trio_dynomite.network.seeds.sources import OFTEN_S, NoSeedsError, SeedsError
+from trio_dynomite.network.seeds.asking import HURRIED_S, PATIENT_S, RETRY_FIRST_S, SOURCE, Asking
+from trio_dynomite.network.seeds.sources import NoSeedsError, SeedsError
 
 
 @define
@@ -43,11 +43,12 @@ class Everybody:
     asked: list[list[tuple[str, int]]] = field(factory=list)
     seeds: Seeds = field(factory=Seeds)
     is_introduced: bool = False
+    is_sure_of_ring: bool = False
     engine: Any = None
 
     def to_ask(self, seeds: list[tuple[str, int]]) -> list[tuple[str, int]]:
         self.asked.append(seeds)
-        return seeds
+        return seeds or []
 
 
 class Calls:
@@ -69,6 +70,11 @@ def asking(*said: list[Seed] | str) -> tuple[Asking, Sources, Everybody]:
     return Asking(Calls(), members, source), source, members  # type: ignore[arg-type]
 
 
+async def a_round(task: Asking) -> None:
+    async with trio.open_nursery() as questions:
+        await task.round(questions)
+
+
 async def a_closed_port() -> int:
     listener = (await trio.open_tcp_listeners(0, host="127.0.0.1"))[0]
     port: int = listener.socket.getsockname()[1]
@@ -81,29 +87,26 @@ async def test_failing_seed_source_is_reported_once_and_retried(
 ) -> None:
     task, source, members = asking("no answer", "no answer", [], [])
     with capture_logs() as logs:
-        await task.round()
-        await task.round()
+        await a_round(task)
+        await a_round(task)
         assert source.reads == 1, "not before its time"
         for _ in range(3):
             await trio.sleep(RETRY_FIRST_S * 2)
-            await task.round()
+            await a_round(task)
 
     assert [line["event"] for line in logs] == [
         "seeds: no answer; it is read again later",
-        "seeds: there are no seeds in it",
+        "seeds: the list is empty, but must name at least this node; it is read again later",
     ]
-    assert not members.asked[0]
+    assert members.asked == [None] * 5, "an empty list is no sign that this node is alone"
 
 
-async def test_unread_source_leaves_only_met_addresses_to_ask(
-    autojump_clock: trio.testing.MockClock,
-) -> None:
-    task, _, members = asking("no answer")
-    await task.round()
-    assert not members.asked
+async def test_single_node_with_data_may_have_an_empty_list() -> None:
+    task, _, members = asking([])
+    members.is_sure_of_ring = True
 
-    members.seeds.met["127.0.0.1", await a_closed_port()] = None
-    await task.round()
+    await a_round(task)
+
     assert members.asked == [[]]
 
 
@@ -112,51 +115,63 @@ async def test_a_seed_that_does_not_listen_is_reported_once() -> None:
     task, _, _ = asking([Seed("127.0.0.1", port)])
     with capture_logs() as logs:
         for _ in range(3):
-            await task.round()
+            await a_round(task)
 
     (line,) = logs
     assert line["event"].startswith(f"seed 127.0.0.1:{port}: ")
     assert line["event"].endswith("Connection refused")
 
 
-async def test_list_is_read_again_soon_while_a_seed_is_away(mock_clock: trio.testing.MockClock) -> None:
-    moved = [Seed("127.0.0.1", await a_closed_port())]
-    task, _, members = asking([Seed("127.0.0.1", await a_closed_port())], moved)
-    await task.round()
-
-    mock_clock.jump(OFTEN_S)
-    await task.round()
-
-    assert members.asked[-1] == [moved[0].address]
-
-
-async def test_empty_list_is_read_again_soon_while_a_member_is_away(
-    mock_clock: trio.testing.MockClock, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(("are_all_away", "within_s"), [(True, HURRIED_S), (False, PATIENT_S)])
+@pytest.mark.parametrize("between", [[], [[]], [NoSeedsError("no such name")] * 6])
+async def test_moved_seed_is_asked_soon_although_its_former_address_hangs(
+    are_all_away, within_s, between, autojump_clock, monkeypatch
 ) -> None:
-    away = "127.0.0.1", await a_closed_port()
-    monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: [away])
-    task, source, _ = asking([])
-    await task.round()
+    asked = []
 
-    mock_clock.jump(OFTEN_S)
-    await task.round()
+    async def hang(self, connect) -> None:
+        asked.append(connect.args)
+        await trio.sleep_forever()
+
+    monkeypatch.setattr(Calls, "call", hang)
+    task, _, members = asking([Seed("old", 1)], *between, [Seed("new", 1)])
+    members.is_introduced, members.seeds.are_all_away = True, are_all_away
+
+    with trio.move_on_after((len(between) + 1) * within_s + 0.1):
+        await task.run()
+
+    assert asked == [("old", 1), ("new", 1)]
+
+
+async def test_calm_list_is_seldom_read(autojump_clock: trio.testing.MockClock, monkeypatch) -> None:
+    monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: [])
+    task, source, members = asking([Seed("connected", 1)])
+    members.is_introduced = True
+
+    with trio.move_on_after(source.period_s * 1.5):
+        await task.run()
 
     assert source.reads == 2
 
 
-async def test_new_seed_is_asked_immediately(autojump_clock: trio.testing.MockClock) -> None:
-    task, _, members = asking([])
+async def test_met_seed_is_asked_immediately(autojump_clock: trio.testing.MockClock, monkeypatch) -> None:
+    asked_s = []
+
+    async def refuse(*_: object) -> None:
+        asked_s.append(trio.current_time())
+        raise ConnectionRefusedError
+
+    monkeypatch.setattr(Calls, "call", refuse)
+    task, _, members = asking([Seed("seed", 1)])
     members.is_introduced = True
     async with trio.open_nursery() as nursery:
         await nursery.start(task.run)
-        await trio.testing.wait_all_tasks_blocked()
-        rounds = len(members.asked)
+        await trio.sleep(0.25)
         members.seeds.on_met()
-        await trio.testing.wait_all_tasks_blocked()
-        assert len(members.asked) == rounds + 1
-        await trio.sleep(5.5)
-        assert len(members.asked) == rounds + 2, "and patiently otherwise"
+        await trio.sleep(PATIENT_S + 1)
         nursery.cancel_scope.cancel()
+
+    assert asked_s == [0, 0.25, 0.25 + PATIENT_S]
 
 
 async def test_a_silent_seed_is_distinguished_from_an_absent_one(
@@ -171,7 +186,7 @@ async def test_a_silent_seed_is_distinguished_from_an_absent_one(
     ):
         task, source, _ = asking([])
         source.said = [said]
-        await task.round()
+        await a_round(task)
         assert task.silent == silent
 
 
@@ -184,7 +199,7 @@ async def test_source_and_seed_are_silent_until_their_first_answer(monkeypatch: 
     assert task.silent == {SOURCE}
 
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(task.round)
+        await task.round(nursery)
         await trio.testing.wait_all_tasks_blocked()
         nursery.cancel_scope.cancel()
 
@@ -197,8 +212,8 @@ async def test_known_seeds_survive_a_failing_source(
 ) -> None:
     port = await a_closed_port()
     task, _, members = asking([Seed("127.0.0.1", port)], trouble)
-    await task.round()
+    await a_round(task)
     await trio.sleep(31)
-    await task.round()
+    await a_round(task)
 
     assert members.asked == [[("127.0.0.1", port)]] * 2
