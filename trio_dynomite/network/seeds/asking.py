@@ -91,14 +91,16 @@ class Asking:
     def _pause_s(self) -> float:
         if not self.members.is_introduced:
             return EAGER_S
-        return HURRIED_S if self.members.seeds.are_all_away else PATIENT_S
+        # A registry drops the seeds that have stopped.
+        were_all_dropped = bool(self._asked_s) and not (self.seeds or isinstance(self.source, Listed))
+        return HURRIED_S if self.members.seeds.are_all_away or were_all_dropped else PATIENT_S
 
     @property
     def _period_s(self) -> float:
         """The time between two readings of the list. Nodes that are away may return at new addresses."""
         if self._retry_s:
             return self._retry_s
-        is_calm = self.seeds is not None and not any(map(self._logged.get, self._asked_s)) and not self.silent
+        is_calm = self.seeds and not (self.silent or any(map(self._logged.get, self._asked_s)))
         return self.source.period_s if is_calm else min(self.source.period_s, max(self._pause_s, HURRIED_S))
 
     async def _read(self) -> None:

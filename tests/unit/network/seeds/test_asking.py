@@ -143,6 +143,18 @@ async def test_moved_seed_is_asked_soon_although_its_former_address_hangs(
     assert asked == [("old", 1), ("new", 1)]
 
 
+async def test_empty_list_is_read_often_while_a_member_is_away(autojump_clock, monkeypatch) -> None:
+    monkeypatch.setattr(Calls, "call", lambda *_: trio.sleep_forever())
+    monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: [("away", 1)])
+    task, source, members = asking([])
+    members.is_introduced = members.is_sure_of_ring = True
+
+    with trio.move_on_after(2.5 * HURRIED_S):
+        await task.run()
+
+    assert source.reads == 3
+
+
 async def test_calm_list_is_seldom_read(autojump_clock: trio.testing.MockClock, monkeypatch) -> None:
     monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: [])
     task, source, members = asking([Seed("connected", 1)])
