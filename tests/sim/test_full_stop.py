@@ -64,6 +64,20 @@ def assert_whole(simulation: Simulation) -> None:
         assert [simulation.ask(name, Level.DC_QUORUM, b"GET", key) for key in KEYS] == [PAID] * len(KEYS)
 
 
+def wipe(simulation: Simulation, names: Iterable[str]) -> None:
+    for name in names:
+        simulation.nodes[name].disk = None
+    simulation.give_disks()
+
+
+def wait_normal(simulation: Simulation, name: str) -> None:
+    """Run until the first moment at which the node serves."""
+    ends_s = simulation.timeline.now_s + 8.0
+    while simulation.nodes[name].engine.own.state is not NodeState.NORMAL:
+        assert simulation.timeline.now_s < ends_s
+        simulation.run_for(0.01)
+
+
 def restore(simulation: Simulation, name: str) -> None:
     """Stop a node, and give it a backup of this moment. A power cut looks the same."""
     simulation.crash(name)
@@ -129,9 +143,7 @@ def test_node_that_runs_alone_deletes_no_keys_of_others(disk: str, seeds: str) -
 def test_wiped_nodes_that_restart_delete_no_keys_of_others(wiped: str, seeds: str, when: str) -> None:
     simulation = on_disks(seeds)
     stop_around_writes(simulation)
-    for name in wiped:
-        simulation.nodes[name].disk = None
-    simulation.give_disks()
+    wipe(simulation, wiped)
     start(simulation, wiped, 4.0)
     make_tombstones(simulation, "a")
     assert max(simulation.nodes["a"].engine.store.cutoffs)
@@ -153,8 +165,7 @@ def test_wiped_nodes_that_restart_delete_no_keys_of_others(wiped: str, seeds: st
 def test_wiped_node_is_no_quorum_while_its_seeds_are_stopped() -> None:
     simulation = on_disks()
     stop_around_writes(simulation)
-    simulation.nodes["a"].disk = None
-    simulation.give_disks()
+    wipe(simulation, "a")
 
     for _ in range(2):
         start(simulation, "a", 5.0)
@@ -175,9 +186,7 @@ def test_two_wiped_nodes_name_their_stopped_seeds_and_wait_for_most(seeds: str, 
     fill(simulation, "a")
     for name in "abcd":
         simulation.crash(name)
-    for name in "ab":
-        simulation.nodes[name].disk = None
-    simulation.give_disks()
+    wipe(simulation, "ab")
 
     start(simulation, "ab", 6.0)
 
@@ -199,9 +208,7 @@ def test_wiped_rack_is_no_quorum_while_the_other_of_two_seeds_is_stopped() -> No
     fill(simulation, "a")
     for name in "abcdef":
         simulation.crash(name)
-    for name in "ab":
-        simulation.nodes[name].disk = None
-    simulation.give_disks()
+    wipe(simulation, "ab")
 
     start(simulation, "ab", 6.0)
 
@@ -370,12 +377,9 @@ def test_empty_node_whose_seeds_have_all_left_begins_no_second_cluster(engine: s
     node.disk, node.seeds = None, ["c", "x"]
     if engine != "memory":
         simulation.give_disks()
-    ends_s = simulation.timeline.now_s + 8.0
 
     start(simulation, "c")
-    while node.engine.own.state is not NodeState.NORMAL:
-        assert simulation.timeline.now_s < ends_s
-        simulation.run_for(0.01)
+    wait_normal(simulation, "c")
 
     assert values(simulation, "c", Level.DC_QUORUM) == {VALUE}
 
@@ -389,14 +393,11 @@ def test_seeds_that_all_restart_empty_wait_for_the_running_nodes(down_s: float) 
         simulation.crash(name)
         simulation.nodes[name].disk = None
     simulation.run_for(down_s)
-    ends_s = simulation.timeline.now_s + 8.0
 
     start(simulation, "ab")
-    while (engine := simulation.nodes["a"].engine).own.state is not NodeState.NORMAL:
-        assert simulation.timeline.now_s < ends_s
-        simulation.run_for(0.01)
+    wait_normal(simulation, "a")
 
-    assert "c" in engine.roster.peers
+    assert "c" in members(simulation, "a")
     assert values(simulation, "a", Level.DC_ONE) == {VALUE}
 
 
@@ -472,8 +473,7 @@ def test_list_that_a_wiped_node_replaces_is_reported(wiped: str, key: bytes, siz
     assert simulation.ask("b", Level.DC_QUORUM, b"RPUSH", b"k", *[b"old" * 9] * size) == b":%d\r\n" % size
     for name in "abc":
         simulation.crash(name)
-    simulation.nodes[wiped].disk = None
-    simulation.give_disks()
+    wipe(simulation, wiped)
     start(simulation, wiped, 4.0)
     assert simulation.ask(wiped, Level.DC_ONE, b"RPUSH", key, b"new") == b":1\r\n"
 
@@ -491,8 +491,7 @@ def test_collections_that_a_wiped_node_begins_alone_delete_no_older_elements(siz
     assert simulation.ask("b", Level.DC_QUORUM, b"HSET", KEYS[1], b"old", b"1") == b":1\r\n"
     for name in "abc":
         simulation.crash(name)
-    simulation.nodes["a"].disk = None
-    simulation.give_disks()
+    wipe(simulation, "a")
     start(simulation, "a", 4.0)
     make_tombstones(simulation, "a")
     assert simulation.ask("a", Level.DC_QUORUM, b"SADD", KEYS[0], *new) == b":%d\r\n" % size
@@ -513,8 +512,7 @@ def test_wiped_node_is_no_quorum_although_both_crashed_just_after_meeting(after_
     assert simulation.ask("a", Level.DC_QUORUM, b"SET", KEYS[0], b"paid") == OK
     for name in "ac":
         simulation.crash(name)
-    simulation.nodes["a"].disk = None
-    simulation.give_disks()
+    wipe(simulation, "a")
     start(simulation, "a", 4.0)
     start(simulation, "b")
     while members(simulation, "a") != "abc":
@@ -604,8 +602,7 @@ def test_cutoffs_of_a_wiped_node_delete_no_keys_after_another_has_copied_them() 
         assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"paid") == OK
     for name in "ac":
         simulation.crash(name)
-    simulation.nodes["a"].disk = None
-    simulation.give_disks()
+    wipe(simulation, "a")
     start(simulation, "a", 4.0)
     for key in KEYS:  # only slots that differ are copied
         assert simulation.ask("a", Level.DC_ONE, b"SET", key + b":cart", b"v") == OK
@@ -621,8 +618,7 @@ def test_cutoffs_of_a_wiped_node_delete_no_keys_after_another_has_copied_them() 
 def test_wiped_node_takes_keys_that_are_older_than_its_cutoffs_from_its_first_sync() -> None:
     simulation = on_disks(seeds="a")
     stop_around_writes(simulation)
-    simulation.nodes["a"].disk = None
-    simulation.give_disks()
+    wipe(simulation, "a")
     start(simulation, "a", 4.0)
     make_tombstones(simulation, "a")
     simulation.crash("a")
@@ -644,8 +640,7 @@ def test_quorum_reads_while_a_wiped_node_meets_the_others_delete_no_keys() -> No
         assert simulation.ask("b", Level.DC_QUORUM, b"SET", key, b"paid") == OK
     for name in "abc":
         simulation.crash(name)
-    simulation.nodes[wiped].disk = None
-    simulation.give_disks()
+    wipe(simulation, wiped)
     simulation.isolate([wiped])
     start(simulation, "abc", 4.0)
     make_tombstones(simulation, wiped)
@@ -671,8 +666,7 @@ def test_cutoffs_of_a_wiped_node_bring_no_deleted_keys_back() -> None:
     assert simulation.ask("a", Level.DC_QUORUM, b"DEL", key) == b":1\r\n"
     for name in "ab":
         simulation.crash(name)
-    simulation.nodes["a"].disk = None
-    simulation.give_disks()
+    wipe(simulation, "a")
     start(simulation, "a", 4.0)
     make_tombstones(simulation, "a")
 
@@ -741,8 +735,7 @@ def test_wiped_node_hands_over_the_writes_that_it_took_alone() -> None:
     start(simulation, "ab")
     wait_serving(simulation)
     simulation.crash("a")
-    simulation.nodes["a"].disk = None
-    simulation.give_disks()
+    wipe(simulation, "a")
     simulation.isolate("a")
     start(simulation, "a", 4.0)
     for key in KEYS:
@@ -765,9 +758,7 @@ def test_new_cluster_of_wiped_nodes_reports_the_one_with_the_data_and_can_be_und
     stop_around_writes(simulation)
 
     def wipe_and_start() -> None:
-        for name in "ab":
-            simulation.nodes[name].disk = None
-        simulation.give_disks()
+        wipe(simulation, "ab")
         start(simulation, "ab", 6.0)
 
     def refusing(name: str) -> list[list[str]]:
