@@ -70,6 +70,10 @@ def asking(*said: list[Seed] | str) -> tuple[Asking, Sources, Everybody]:
     return Asking(Calls(), members, source), source, members  # type: ignore[arg-type]
 
 
+async def hang(*_: object) -> None:
+    await trio.sleep_forever()
+
+
 async def a_round(task: Asking) -> None:
     async with trio.open_nursery() as questions:
         await task.round(questions)
@@ -129,11 +133,11 @@ async def test_moved_seed_is_asked_soon_although_its_former_address_hangs(
 ) -> None:
     asked = []
 
-    async def hang(self, connect) -> None:
+    async def note_and_hang(self, connect) -> None:
         asked.append(connect.args)
         await trio.sleep_forever()
 
-    monkeypatch.setattr(Calls, "call", hang)
+    monkeypatch.setattr(Calls, "call", note_and_hang)
     task, _, members = asking([Seed("old", 1)], *between, [Seed("new", 1)])
     members.is_introduced, members.seeds.are_all_away = True, are_all_away
 
@@ -144,7 +148,7 @@ async def test_moved_seed_is_asked_soon_although_its_former_address_hangs(
 
 
 async def test_empty_list_is_read_often_while_a_member_is_away(autojump_clock, monkeypatch) -> None:
-    monkeypatch.setattr(Calls, "call", lambda *_: trio.sleep_forever())
+    monkeypatch.setattr(Calls, "call", hang)
     monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: [("away", 1)])
     task, source, members = asking([])
     members.is_introduced = members.is_sure_of_ring = True
@@ -203,9 +207,6 @@ async def test_a_silent_seed_is_distinguished_from_an_absent_one(
 
 
 async def test_source_and_seed_are_silent_until_their_first_answer(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def hang(*_: object) -> None:
-        await trio.sleep_forever()
-
     monkeypatch.setattr(Calls, "call", hang)
     task, _, _ = asking([Seed("127.0.0.1", 1)])
     assert task.silent == {SOURCE}
