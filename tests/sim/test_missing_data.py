@@ -1413,6 +1413,39 @@ def test_joining_node_waits_for_the_stopped_owner_of_its_range() -> None:
     assert values(simulation, "c") == {VALUE}
 
 
+def without_two_seeds() -> Simulation:
+    """A cold start of three racks of two. The owners wait for the seeds b0 and c0, and a0 for the owners."""
+    simulation = nobody_yet()
+    for rack, (number, token) in product("abc", enumerate((63, 31))):
+        simulation.add(a_node(f"{rack}{number}", rack, (token,)), seeds=["a0", "b0", "c0"])
+    simulation.give_disks()
+    for names in (("a1", "b1"), ("a0",)):
+        start(simulation, *names)
+        simulation.run_for(8.0)
+    return simulation
+
+
+@pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
+def test_read_names_the_replicas_that_wait_for_seeds(level: Level) -> None:
+    reply = without_two_seeds().ask("a0", level, b"GET", b"k")
+
+    assert reply.startswith(b"-NOREPLICAS")
+    assert b"; a1, b1 may lack data" in reply
+
+
+def test_request_that_waits_for_a_missing_range_gets_the_reason() -> None:
+    simulation = filled(2)
+    stop_all(simulation)
+    edit(simulation, simulation.settings.nodes[::-1])
+    start(simulation, A)
+    simulation.run_for(8.0)
+    key = next(key for key in KEYS if simulation.nodes[A].engine.table.of_key(key).is_replica)
+    refusal = f"-NOREPLICAS {reason(simulation, A)}".encode()
+
+    assert simulation.ask(A, Level.DC_ONE, b"GET", key) == refusal + b"\r\n"
+    assert simulation.ask(A, Level.DC_ONE, b"SET", key, b"new") == refusal + b"; nothing was written\r\n"
+
+
 def test_superseded_files_of_an_engine_wait_for_a_replica() -> None:
     simulation = filled(1, 1)
     stop_all(simulation)

@@ -178,8 +178,9 @@ class Engine:
         self.blocking.on_queued = self.written_keys.listen
         self.blocking.call_again = self.written_keys.call_again
         waiting = (self.load, self.deadlines, self.turn, self.counters)
+        read_elsewhere = self.written_keys.read_elsewhere
         self.forwarder = Forwarder(
-            self, groups, self.parking, *waiting, self.node.rack, self.written_keys.read_elsewhere
+            self, groups, self.parking, *waiting, self.node.rack, read_elsewhere, roster.holdings
         )
         self.serving = Serving(self, self.turn, self.counters, self.node.name)
         self.long_replies = LongReplies(self.turn, self.load, self.executor.report_bug)

@@ -27,6 +27,7 @@ from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Waiter
+    from trio_dynomite.cluster.peers.holdings import Holdings
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.forwarding.group import GroupSender
     from trio_dynomite.coordinator.forwarding.parking import Parking
@@ -210,14 +211,28 @@ class Forward(Request):
         if self._group is not None:
             self._group.expire()
         elif self.is_waiting and not self._renews():
-            route, writes = self.route, may_change(self.row)
-            reason = (
-                route.write_shortfall[self.write_level] if writes else route.read_shortfall[self.read_level]
-            )
-            if reason is None or route.has_left:
-                self._failed(NotRun("no primary became ready in time", is_late=True))
-            else:  # it has waited for former replicas
+            writes = may_change(self.row)
+            if reason := self._why_unserved(writes=writes):
                 self.done(nothing_done(reason) if writes else error(f"NOREPLICAS {reason}"))
+            else:
+                self._failed(NotRun("no primary became ready in time", is_late=True))
+
+    def _why_unserved(self, *, writes: bool) -> str | None:
+        """Return why too few replicas can serve it; None if they are enough, and only late."""
+        route = self.route
+        shortfall = (
+            route.write_shortfall[self.write_level] if writes else route.read_shortfall[self.read_level]
+        )
+        if route.is_replica and not route.serves and self.forwarder.holdings.waits_for:
+            return self.forwarder.holdings.waits_for
+        if not route.has_left:  # it has waited for former replicas
+            return shortfall
+        if route.is_retired:
+            return None
+        uncounted = sorted([one.name for one in route.copies if one.is_open and not one.counts_for_quorums])
+        if shortfall and uncounted:
+            return f"{shortfall}; {', '.join(uncounted)} may lack data (see `status`)"
+        return shortfall
 
     def _renews(self) -> bool:
         """Whether it has a second deadline, because a long script here or on its primary took the first.
@@ -272,6 +287,7 @@ class Forwarder:
     """This node's, which reads prefer."""
     on_read_elsewhere: Callable[[Row, list[bytes]], None]
     """Called with a read that another replica answers, although this node has a copy."""
+    holdings: Holdings
     _lanes: int = 0
     """The last number that was given to a lane."""
 
