@@ -1433,6 +1433,16 @@ def test_read_names_the_replicas_that_wait_for_seeds(level: Level) -> None:
     assert b"; a1, b1 may lack data" in reply
 
 
+def test_joining_node_asks_to_start_only_the_owners_that_are_down() -> None:
+    simulation = without_two_seeds()
+    assert reason(simulation, "a0").endswith(": see `status` about a1, b1")
+
+    simulation.crash("b1")
+    simulation.run_for(2.0)
+
+    assert reason(simulation, "a0").endswith(": see `status` about a1, or start one of b1")
+
+
 def test_request_that_waits_for_a_missing_range_gets_the_reason() -> None:
     simulation = filled(2)
     stop_all(simulation)

@@ -133,8 +133,8 @@ class Learning:
         found = [(slot, sources[self.table.of_slot(slot)]) for slot in sorted(self._left)]
         source = next((peer for _, peer in reversed(found) if peer is not None), None)
         if source is None:
-            owners = ", ".join(self.table.of_slot(found[0][0]).placement.all)
-            self._wait(f"finds no node that serves slot {found[0][0]}: start one of {owners}")
+            slot = found[0][0]
+            self._wait(f"finds no node that serves slot {slot}: {_way_to_source(self.table.of_slot(slot))}")
             return
         self._obstacle = f"cannot write its snapshot: {self._save_failure}" if self._save_failure else ""
         self._copy(source, [slot for slot, peer in found if peer is source][-_SLOTS_A_SYNC:])
@@ -205,3 +205,11 @@ class Learning:
         if save is not None and not self._is_saving and not slots <= self._saved:
             self._is_saving = True
             save(saved)
+
+
+def _way_to_source(route: Route) -> str:
+    """Say what to do if no owner of a route serves. Those that run already wait for something else."""
+    running = [peer.name for peer in route.everywhere() if peer.is_open]
+    stopped = [name for name in route.placement.all if name not in running]
+    ways = [f"see `status` about {', '.join(sorted(running))}"] if running else []
+    return ", or ".join(ways + ([f"start one of {', '.join(stopped)}"] if stopped else []))
