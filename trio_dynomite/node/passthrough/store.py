@@ -30,6 +30,7 @@ from trio_dynomite.storage.store import Store
 ERRORS = frozenset(b"-!")
 """The first byte of error replies."""
 _CANNOT_WRITE = (b"-OOM", b"-MISCONF", b"-READONLY")
+_FULL = "its storage server has reached its maxmemory, and refuses writes"
 FUNCTION = b"trio_dynomite_plain_1"
 """Runs a write if the same keys exist as on the primary. Raise the number with every change."""
 SOURCE = (files(__package__) / "library.lua").read_bytes()
@@ -38,6 +39,9 @@ MARK = b"\x01trio-dynomite"
 _PUT_MARK = packed("SET", MARK, "without timestamps")
 _MARK_EVERY_S = 1.0
 """How often the mark is written, since the server may evict it."""
+_FULL_FOR_S = 5.0
+"""For how long a server counts as full after it has refused a write for lack of memory. The keys that the
+node then deletes make room for a moment, which must not make it primary again."""
 _LIBRARY = packed("FUNCTION", "LIST", "LIBRARYNAME", FUNCTION, "WITHCODE")
 _MARKS_DATABASES = b"its mark is a key"
 """A text in the library of nodes that mark their database. Earlier nodes used the library as the mark, but
@@ -84,6 +88,9 @@ class PassthroughStore(Store):
     """The protocol version of the server's replies now."""
     _mark_s: float = 0.0
     """When to write the mark again."""
+    _was_full: bool = False
+    """Whether the server has lacked memory since the last `recover`."""
+    _full_until_s: float = 0.0
 
     @property
     def peer_gate(self) -> Gate:
@@ -126,10 +133,16 @@ class PassthroughStore(Store):
         self.connection.send_all(b"".join(requests), len(requests), emptied)
 
     def recover(self, now_s: float) -> None:
-        """Write the mark again when it is time."""
+        """Update `shortage`, and write the mark again when it is time. That probes an idle server, too."""
+        if self._was_full:
+            self._was_full, self._full_until_s = False, now_s + _FULL_FOR_S
+        self.shortage = _FULL if now_s < self._full_until_s else None
         if now_s >= self._mark_s:
             self._mark_s = now_s + _MARK_EVERY_S
-            self.connection.send(_PUT_MARK, _ignore)
+            self.connection.send(_PUT_MARK, self._note_memory)
+
+    def _note_memory(self, reply: Any) -> None:
+        self._was_full |= reply is not LOST and reply.startswith(b"-OOM")
 
     # Requests of clients
 
@@ -142,6 +155,7 @@ class PassthroughStore(Store):
     def note_error(self, reply: bytes) -> None:
         """Count an error of the server if it means that it cannot write."""
         self.server_refusals += reply.startswith(_CANNOT_WRITE)
+        self._note_memory(reply)
 
     # Effects from peers
 

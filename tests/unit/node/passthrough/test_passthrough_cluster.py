@@ -81,9 +81,52 @@ def test_server_that_refuses_writes_is_a_trouble_of_its_node() -> None:
         node.server.refuses.add(key)
     for key in KEYS[:3]:
         simulation.ask(NAMES[0], Level.DC_ONE, b"SET", key, b"1")
-    simulation.run_for(0.1)
+    simulation.run_for(0.5)
     for node in simulation.nodes.values():
-        assert [(one.kind, one.figure) for one in node.front.troubles.look()] == [("server_refuses", 1)]
+        found = [(one.kind, one.figure) for one in node.front.troubles.look()]
+        assert found == [("memory_full", 0), ("server_refuses", 1)]
+
+
+def set_full(simulation: Simulation, name: str, *, is_full: bool) -> None:
+    server = simulation.nodes[name].server
+    assert isinstance(server, TinyServer)
+    server.is_full = is_full
+
+
+def test_node_whose_server_is_full_is_not_primary() -> None:
+    simulation = cluster(1)
+    set_full(simulation, NAMES[0], is_full=True)
+    simulation.run_for(2.0)
+
+    for name in NAMES:
+        assert {simulation.ask(name, Level.DC_QUORUM, b"SET", key, b"1") for key in KEYS} == {b"+OK\r\n"}
+
+    set_full(simulation, NAMES[0], is_full=False)
+    simulation.run_for(6.0)
+    assert any(route.is_ready for route in simulation.nodes[NAMES[0]].engine.table.routes)
+
+
+def test_servers_that_are_all_full_refuse_writes_but_take_deletes() -> None:
+    simulation = cluster(1)
+    simulation.ask(NAMES[0], Level.DC_QUORUM, b"SET", b"k", b"1")
+    simulation.run_for(0.1)
+    for name in NAMES:
+        set_full(simulation, name, is_full=True)
+    simulation.run_for(2.0)
+
+    assert simulation.ask(NAMES[0], Level.DC_QUORUM, b"SET", b"k", b"2").startswith(b"-OOM")
+    assert simulation.ask(NAMES[0], Level.DC_QUORUM, b"DEL", b"k") == b":1\r\n"
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_takeovers_from_a_full_server_leave_no_old_values(seed: int) -> None:
+    simulation, rng = cluster(seed), random.Random(seed)
+    for is_full, pause_s in ((True, 0.0), (False, 4.7)):
+        set_full(simulation, NAMES[0], is_full=is_full)
+        simulation.run_for(pause_s)
+        write_some(simulation, rng, 600)
+        simulation.run_for(0.1)
+        assert_alike(simulation)
 
 
 def test_an_acknowledgement_waits_for_the_server() -> None:

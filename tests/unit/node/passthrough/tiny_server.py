@@ -25,6 +25,8 @@ class TinyServer:
     """All that it ran."""
     refuses: set[bytes] = field(factory=set)
     """Keys that it takes no writes of."""
+    is_full: bool = False
+    """Whether it refuses all writes that need memory."""
     cannot_save: bool = False
     """Whether it refuses deletes, too, as a Redis whose last save has failed."""
     why_closed: str = ""
@@ -79,6 +81,8 @@ class TinyServer:
         if self.cannot_save and name in (b"SET", b"UNLINK", b"FLUSHDB"):
             return error("MISCONF Errors writing to disk")
         if words and words[0] in self.refuses and name not in (b"UNLINK", b"GET"):
+            return error("OOM command not allowed")
+        if self.is_full and name in (b"SET", b"INCR", b"FCALL"):
             return error("OOM command not allowed")
         if words and words[0] == MARK:
             self.is_marked = self.is_marked or name == b"SET"
