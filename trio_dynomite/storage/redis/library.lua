@@ -200,7 +200,7 @@ local function beside(keys)
   return redis.call('EXISTS', keys[4])
 end
 
--- Delete all keys of a slot. KEYS: its heads.
+-- Delete all keys of a slot, also on a full server. KEYS: its heads.
 local function wipe(keys)
   for _, key in ipairs(redis.call('HKEYS', keys[1])) do
     redis.call('UNLINK', key, '\1c:' .. key, '\1g:' .. key)
@@ -211,7 +211,7 @@ end
 
 redis.register_function('trio_dynomite_4_replace', replace)
 redis.register_function('trio_dynomite_4_changes', changes)
-redis.register_function('trio_dynomite_4_wipe', wipe)
+redis.register_function{function_name='trio_dynomite_4_wipe', callback=wipe, flags={'allow-oom'}}
 redis.register_function('trio_dynomite_4_before', before)
 redis.register_function{function_name='trio_dynomite_4_after', callback=after, flags={'allow-oom'}}
 redis.register_function{function_name='trio_dynomite_4_read', callback=read, flags={'no-writes'}}

@@ -325,6 +325,19 @@ def test_refused_write_is_stored_when_there_is_room(wire: SyncConnection, kind: 
     assert_there(node, like)
 
 
+def test_a_flush_frees_a_full_server(wire: SyncConnection) -> None:
+    node = RemoteNode(wire)
+    node.run(b"SET", b"k", b"value")
+    wire.ask("CONFIG", "SET", "maxmemory", "1")
+    try:
+        node.flush()
+        assert wire.ask("EXISTS", b"k") == 0
+    finally:
+        wire.ask("CONFIG", "SET", "maxmemory", "0")
+    node.turn(lambda: node.store.recover(100.0), set())
+    assert (node.store.failure, node.store.has_unstored) == (None, False)
+
+
 def test_which_mistakes_pass() -> None:
     assert isinstance(mistake_in(b"-MISCONF Errors writing to the AOF file: no room\r\n", "write"), FullError)
     replica = mistake_in(b"-READONLY You can't write against a read only replica.\r\n", "write a key")
