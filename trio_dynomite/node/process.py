@@ -342,7 +342,7 @@ class NodeProcess:
 
     async def _note_run(self, *, has_stopped: bool) -> None:
         note = partial(store_factory.note_run, self.settings, self.name, has_stopped=has_stopped)
-        await trio.to_thread.run_sync(note)
+        await trio.to_thread.run_sync(partial(note, witness=self.engine.store.witness if has_stopped else 0))
 
     async def _pulse(self, *, task_status: trio.TaskStatus[None]) -> None:
         """Begin to join the cluster, and wake the node for its periodic work."""

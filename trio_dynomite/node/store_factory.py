@@ -78,12 +78,14 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
             store.damage, store.keep_damage = read_damage(path), partial(write_damage, path)
         if last is not None and not is_cache(settings):
             store.may_lack_writes |= last.may_lack_writes(engine, last_run.boot_id())
+            if (last.engine, last.place) == (engine, place_of(settings)):
+                store.earlier_witness = last.witness
         return store
 
     return make_store
 
 
-def note_run(settings: Settings, name: str, *, has_stopped: bool) -> None:
+def note_run(settings: Settings, name: str, *, has_stopped: bool, witness: int = 0) -> None:
     """Note in the directory of node `name`, if it has one, what its files lack if the process ends now."""
     path, engine, state = folder_of(settings, name), directory_engine(settings), last_run.BEHIND
     if engine == EXTERNAL:  # only the note tells another engine that the node has data
@@ -99,7 +101,7 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool) -> None:
         # Otherwise it is killed with its node, and while the disk syncs, it replies before it writes.
         # The store notices the restart of an external server by itself.
         state = last_run.COMPLETE
-    last_run.update_last_run(path, engine, state, place_of(settings))
+    last_run.update_last_run(path, engine, state, place_of(settings), witness if uses_files(settings) else 0)
 
 
 def _use_one_arena() -> None:

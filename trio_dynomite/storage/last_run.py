@@ -1,7 +1,8 @@
 """A note in a node's directory on how its last run ended, so that the next knows whether writes are missing.
 
 The first line has the engine, the state, and for a running node the id of the machine's boot. With an
-external Redis, a second line has its address and database.
+external Redis, a second line has its address and database. After an orderly stop, a third line has the
+witness of a Redis, so that the next run notices if the server has lost data meanwhile.
 """
 
 from __future__ import annotations
@@ -32,6 +33,8 @@ class LastRun:
     boot: str = ""
     place: str = field(default="", kw_only=True)
     """Where the data is, if not in the directory."""
+    witness: int = field(default=0, kw_only=True)
+    """`Store.witness` at the stop; 0 if it is unknown."""
 
     def may_lack_writes(self, engine: str, boot: str) -> bool:
         """Whether the files of `engine` may lack writes of this run, now that the machine is in `boot`."""
@@ -50,25 +53,27 @@ def boot_id() -> str:
 def read_last_run(folder: Path) -> LastRun | None:
     """Read the note. Return None if there is none, as in the directories of older versions."""
     try:
-        first, _, place = (folder / LAST_RUN).read_text("utf-8").partition("\n")
-        return LastRun(*first.split(), place=place.strip())
+        first, _, rest = (folder / LAST_RUN).read_text("utf-8").partition("\n")
+        place, _, witness = rest.partition("\n")
+        return LastRun(*first.split(), place=place.strip(), witness=int(witness or 0))
     except (FileNotFoundError, NotADirectoryError):
         return None
     except (OSError, TypeError, ValueError):
         return LastRun("", BEHIND)
 
 
-def write_last_run(folder: Path, engine: str, state: str, place: str = "") -> None:
+def write_last_run(folder: Path, engine: str, state: str, place: str = "", witness: int = 0) -> None:
     """Write the note. Raises OSError."""
     boot = boot_id() if state == WRITTEN else ""
-    write_whole(folder / LAST_RUN, [f"{engine} {state} {boot}\n{place}".strip().encode() + b"\n"])
+    text = f"{engine} {state} {boot}\n{place}\n{witness or ''}"
+    write_whole(folder / LAST_RUN, [text.strip().encode() + b"\n"])
 
 
-def update_last_run(folder: Path, engine: str, state: str, place: str) -> None:
+def update_last_run(folder: Path, engine: str, state: str, place: str, witness: int) -> None:
     """Write the note if the directory exists. On a full disk, empty it: that needs no room, and means
     BEHIND."""
     try:
-        write_last_run(folder, engine, state, place)
+        write_last_run(folder, engine, state, place, witness)
     except OSError:
         with suppress(OSError):
             (folder / LAST_RUN).write_bytes(b"")

@@ -1,6 +1,7 @@
 """A node notices files of another storage engine in its directory, and files that may lack writes."""
 
 from pathlib import Path
+from typing import Any
 
 import pytest
 from attrs import evolve
@@ -162,6 +163,28 @@ def test_store_knows_whether_the_last_run_may_have_lost_writes(
     second.close()
 
     assert (first.may_lack_writes, second.may_lack_writes) == (False, may_lack_writes)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "witness"),
+    [
+        ({"address": "one:1"}, {}, 7),
+        ({"address": "one:1"}, {"database": 1}, 0),
+        ({"append_only": "everysec"}, {}, 7),
+        ({"append_only": "no"}, {}, 0),
+    ],
+)
+def test_store_gets_the_witness_of_the_last_stop_if_its_server_should_have_it(
+    tmp_path: Path, before: dict[str, Any], after: dict[str, Any], witness: int
+) -> None:
+    settings = with_storage(3, Storage(engine="redis", path=str(tmp_path)))
+    settings = evolve(settings, redis=evolve(settings.redis, **before))
+    (tmp_path / NODE).mkdir()
+    note_run(settings, NODE, has_stopped=True, witness=7)
+
+    store = store_maker(evolve(settings, redis=evolve(settings.redis, **after)), NODE)(SLOTS)
+
+    assert store.earlier_witness == witness
 
 
 @pytest.mark.parametrize(("append_only", "may_lack_writes"), [("everysec", True), ("always", False)])

@@ -107,6 +107,7 @@ class ListedStore(BatchedStore):
         if self.room is not None:
             self.room.witness.value = int(notes.get(WITNESS, 0))
             self.has_gone_back |= self.witness < self.earlier_witness
+            self.may_lack_writes |= self.has_gone_back
         # Cutoffs that were written after another program's flush would make the lost keys look deleted.
         was_flushed = self.may_lack_writes and not self.identity
         for name, value in notes.items():

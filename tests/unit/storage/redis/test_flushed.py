@@ -84,6 +84,7 @@ def test_an_older_copy_ends_the_session(wire: SyncConnection, is_idle: bool) -> 
     wire.ask_anew("PING")
     after = begun(wire, earlier_witness=store.witness)
     assert after.has_gone_back
+    assert after.may_lack_writes
     assert not begun(wire, earlier_witness=after.witness).has_gone_back
 
 
