@@ -47,7 +47,7 @@ def test_a_counter_begins_with_a_value_if_its_counts_could_be_lost() -> None:
         assert store.may_count_on(1, tombstone(STAMP))
         assert not store.may_count_on(1, store.absent(1)), "other servers may have an earlier key"
 
-        store.has_other_datacenter = lambda: True
+        store.has_other_datacenter = True
         assert store.may_count_on(1, store.absent(1))
 
         store.change_slots({1}, set(), STAMP + TICK)

@@ -114,21 +114,10 @@ def build_engine(
     if store.capabilities.can_list:  # otherwise replicas cannot be compared
         engine.repair.interval_s, engine.repair.rate = settings.repair.interval, settings.repair.rate
         engine.repair.tombstones.grace_s = settings.repair.tombstone_grace
-    elif store.capabilities.has_stamps:
-        _tell_of_datacenters(engine)
     if settings.repair.read_chance and not store.capabilities.is_remote:
         engine.read_repair = ReadRepair(engine.quorums.comparing, rng, settings.repair.read_chance)
     engine.eviction.configure(limit=settings.limits.max_memory, policy=settings.limits.max_memory_policy)
     return engine
-
-
-def _tell_of_datacenters(engine: Engine) -> None:
-    """Let the store of a memcached see whether there are several."""
-    from trio_dynomite.storage.remote.unlisted import UnlistedStore
-
-    store = engine.store
-    assert isinstance(store, UnlistedStore)
-    store.has_other_datacenter = lambda: any([route.remote for route in engine.table.routes])
 
 
 def _kind(store: Store, settings: Settings) -> Callable[..., Engine]:

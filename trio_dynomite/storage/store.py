@@ -152,6 +152,8 @@ class Store(Listing):
     may_lack_cutoffs: bool = False
     """Whether a replica may have a partial cutoff that is unknown here. It would delete the counts on an
     absent key or element, so the first increment writes a value instead."""
+    has_other_datacenter: bool = False
+    """Whether a second primary may begin the same counter. It is set only for a storage server."""
     is_superseded: bool = False
     """Whether another engine has run since they were written, and has left newer ones in `other_data`."""
     identity: bytes = b""

@@ -53,6 +53,7 @@ class FetchingEngine(Engine):
         Engine.__attrs_post_init__(self)
         assert isinstance(self.store, RemoteStore)
         self.store.observe = self.keyspace.clock.observe
+        self._note_datacenters()
         self.warmup = CacheWarmup(self.store, self.turn, self.replica, self.log, self.warm_up_s)
         if isinstance(self.store, ListedStore) and isinstance(self.store.room, Room):
             self.server_eviction = ServerEviction(self, self.store, self.store.room)
@@ -67,8 +68,12 @@ class FetchingEngine(Engine):
         """Also tell a cache which slots have moved: no sync corrects what it still has of them."""
         before = self.replica.own_slots()
         Engine._set_table(self, table)
+        self._note_datacenters()
         if isinstance(self.store, UnlistedStore) and self.roster.has_served:
             self.store.change_slots(before, self.replica.own_slots(), self.keyspace.clock.next())
+
+    def _note_datacenters(self) -> None:
+        self.store.has_other_datacenter = any([route.remote for route in self.table.routes])
 
     def tick(self) -> None:
         """Do the periodic work."""

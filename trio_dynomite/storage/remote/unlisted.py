@@ -37,8 +37,6 @@ class UnlistedStore(RemoteStore):
     """Whether other replicas may have what the server lacks."""
     learned: int = 0
     """Records that came from other replicas since the start."""
-    has_other_datacenter: Callable[[], bool] = lambda: False
-    """Whether a second primary may begin the same counter."""
     _forgotten: int = 0
     """Everything as old as this was deleted by the server."""
     _held: set[int] = field(factory=set)
@@ -108,7 +106,7 @@ class UnlistedStore(RemoteStore):
         Of an unknown key, other servers may still have a tombstone or counts, and only a value replaces
         these. But a value would also replace the counts that another datacenter has just begun."""
         is_known = dead[STAMP] > self.absent_at[slot]
-        may_count = dead[STAMP] >= self._outdated[slot] and (is_known or self.has_other_datacenter())
+        may_count = dead[STAMP] >= self._outdated[slot] and (is_known or self.has_other_datacenter)
         return may_count and super().may_count_on(slot, dead)
 
     def _write_own(self, key: bytes, value: bytes) -> None:
