@@ -35,6 +35,7 @@ def begin(simulation: Simulation) -> None:
     for node in simulation.nodes.values():
         node.start()
     simulation.run_for(2 * FIRST_S)
+    assert all([node.engine.own.state is NodeState.NORMAL for node in simulation.nodes.values()])
 
 
 def cluster(*racks: int, repair: Repair = QUICKLY, tokens: tuple[int, ...] | None = None) -> Simulation:
