@@ -1,12 +1,14 @@
 """A node that cannot write is not primary while another replica can."""
 
 from collections.abc import Iterable
+from functools import partial
 
 import pytest
 
 from tests.sim.joining import Writer, diverged
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.storage.gate import Gate
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -136,3 +138,25 @@ def test_disks_that_fill_and_heal_lose_no_acknowledged_write(seed: int) -> None:
         assert writer.pushed
         writer.check(A)
     assert diverged(simulation) == []
+
+
+@pytest.mark.parametrize(("is_refused", "word"), [(False, b"+OK"), (True, b"-UNKNOWN")])
+@pytest.mark.parametrize("late_s", [0.0, 0.1])
+def test_flush_is_acknowledged_only_if_storage_accepts_it(
+    late_s: float, is_refused: bool, word: bytes
+) -> None:
+    simulation = Simulation(layout([1]), 1)
+    simulation.start()
+    store, replies = simulation.nodes[A].engine.store, list[bytes]()
+    simulation.call(A, Level.DC_ONE, [b"FLUSHALL"], replies.append)
+    if late_s:
+        store.gate = Gate(made=1)
+        simulation.run_for(late_s)
+    assert not replies
+
+    store.has_unstored = is_refused
+    if store.gate is not None:
+        simulation.nodes[A].turn(partial(store.gate.confirm, 1))
+    simulation.run_for(0.5)
+
+    assert [reply.split()[0] for reply in replies] == [word]

@@ -6,6 +6,7 @@ and peers are sent in a turn leaves when its commits, and all before, are safe. 
 may still be lost, not even a reader. Turns go on meanwhile, and many commits become safe together.
 """
 
+from collections.abc import Callable
 from typing import Protocol
 
 from attrs import define, field
@@ -37,6 +38,10 @@ class Gate:
         """Whether any commit is not safe yet."""
         return self.made > self.safe
 
+    def when_open(self, act: Callable[[], None]) -> None:
+        """Call `act` when storage has answered all commits so far. The gate must be shut."""
+        self.held.append(_Call(self, self.made, act))
+
     def confirm(self, number: int) -> None:
         """Send what waited for the commits up to `number`: they are safe. Call it in a turn."""
         self.safe = max(self.safe, number)
@@ -48,3 +53,21 @@ class Gate:
         """Send nothing about a commit that could not be stored: its outcome is unknown."""
         for channel in list(self.held):
             channel.refuse(number)
+
+
+@define(eq=False)
+class _Call:
+    """A function that waits for a commit, like a channel's output."""
+
+    gate: Gate
+    number: int
+    act: Callable[[], None]
+
+    def release(self, safe: int) -> None:
+        if safe >= self.number:
+            self.act()
+        else:
+            self.gate.held.append(self)
+
+    def refuse(self, number: int) -> None:
+        """Do nothing: a refused commit is released, too."""

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 
 SLOTS_A_SLICE = 256
 KEYS_A_FLUSH = 5000
+_UNSTORED = error("UNKNOWN storage has not accepted the flush yet; it may be kept")
 
 
 @frozen
@@ -124,6 +125,7 @@ class Walk:
     has_begun: bool = False
     """Whether one stretch is done."""
     _deadline_s: float = 0.0
+    _has_flushed_here: bool = False
 
     def start(self, waiter: Callable[[], Waiter]) -> bytes | None:
         """Start the walk. Return the reply if one turn and this node were enough, else None: it comes
@@ -137,10 +139,18 @@ class Walk:
     def _next(self) -> None:
         self.stretch = next(self.stretches, None)
         self.tried = []
-        if self.stretch is None:
-            self._end(self.finish())
-        else:
+        gate = self.walker.surveyor.store.gate
+        if self.stretch is not None:
             self._ask(self.stretch)
+        elif self._has_flushed_here and gate is not None and gate.is_shut:
+            gate.when_open(lambda: self.walker.groups.turn.soon(self._finish))
+        else:
+            self._finish()
+
+    def _finish(self) -> None:
+        """Reply. Storage that refuses a flush withholds only the replies of that turn, and this is later."""
+        is_refused = self._has_flushed_here and self.walker.surveyor.store.has_unstored
+        self._end(_UNSTORED if is_refused else self.finish())
 
     def _ask(self, stretch: Stretch) -> None:
         if self.until_ms <= self.walker.groups.turn.steady_ms:
@@ -191,6 +201,7 @@ class Walk:
         return peers[0].link
 
     def _surveyed_here(self, value: Any) -> None:
+        self._has_flushed_here |= self.is_flush and value is not None
         # In the next turn, so that a long walk lets others work in between.
         self.walker.groups.turn.soon(lambda: self._surveyed(value))
 
