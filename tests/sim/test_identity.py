@@ -215,16 +215,59 @@ def test_new_cluster_with_the_same_node_names_stays_apart_at_a_former_address(fo
         simulation.crash("b")
     else:
         simulation.nodes["c"].seeds.append("x")
-    hosts = ["b" if former == "a member" else "x", "y"]
-    for name, host in zip("ab", hosts, strict=True):
-        simulation.add(a_node(name, f"rack-{name}"), seeds=hosts, name=f"other {name}")
-        simulation.move(f"other {name}", host)
-    simulation.hosts |= {"a": "a", "b": "other a" if former == "a member" else "b"}
+    host = "b" if former == "a member" else "x"
 
-    start(simulation, ["other a", "other b"], 10.0)
+    start(simulation, add_other_cluster(simulation, {"a": host, "b": "y"}, f"{host}y"), 10.0)
 
     assert (members(simulation, "c"), members(simulation, "other a")) == ("abc", "ab")
     assert len(clusters(simulation, "c", "other a") - {0}) == 2
+
+
+def add_other_cluster(simulation: Simulation, hosts: dict[str, str], seeds: str) -> list[str]:
+    """Add nodes with the same names as the first cluster's, at these hosts."""
+    for name, host in hosts.items():
+        simulation.add(evolve(a_node(name, f"rack-{name}"), host=host), list(seeds), name=f"other {name}")
+        simulation.hosts[host] = f"other {name}"
+    return [f"other {name}" for name in hosts]
+
+
+def test_node_with_a_stopped_ones_name_and_address_stays_with_the_namesakes_of_running_ones() -> None:
+    simulation = on_disks(seeds="ab", names="abcd")
+    simulation.run_for(5.0)
+    simulation.crash("c")
+
+    start(simulation, add_other_cluster(simulation, {"a": "x", "b": "y", "c": "c"}, "xy"), 10.0)
+
+    assert (members(simulation, "d"), members(simulation, "other c")) == ("abcd", "abc")
+    assert len(clusters(simulation, "d", "other c") - {0}) == 2
+
+
+def test_new_cluster_at_a_seeds_former_address_ends_no_node() -> None:
+    simulation = on_disks()
+    simulation.run_for(5.0)
+    for name in "abc":
+        simulation.crash(name)
+    simulation.move("b", "new")
+    start(simulation, add_other_cluster(simulation, {"a": "b", "b": "y"}, "by"), 0.5)
+
+    start(simulation, "b", 3.0)
+
+    assert not simulation.nodes["b"].engine.roster.identity.is_taken
+
+
+def test_stored_members_that_meet_before_a_foreign_seed_refuses_them_serve(monkeypatch) -> None:
+    simulation = on_disks()
+    simulation.run_for(5.0)
+    for name in "abc":
+        simulation.crash(name)
+    start(simulation, add_other_cluster(simulation, {"a": "c", "b": "y"}, "cy"), 8.0)
+    with monkeypatch.context() as slow_list:
+        slow_list.setattr("trio_dynomite.testing.sim_node.ask_seeds", lambda node, turn: None)
+        start(simulation, "ab", 0.5)
+
+    simulation.run_for(8.0)
+
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"k", b"v") == b"+OK\r\n"
 
 
 def test_node_with_data_of_another_cluster_is_refused() -> None:
@@ -276,6 +319,18 @@ def test_the_second_of_two_nodes_with_one_name_is_asked_to_end(racks: int) -> No
     assert told[0].startswith(f"another node '{B}' is connected, from {B} port 1, and runs")
     assert second.engine.own.state is NodeState.JOINING
     assert replies == [b"+OK\r\n"] * 100
+
+
+def test_node_refutes_the_entries_of_a_namesake_only_now_and_then() -> None:
+    simulation = on_disks()
+    node = simulation.nodes["a"]
+    known = node.engine.roster.members
+
+    for _ in range(100):
+        node.turn(lambda: known.hear([evolve(known.own, incarnation=known.own.incarnation + 1)]))
+        simulation.run_for(0.005)
+
+    assert len([note for note in simulation.notes if "member.contradicted" in note]) == 3
 
 
 @pytest.mark.parametrize("power", [False, True])

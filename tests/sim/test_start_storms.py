@@ -291,7 +291,7 @@ class Story:
         theirs.send_requests()
         node, heir = rng.choice(stopped), rng.choice(theirs.nodes)
         host = host_of(node)
-        # A new node with both the name and the address of a stopped one is taken for it.
+        # A new node with both the name and the address of a stopped one can be taken for it.
         if (heir.alias, host) in ours.places or rng.random() < 0.2:
             self.start(theirs, theirs.nodes, GAPS_S[:2])
             self.wait(8.0)

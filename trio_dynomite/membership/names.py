@@ -57,7 +57,8 @@ class Names:
         self.prober.ping(member if is_mine else self.table.records[member.name].member)
 
     def _defend(self, rival: Member, now_s: float) -> None:
-        self._report(EventKind.CONFLICT, rival, now_s)
+        if rival.incarnation >= self.table.my.incarnation:  # or it is a rumour of an earlier run's address
+            self._report(EventKind.CONFLICT, rival, now_s)
         self.table.refute(rival.incarnation, rival.status)
 
     def answered(self, name: str, incarnation: int, now_s: float) -> None:

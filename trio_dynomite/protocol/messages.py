@@ -81,7 +81,9 @@ class Expectation(Fields):
     name: str
     """The member that it knows at this address; "" if it calls a seed."""
     addresses: tuple[int, ...]
-    """Hashes of the addresses of its seeds and members."""
+    """Hashes of the addresses of its seeds, and of its peers that are not up."""
+    running: tuple[tuple[int, int], ...]
+    """Hashes of the name and the address of each other peer."""
 
 
 @frozen

@@ -210,6 +210,14 @@ def test_a_newcomer_whose_name_is_taken_gossips_no_more() -> None:
     assert not sent(machine)
 
 
+def test_rumour_of_an_earlier_runs_address_is_no_conflict() -> None:
+    machine = gossip("a")
+    run(machine, 0.0, 12.0, 0.1)
+    earlier = member("me", machine.table.my.incarnation - 1, "former-address")
+    machine.receive(datagram(Kind.RUMOURS, members=[encode_member(earlier)]), HERE, 12.0)
+    assert (EventKind.CONFLICT, "me") not in happenings(machine)
+
+
 def test_a_node_that_has_run_for_long_defends_its_name() -> None:
     machine = gossip("a")
     run(machine, 0.0, 12.0, 0.1)

@@ -10,24 +10,25 @@ same founders.
 * Clusters without a common founder refuse each other, unless no node's data outlives it: then every restart
   forgets the founders.
 * Where the founders cannot decide, a caller is **familiar** if this node knows it at its address, or if it
-  knows this node's seeds. A member of another cluster calls only because it remembers this node's address.
+  is or knows this node's seeds (`likeness.py`).
 * If two processes use one name, the connected one stays, provided that it answers a ping sent after the other
   has connected. The other one ends with an error.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 import msgspec
 from attrs import define
 
 from trio_dynomite.cluster.peers.holdings import is_left_out
+from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, knows_seeds
 from trio_dynomite.cluster.peers.seeds import address_of
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.protocol.messages import Claim, Expectation, History, Refuse, Report
+from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
@@ -181,9 +182,12 @@ class Identity:
         history = self.roster.runs.history(caller, self.roster.own.view.nodes, ring)
         history.deleted_far, expects = tuple(self.roster.unlisted.awaited), None
         if callee is not None:
-            peers = (address_of(peer.node) for peer in self.roster.peers.values())
-            expects = Expectation(callee, self.roster.members.seeds.hashes(peers))
+            away = (peer.node for peer in self.roster.peers.values() if not peer.is_up)
+            expects = expectation(callee, self.roster.members.seeds.all, away, self._running())
         return Claim(self.run, self.data, self.founders, history, expects).packed()
+
+    def _running(self) -> Iterator[Node]:
+        return (peer.node for peer in self.roster.peers.values() if peer.is_up)
 
     def _note_history(self, peer: Peer, history: History | None) -> None:
         if history is None:
@@ -222,8 +226,7 @@ class Identity:
         name, address, seeds = member.name, address_of(member), self.roster.members.seeds
         peer = self.roster.peers.get(name)
         is_expected = peer is not None and address_of(peer.node) == address
-        hashes = () if claim.expects is None else claim.expects.addresses
-        is_familiar = is_expected or seeds.are_shared(address, hashes)
+        is_familiar = is_expected or address in seeds.others or knows_seeds(claim.expects, seeds.others)
         foreign = self.why_foreign(claim, is_familiar=is_familiar)
         if foreign is not None:
             self._foreign = name, foreign, self.roster.turn.mono_s
@@ -240,14 +243,16 @@ class Identity:
         callee = None if claim.expects is None else claim.expects.name
         if callee and callee != own_name:
             return f"this is {own_name!r}, not {callee!r}, and it knows no {name!r} at your address"
-        if not claim.founders or (peer is not None and peer.is_up):
-            return ""  # it joins, or is the second process of its name
+        if namesake := find_namesake(claim.expects, self._running()):
+            return f"your cluster and this node's each have a {namesake!r}: they are two"
+        if not claim.founders:
+            return ""
+        if peer is not None or name == own_name:
+            return f"{_UNMET}, in which {name!r} is at another address"
         # Only the caller has an id. It may have a seed that has left, at this address.
         is_meant = members.is_open and (bool(callee) or members.seeds.name_no_other)
         if members.seeds.are_connected and (is_meant or callee is None):
             return ""
-        if peer is not None:
-            return f"{_UNMET}, in which {name!r} is at another address"
         if is_meant and members.admit_stranger():
             return ""
         return f"{_UNMET}, and knows no {name!r}: give it cluster.seeds that run"

@@ -44,6 +44,8 @@ EXCHANGE_S = 2.0
 """Between two exchanges with a random peer."""
 FIRST_S = 2.5
 """How long a node waits for connections from nodes that know it, before it begins a cluster."""
+_REFUTE_S = 0.2
+"""Between two refutations. Two processes with one name would otherwise flood the cluster with them."""
 UNKNOWN_CLUSTER = (
     "needs the other nodes, which this node's data of an older version does not name: start one of them, or"
     " start this node once without cluster.seeds if there are none"
@@ -94,6 +96,7 @@ class Members:
     _stranger_s: float = -inf
     """When a node of a running cluster last called that this one will take later."""
     _exchanged_s: float = 0.0
+    _refuted_s: float = -inf
     _withheld_s: float = 0.0
     _digest: int | None = None
     _incarnation: int = 0
@@ -591,7 +594,9 @@ class Members:
     def _hear_of_us(self, member: Member) -> None:
         """Refute a wrong entry about this node with a higher incarnation."""
         is_worse = member.incarnation == self.own.incarnation and member.status is not self.own.status
-        if member.incarnation > self.own.incarnation or is_worse:
+        is_due = self.roster.turn.mono_s - self._refuted_s >= _REFUTE_S  # or the next exchange repeats it
+        if (member.incarnation > self.own.incarnation or is_worse) and is_due:
+            self._refuted_s = self.roster.turn.mono_s
             self.roster.log("member.contradicted", told=member.status.name)
             self._announce(self.own.tokens, member.incarnation)
             self.roster.neighbours.call_all()
@@ -771,12 +776,15 @@ class Members:
         if self.begins_no_cluster:
             return
         waited_s = self._waited_s
+        # Stored members that connect before the first question are not asked.
+        is_connected = self.is_sure_of_ring and any([peer.is_open for peer in self.roster.awake])
+        has_answer = self._has_answer or (is_connected and waited_s > self.wait_s)
         serving = next((peer for peer in self.roster.peers.values() if peer.is_serving), None)
         if serving is not None and self._may_be_owner:
             self.exchange(serving)
         elif serving is not None:
             self._introduced("a serving node sent the members")
-        elif self._has_answer and self._knows_enough(self.seeds.silent if waited_s <= self.wait_s else ()):
+        elif has_answer and self._knows_enough(self.seeds.silent if waited_s <= self.wait_s else ()):
             self._introduced("a seed sent the members")
         elif self.seeds.are_connected and (self._was_alone or waited_s > FIRST_S):
             self._introduced("there is no other node to ask")

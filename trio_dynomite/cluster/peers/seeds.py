@@ -1,9 +1,7 @@
 """The addresses at which a node asks for the members of its cluster, and what it has learned there."""
 
 from collections.abc import Callable, Collection, Iterable, Mapping
-from itertools import chain, islice
 
-import xxhash
 from attrs import define, field
 
 from trio_dynomite.membership.member import Member
@@ -12,17 +10,11 @@ from trio_dynomite.model import Node
 
 Address = tuple[str, int]
 """Host and peer port."""
-_HASHES_MAX = 256
-"""A call must fit into `HELLO_MAX`."""
 
 
 def address_of(node: Member | Node) -> Address:
     """Where its peers call a node."""
     return node.host, node.peer_port
-
-
-def _hash(address: Address) -> int:
-    return int(xxhash.xxh32_intdigest(f"{address[0]} {address[1]}".encode()))
 
 
 @define(eq=False)
@@ -47,9 +39,9 @@ class Seeds:
     """At the last check, the list of seeds named no other node."""
     are_all_away: bool = False
     """At that check, no seed was connected. If they return empty, they do not know the cluster."""
-    _all: Collection[Address] = ()
+    all: Collection[Address] = ()
     """The seeds at that check."""
-    _others: Collection[Address] = ()
+    others: Collection[Address] = ()
     """The same without this node."""
     _unconnected: Collection[Address] | None = None
     """The result of that check; None while the seeds are unknown."""
@@ -84,12 +76,12 @@ class Seeds:
         ours = {*self.ourselves, own}
         connected = ours.union([peers[name] for name in up])
         away = [address for name, address in peers.items() if name not in up]
-        self._all = dict.fromkeys([*(listed or ()), *self.met])
-        self._others = [one for one in self._all if one not in ours]
-        found = [one for one in dict.fromkeys([*self._all, *away]) if one not in connected]
+        self.all = dict.fromkeys([*(listed or ()), *self.met])
+        self.others = [one for one in self.all if one not in ours]
+        found = [one for one in dict.fromkeys([*self.all, *away]) if one not in connected]
         self.has_only_itself = listed is not None and ours.issuperset(listed)
-        is_any_up = any([one in connected or self.answered.get(one) in up for one in self._all])
-        self.are_all_away = bool(self._all) and not is_any_up
+        is_any_up = any([one in connected or self.answered.get(one) in up for one in self.all])
+        self.are_all_away = bool(self.all) and not is_any_up
         if listed is not None or self.met:
             self.answered = {one: self.answered[one] for one in found if one in self.answered}
             self._unconnected = found
@@ -104,18 +96,7 @@ class Seeds:
     @property
     def name_no_other(self) -> bool:
         """Whether no seed can show this node its cluster, not even one of a list that is yet to be read."""
-        return not (self._others or self.silent)
-
-    def hashes(self, peers: Iterable[Address]) -> tuple[int, ...]:
-        """The addresses of the seeds and these peers, for `are_shared`."""
-        return tuple(dict.fromkeys(map(_hash, islice(chain(self._all, peers), _HASHES_MAX))))
-
-    def are_shared(self, caller: Address, hashes: Collection[int]) -> bool:
-        """Whether a caller is one of the other seeds, or its `hashes` have at least half of them.
-
-        One address can have passed from another cluster to this node by chance, but hardly its seeds too."""
-        shared = len(set(map(_hash, self._others)).intersection(hashes))
-        return caller in self._others or 2 * shared >= len(self._others) > 0
+        return not (self.others or self.silent)
 
     def are_among(self, connected: Collection[str]) -> bool:
         """Like `are_connected`, but a seed may be one of these peers under another host name."""
@@ -126,12 +107,12 @@ class Seeds:
     def unmet(self, known: Mapping[str, Member]) -> list[Address]:
         """The seeds that are no members, present or forgotten."""
         met = self.ourselves.union(map(address_of, known.values()))
-        return [one for one in self._all if one not in met and self.answered.get(one) not in known]
+        return [one for one in self.all if one not in met and self.answered.get(one) not in known]
 
     def are_most_unmet(self, known: Mapping[str, Member], *, or_half: bool) -> bool:
         """Whether these are a majority."""
         unmet = len(self.unmet(known))
-        return unmet > 0 and 2 * unmet + or_half > len(self._all)
+        return unmet > 0 and 2 * unmet + or_half > len(self.all)
 
     def may_know_more(self, silent: Collection[Address | str], known: Mapping[str, Member]) -> bool:
         """Whether a seed that is silent, or refuses this node, may be of a ring that it has not heard of.
