@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from functools import partial
+from typing import Any
 
 import pytest
 
@@ -9,6 +10,7 @@ from tests.sim.joining import Writer, diverged
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.gate import Gate
+from trio_dynomite.testing.connection import LOST, Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -160,3 +162,57 @@ def test_flush_is_acknowledged_only_if_storage_accepts_it(
     simulation.run_for(0.5)
 
     assert [reply.split()[0] for reply in replies] == [word]
+
+
+def rack_of_two(*, has_servers: bool) -> tuple[Simulation, str, bytes, bytes]:
+    """Also return the name of the second node, a key of its own, and a key of the first."""
+    simulation = Simulation(layout([2]), 1)
+    if has_servers:
+        simulation.give_servers()
+    simulation.start()
+    other = next(name for name in simulation.nodes if name != A)
+    table = simulation.nodes[other].engine.table
+    keys = {table.of_key(key).is_primary: key for key in [b"k%d" % at for at in range(20)]}
+    return simulation, other, keys[True], keys[False]
+
+
+def test_refused_write_is_not_acknowledged_behind_a_late_reply() -> None:
+    simulation, name, own, foreign = rack_of_two(has_servers=True)
+    node, slow, replies = simulation.nodes[name], simulation.nodes[A].server, list[Any]()
+    assert node.server is not None
+    assert slow is not None
+    node.server.is_full = True
+    slow.pause(0.3)
+
+    Connection.open(node, Level.DC_ONE).send([[b"GET", foreign], [b"SET", own, b"v"]], [replies.append] * 2)
+    simulation.run_for(1.0)
+
+    assert replies == [LOST, LOST]
+
+
+@pytest.mark.parametrize("has_own_key", [True, False])
+def test_command_in_parts_is_unknown_if_storage_refuses_the_part_here(has_own_key: bool) -> None:
+    simulation = Simulation(layout([3]), 1)
+    simulation.start()
+    engine, replies = simulation.nodes[A].engine, list[bytes]()
+    keys = [b"k%d" % at for at in range(20)]
+    keys = [key for key in keys if has_own_key or not engine.table.of_key(key).is_primary]
+
+    simulation.call(A, Level.DC_ONE, [b"DEL", *keys], replies.append)
+    engine.store.has_unstored = True
+    simulation.run_for(0.5)
+
+    assert [reply.split()[0] for reply in replies] == [b"-UNKNOWN" if has_own_key else b":0"]
+
+
+def test_flush_of_one_database_is_unknown_if_another_node_cannot_store_it() -> None:
+    simulation, name, own, _ = rack_of_two(has_servers=False)
+    connection, replies = Connection.open(simulation.nodes[A], Level.DC_ONE), list[Any]()
+    connection.send([[b"SELECT", b"1"], [b"SET", own, b"v"]], [replies.append] * 2)
+    simulation.run_for(0.1)
+    simulation.nodes[name].engine.store.has_unstored = True
+
+    connection.send([[b"FLUSHDB"]], [replies.append])
+    simulation.run_for(0.5)
+
+    assert str(replies[2]).startswith("UNKNOWN")

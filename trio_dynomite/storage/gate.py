@@ -32,6 +32,8 @@ class Gate:
     """The newest commit that is safe."""
     held: list[Held] = field(factory=list)
     """Channels whose output waits."""
+    on_refused: Callable[[], None] = lambda: None
+    """Drops the replies that have not reached their channel, because they wait behind earlier ones."""
 
     @property
     def is_shut(self) -> bool:
@@ -53,6 +55,7 @@ class Gate:
         """Send nothing about a commit that could not be stored: its outcome is unknown."""
         for channel in list(self.held):
             channel.refuse(number)
+        self.on_refused()
 
 
 @define(eq=False)

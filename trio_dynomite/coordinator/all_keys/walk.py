@@ -34,7 +34,6 @@ if TYPE_CHECKING:
 
 SLOTS_A_SLICE = 256
 KEYS_A_FLUSH = 5000
-_UNSTORED = error("UNKNOWN storage has not accepted the flush yet; it may be kept")
 
 
 @frozen
@@ -150,7 +149,7 @@ class Walk:
     def _finish(self) -> None:
         """Reply. Storage that refuses a flush withholds only the replies of that turn, and this is later."""
         is_refused = self._has_flushed_here and self.walker.surveyor.store.has_unstored
-        self._end(_UNSTORED if is_refused else self.finish())
+        self._end(survey.UNSTORED if is_refused else self.finish())
 
     def _ask(self, stretch: Stretch) -> None:
         if self.until_ms <= self.walker.groups.turn.steady_ms:
