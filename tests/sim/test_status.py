@@ -91,9 +91,10 @@ def test_full_disk_of_an_older_primary_makes_keys_unwritable() -> None:
     assert {one["leader"]: one["is_writable"] for one in ranges} == {A: True, B: False, C: True}
 
 
-def test_last_replica_that_can_be_primary_has_no_spare() -> None:
+@pytest.mark.parametrize("state", ["full", "short"])
+def test_last_replica_that_can_be_primary_has_no_spare(state: str) -> None:
     simulation = started()
-    become(simulation, "full", [B, C])
+    become(simulation, state, [B, C])
     assert [datacenter["spare_replicas"] for datacenter in document(simulation)["datacenters"]] == [0]
 
 

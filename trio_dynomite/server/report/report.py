@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 
 NO_PRIMARY = -1
 _SLOW, _KEY_CHARACTERS = 10, 64
+_FAILING = ("disk_full", "storage_fails")
 
 
 class Standing(msgspec.Struct, array_like=True, frozen=True):
@@ -129,12 +130,12 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     @property
     def hides_full_storage(self) -> bool:
         """Whether it is of an older node that refuses writes. Its `unready` does not show that."""
-        return self.peers is None and self.has_full_storage
+        return self.peers is None and any(one.kind in _FAILING for one in self.troubles)
 
     @property
     def has_full_storage(self) -> bool:
         """Whether its node refuses writes as a primary."""
-        return any(one.kind in ("disk_full", "storage_fails") for one in self.troubles)
+        return any(one.kind in _FAILING or one.kind == "memory_full" for one in self.troubles)
 
 
 def listen(server: Server) -> None:
