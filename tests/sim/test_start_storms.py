@@ -174,7 +174,11 @@ class Cluster:
         for node in self.nodes:
             # The other cluster may still call an address that was its own, which is worth a report.
             is_heir = not host_of(node).startswith(self.label) and self.label == "theirs"
-            found = Troubles(node.front).look()
+            # So is a seed that has left its address before the cluster got its id.
+            is_stale = not set(self.listed) <= set(map(host_of, self.nodes))
+            found = [
+                one for one in Troubles(node.front).look() if not (is_stale and one.kind == "seeds_unmet")
+            ]
             if troubles := [one for one in found if not (is_heir and "they are two" in one.reason)]:
                 return f"trouble: {node.name}: {troubles}"
         if any(node.engine.moves.is_busy for node in self.nodes):
