@@ -198,7 +198,8 @@ def test_two_wiped_nodes_name_their_stopped_seeds_and_wait_for_most(seeds: str, 
     assert "seeds_unmet" not in troubles(simulation, "a")
 
 
-def test_wiped_rack_is_no_quorum_while_the_other_of_two_seeds_is_stopped() -> None:
+@pytest.mark.parametrize("is_list_empty", [False, True])
+def test_wiped_rack_is_no_quorum_while_its_other_seed_is_stopped(is_list_empty: bool) -> None:
     simulation = nobody_yet()
     for name, rack, token in zip("abcdef", "112233", [(31,), (63,)] * 3, strict=True):
         simulation.add(a_node(name, f"rack-{rack}", token), seeds=["a", "c"])
@@ -209,6 +210,11 @@ def test_wiped_rack_is_no_quorum_while_the_other_of_two_seeds_is_stopped() -> No
     for name in "abcdef":
         simulation.crash(name)
     wipe(simulation, "ab")
+    if is_list_empty:  # they know each other from the file of their machine
+        rack = [simulation.nodes[name] for name in "ab"]
+        listed = tuple(node.settings.nodes[0] for node in rack)
+        for node in rack:
+            node.settings, node.is_list_empty = evolve(node.settings, nodes=listed), True
 
     start(simulation, "ab", 6.0)
 
@@ -557,6 +563,51 @@ def test_single_node_serves_quorums_after_a_restart(has_members: bool) -> None:
     start(simulation, "a", 3.0)
 
     assert simulation.ask("a", Level.DC_QUORUM, b"GET", b"k") == PAID
+
+
+@pytest.mark.parametrize("data", ["whole", "backup", "older version"])
+def test_empty_list_of_seeds_does_not_show_that_a_node_is_alone(data: str) -> None:
+    simulation = on_disks(seeds="a", names="a")
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"k", b"paid") == OK
+    simulation.crash("a")
+    if data == "backup":
+        restore(simulation, "a")
+    elif data == "older version":
+        simulation.nodes["a"].engine.store.members = b""
+    simulation.nodes["a"].is_list_empty = True
+
+    start(simulation, "a", 5.0)
+
+    reply = simulation.ask("a", Level.DC_QUORUM, b"GET", b"k")
+    assert reply == PAID if data == "whole" else b"cluster.seeds" in reply
+
+
+def test_backup_with_an_empty_list_of_seeds_waits_for_another_owner() -> None:
+    simulation = two_in_a_plan()
+    fill(simulation, "a")
+    simulation.crash("x")
+    restore(simulation, "a")
+    simulation.nodes["a"].is_list_empty = True
+
+    start(simulation, "a", 5.0)
+    assert VALUE not in values(simulation, "a", Level.DC_QUORUM)
+
+    start(simulation, "x", 5.0)
+    assert values(simulation, "a") == {VALUE}
+
+
+@pytest.mark.parametrize("rack", ["rack-a", "rack-b"])
+def test_new_node_with_an_empty_list_begins_a_cluster_with_one_that_meets_it(rack: str) -> None:
+    simulation = nobody_yet()
+    simulation.add(a_node("a", "rack-a"), seeds=["a"]).is_list_empty = True
+    simulation.add(a_node("b", rack, (31,)), seeds=["a"])
+    simulation.give_disks()
+    start(simulation, "a", 5.0)
+    assert b"cluster.seeds" in simulation.ask("a", Level.DC_QUORUM, b"GET", b"k")
+
+    start(simulation, "b", 10.0)
+
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"k", b"paid") == OK
 
 
 def test_forgotten_node_stays_forgotten() -> None:

@@ -111,6 +111,8 @@ class SimNode:
     """The settings of the cluster. If members join at run time, those that this node starts with."""
     seeds: list[str] = field(factory=list)
     """The hosts of its seeds."""
+    is_list_empty: bool = False
+    """Its seeds come from a registry, which has dropped them all."""
     alias: str = ""
     """Its name in its cluster, by default `name`. Nodes of two clusters can have the same."""
     silent: set[Address] = field(factory=set)
@@ -411,7 +413,9 @@ def _without_core(partitioner: Partitioner) -> Store:
 def ask_seeds(node: SimNode, turn: Turn) -> None:
     """Ask every seed that is reachable, in a turn of `node`."""
     simulation, network = node.simulation, node.simulation.network
-    to_ask = node.engine.roster.members.to_ask([(host, PEER_PORT) for host in node.seeds])
+    members = node.engine.roster.members
+    listed = [] if node.is_list_empty else [(host, PEER_PORT) for host in node.seeds]
+    to_ask = members.to_ask(None if node.is_list_empty and not members.needs_no_seeds else listed)
     node.silent.intersection_update(to_ask)
     for address in to_ask:
         callee = simulation.hosts.get(address[0], address[0])

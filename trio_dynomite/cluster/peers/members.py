@@ -359,25 +359,37 @@ class Members:
         return not self.seeds.are_connected or (self._lacks_members and bool(self.roster.identity.founders))
 
     @property
+    def _lacks_list(self) -> bool:
+        return self.is_open and self.seeds.are_unknown
+
+    @property
     def may_lack_owners(self) -> bool:
         """Like `may_lack_others`, also if it knows others, but no owner confirms its ring."""
-        return self.may_lack_others or (bool(self.unmet_seeds) and not self._does_an_owner_agree)
+        may_be_unmet = bool(self.unmet_seeds) or (self._lacks_list and self.roster.holdings.may_predate_moves)
+        return self.may_lack_others or (may_be_unmet and not self._does_an_owner_agree)
 
     @property
     def may_lack_most(self) -> bool:
         """Whether most seeds are unmet, and the peers are as unsure. Wiped nodes would confirm each other.
 
-        Half of the seeds are enough if it knows only its own rack, which is one replica."""
+        If it knows only its own rack, which is one replica, half of the seeds are enough, or no list."""
         peers, place = self.roster.peers.values(), (self.own.datacenter, self.own.rack)
-        is_one_rack = all([(peer.node.datacenter, peer.node.rack) == place for peer in peers])
-        if not self.seeds.are_most_unmet(self.known, or_half=bool(peers) and is_one_rack):
+        is_one_rack = {(peer.node.datacenter, peer.node.rack) for peer in peers} == {place}
+        has_met_none = self._lacks_list and is_one_rack and self.known.keys() <= self._suggested.keys()
+        if not (has_met_none or self.seeds.are_most_unmet(self.known, or_half=is_one_rack)):
             return False
         return not any([peer.is_serving and peer.counts_for_quorums for peer in peers])
 
     @property
-    def is_sure_of_ring(self) -> bool:
+    def _is_sure_of_ring(self) -> bool:
         """Whether this node's data has a ring that is no guess."""
         return self.roster.holdings.ring is not None and not self.roster.holdings.is_guess
+
+    @property
+    def needs_no_seeds(self) -> bool:
+        """Whether its data names the cluster. A backup, or data of an older version, may name too few."""
+        knows_others = len(self.known) > 1 and not self.roster.holdings.may_predate_moves
+        return self._is_sure_of_ring and (knows_others or self._was_alone)
 
     @property
     def is_only_seed(self) -> bool:
@@ -777,7 +789,7 @@ class Members:
             return
         waited_s = self._waited_s
         # Stored members that connect before the first question are not asked.
-        is_connected = self.is_sure_of_ring and any([peer.is_open for peer in self.roster.awake])
+        is_connected = self._is_sure_of_ring and any([peer.is_open for peer in self.roster.awake])
         has_answer = self._has_answer or (is_connected and waited_s > self.wait_s)
         serving = next((peer for peer in self.roster.peers.values() if peer.is_serving), None)
         if serving is not None and self._may_be_owner:

@@ -89,6 +89,11 @@ class Seeds:
         return found
 
     @property
+    def are_unknown(self) -> bool:
+        """Whether there has been no list yet."""
+        return self._unconnected is None
+
+    @property
     def are_connected(self) -> bool:
         """Whether all seeds and members were connected at the last check."""
         return self.are_among(())

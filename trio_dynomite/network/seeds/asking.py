@@ -108,7 +108,7 @@ class Asking:
         try:
             seeds = await self.source.read()
             # A registry is empty after a full stop, too. A wiped node must not take itself for the cluster.
-            if not (seeds or isinstance(self.source, Listed) or self.members.is_sure_of_ring):
+            if not (seeds or isinstance(self.source, Listed) or self.members.needs_no_seeds):
                 raise NoSeedsError("the list is empty, but must name at least this node")
         except NoSeedsError as why:
             self._note(SOURCE, f"{why}; it is read again later")

@@ -43,7 +43,7 @@ class Everybody:
     asked: list[list[tuple[str, int]]] = field(factory=list)
     seeds: Seeds = field(factory=Seeds)
     is_introduced: bool = False
-    is_sure_of_ring: bool = False
+    needs_no_seeds: bool = False
     engine: Any = None
 
     def to_ask(self, seeds: list[tuple[str, int]]) -> list[tuple[str, int]]:
@@ -107,7 +107,7 @@ async def test_failing_seed_source_is_reported_once_and_retried(
 
 async def test_single_node_with_data_may_have_an_empty_list() -> None:
     task, _, members = asking([])
-    members.is_sure_of_ring = True
+    members.needs_no_seeds = True
 
     await a_round(task)
 
@@ -151,7 +151,7 @@ async def test_empty_list_is_read_often_while_a_member_is_away(autojump_clock, m
     monkeypatch.setattr(Calls, "call", hang)
     monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: [("away", 1)])
     task, source, members = asking([])
-    members.is_introduced = members.is_sure_of_ring = True
+    members.is_introduced = members.needs_no_seeds = True
 
     with trio.move_on_after(2.5 * HURRIED_S):
         await task.run()
