@@ -224,7 +224,7 @@ def test_new_cluster_with_the_same_node_names_stays_apart_at_a_former_address(fo
 
 
 def add_other_cluster(simulation: Simulation, hosts: dict[str, str], seeds: str) -> list[str]:
-    """Add nodes with the same names as the first cluster's, at these hosts."""
+    """Add the nodes of a second cluster of the same name, at these hosts."""
     for name, host in hosts.items():
         simulation.add(evolve(a_node(name, f"rack-{name}"), host=host), list(seeds), name=f"other {name}")
         simulation.hosts[host] = f"other {name}"
@@ -240,6 +240,17 @@ def test_node_with_a_stopped_ones_name_and_address_stays_with_the_namesakes_of_r
 
     assert (members(simulation, "d"), members(simulation, "other c")) == ("abcd", "abc")
     assert len(clusters(simulation, "d", "other c") - {0}) == 2
+
+
+def test_new_cluster_with_other_names_stays_apart_at_two_former_addresses() -> None:
+    simulation = on_disks(seeds="ab")
+    simulation.run_for(5.0)
+    for name in "ab":
+        simulation.crash(name)
+
+    start(simulation, add_other_cluster(simulation, {"x": "a", "y": "y", "z": "b"}, "ay"), 10.0)
+
+    assert (members(simulation, "c"), members(simulation, "other x")) == ("abc", "xyz")
 
 
 def test_new_cluster_at_a_seeds_former_address_ends_no_node() -> None:

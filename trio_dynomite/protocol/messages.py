@@ -80,10 +80,10 @@ class Expectation(Fields):
 
     name: str
     """The member that it knows at this address; "" if it calls a seed."""
-    addresses: tuple[int, ...]
-    """Hashes of the addresses of its seeds, and of its peers that are not up."""
-    running: tuple[tuple[int, int], ...]
-    """Hashes of the name and the address of each other peer."""
+    seeds: tuple[int, ...]
+    """Hashes of the addresses of its seeds."""
+    peers: tuple[tuple[int, int, bool], ...]
+    """Hashes of the name and the address of each peer, and whether that is up."""
 
 
 @frozen

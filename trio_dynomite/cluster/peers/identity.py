@@ -24,7 +24,7 @@ import msgspec
 from attrs import define
 
 from trio_dynomite.cluster.peers.holdings import is_left_out
-from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, knows_seeds
+from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
 from trio_dynomite.cluster.peers.seeds import address_of
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.model import Node, NodeState
@@ -226,7 +226,9 @@ class Identity:
         name, address, seeds = member.name, address_of(member), self.roster.members.seeds
         peer = self.roster.peers.get(name)
         is_expected = peer is not None and address_of(peer.node) == address
-        is_familiar = is_expected or address in seeds.others or knows_seeds(claim.expects, seeds.others)
+        is_familiar = is_expected or address in seeds.others
+        if not is_familiar and claim.expects is not None:
+            is_familiar = is_alike(claim.expects, self.roster.node.name, seeds.others, self._running())
         foreign = self.why_foreign(claim, is_familiar=is_familiar)
         if foreign is not None:
             self._foreign = name, foreign, self.roster.turn.mono_s
@@ -243,7 +245,7 @@ class Identity:
         callee = None if claim.expects is None else claim.expects.name
         if callee and callee != own_name:
             return f"this is {own_name!r}, not {callee!r}, and it knows no {name!r} at your address"
-        if namesake := find_namesake(claim.expects, self._running()):
+        if claim.expects is not None and (namesake := find_namesake(claim.expects, self._running())):
             return f"your cluster and this node's each have a {namesake!r}: they are two"
         if not claim.founders:
             return ""

@@ -5,7 +5,7 @@ that has restarted empty, or belong to a new cluster with the same name and the 
 """
 
 from collections.abc import Collection, Iterable
-from itertools import chain, islice
+from itertools import islice
 
 import xxhash
 
@@ -25,25 +25,27 @@ def expectation(
     callee: str, seeds: Iterable[Address], away: Iterable[Node], up: Iterable[Node]
 ) -> Expectation:
     """Describe the caller's cluster."""
-    addresses = islice(chain(seeds, map(address_of, away)), _HASHES_MAX)
-    running = [(_hash(node.name), _hash(address_of(node))) for node in islice(up, _HASHES_MAX)]
-    return Expectation(callee, tuple(set(map(_hash, addresses))), tuple(running))
+    peers = [
+        (_hash(node.name), _hash(address_of(node)), is_up)
+        for nodes, is_up in ((away, False), (up, True))
+        for node in islice(nodes, _HASHES_MAX)
+    ]
+    return Expectation(callee, tuple(map(_hash, islice(seeds, _HASHES_MAX))), tuple(peers))
 
 
-def knows_seeds(expects: Expectation | None, seeds: Collection[Address]) -> bool:
-    """Whether a caller knows at least half of this node's other seeds.
+def is_alike(expects: Expectation, name: str, seeds: Collection[Address], up: Iterable[Node]) -> bool:
+    """Whether the caller's cluster looks like that of the node `name`, with these other seeds and peers.
 
-    One address can have passed from another cluster to this one by chance, but hardly the seeds, too."""
-    if expects is None or not seeds:
-        return False
-    known = {*expects.addresses, *[address for _, address in expects.running]}
-    return 2 * sum([_hash(seed) in known for seed in seeds]) >= len(seeds)
+    One address can have passed from another cluster to this one by chance, but hardly half of the seeds, too,
+    and the name of a member."""
+    known = {*expects.seeds, *[address for _, address, _ in expects.peers]}
+    knows_seeds = 2 * sum([_hash(seed) in known for seed in seeds]) >= len(seeds) > 0
+    knows_node = not expects.name or _hash(name) in [peer for peer, _, _ in expects.peers]
+    return knows_seeds and knows_node and find_namesake(expects, up) is None
 
 
-def find_namesake(expects: Expectation | None, up: Iterable[Node]) -> str | None:
+def find_namesake(expects: Expectation, up: Iterable[Node]) -> str | None:
     """The name of a running node of this cluster that runs in the caller's, too, at another address."""
-    theirs = {} if expects is None else dict(expects.running)
-    return next(
-        (node.name for node in up if theirs.get(_hash(node.name)) not in (None, _hash(address_of(node)))),
-        None,
-    )
+    theirs = {name: address for name, address, is_up in expects.peers if is_up}
+    found = (node for node in up if theirs.get(_hash(node.name)) not in (None, _hash(address_of(node))))
+    return next((node.name for node in found), None)
