@@ -299,3 +299,21 @@ def test_transaction_is_whole_or_absent_after_a_fault_at_any_message(
     if has_disks:
         storm.simulation.give_disks()
     assert storm.run() == []
+
+
+def test_journal_keeps_the_effects_that_a_lender_cannot_store() -> None:
+    cluster = started([3], prepare=lambda simulation: simulation.give_servers())
+    simulation = cluster.simulation
+    lender = simulation.nodes[cluster.primary(cluster.keys["$a"])]
+    assert lender.server is not None
+    assert cluster.client(cluster.borrower)(*BOTH) == [1, 1]
+    lender.server.is_full = True
+    assert cluster.client(cluster.borrower)(*BOTH) == [2, 2]
+    simulation.run_for(5.0)
+
+    lender.crash()
+    lender.server.is_full = False
+    lender.start()
+    simulation.run_for(5.0)
+
+    assert cluster.client(cluster.borrower)("MGET $a $b") == [b"2", b"2"]

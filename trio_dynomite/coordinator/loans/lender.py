@@ -136,6 +136,9 @@ class Lender:
         if route is None:
             return
         replica, loans = self.post.roster.replica, self.recalls.loans
+        if replica.store.has_unstored:  # the journal must keep the effects: a crash would lose them here
+            answer(None)
+            return
         applied = Applied([], [key for key in call.keys if key not in loans], self.disk.makes_no_room())
         batches = []
         for body in call.bodies:
