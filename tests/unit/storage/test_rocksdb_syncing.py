@@ -177,3 +177,16 @@ async def test_none_is_never(path: str) -> None:
         store.commit()
         await trio.sleep(0.02)
         assert (store.gate, slow.syncs) == (None, 0)
+
+
+def test_refusal_is_reported_again_after_a_recovery_that_wrote_nothing(path: str) -> None:
+    store = open_store(path, redis_slot, "slots", tuning=Tuning(durability="none"))
+    store.on_refused = refused = Mock()
+    store.commit()
+    for now_s in (1.0, 2.0):
+        store.synced(store.disk.commits, 0.0, "No space left on device")
+        store.commit()
+        store.recover(now_s)
+    store.close()
+
+    assert refused.call_count == 2

@@ -392,6 +392,7 @@ class RocksStore(Store):
             and free >= max(self.reserve, _REOPENING_TAKES)
         ):
             self.disk.recover()
+            self._refused_at = -1  # after a failed sync, the next refusal may come with no commit between
             self._commit()
             self._recovered()
         self.failure, self.has_unstored = self.disk.error, self.disk.error is not None
