@@ -7,6 +7,8 @@ from typing import Any
 import pytest
 
 from tests.sim.joining import Writer, diverged
+from trio_dynomite.commands.long_replies import LONG
+from trio_dynomite.data.record import ABSENT
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.gate import Gate
@@ -216,3 +218,64 @@ def test_flush_of_one_database_is_unknown_if_another_node_cannot_store_it() -> N
     simulation.run_for(0.5)
 
     assert str(replies[2]).startswith("UNKNOWN")
+
+
+def refuse_write(simulation: Simulation, name: str, monkeypatch: pytest.MonkeyPatch, key: bytes) -> None:
+    """Have a node's store refuse the turn that writes `key`, as RocksDB does."""
+    store = simulation.nodes[name].engine.store
+    commit = type(store).commit
+
+    def refusing(self: Any) -> None:
+        commit(self)
+        if self is store and not store.has_unstored and store.get(store.slot_of(key), key) is not ABSENT:
+            store.failure, store.has_unstored = "No space left on device", True
+            store.on_refused()
+
+    monkeypatch.setattr(type(store), "commit", refusing)
+
+
+@pytest.mark.parametrize("is_forwarded", [False, True])
+def test_refused_write_is_not_acknowledged_with_the_rest_of_its_pipeline(
+    is_forwarded: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    simulation, name, own, foreign = rack_of_two(has_servers=False)
+    node, long, replies = simulation.nodes[A if is_forwarded else name], b"{%b}long" % own, list[Any]()
+    simulation.call(name, Level.DC_ONE, [b"RPUSH", long, *[b"e"] * (2 * LONG)], lambda reply: None)
+    simulation.run_for(0.1)
+    refuse_write(simulation, name, monkeypatch, own)
+
+    requests = [[b"SET", foreign, b"v"], [b"SET", own, b"v"], [b"LRANGE", long, b"0", b"-1"]]
+    Connection.open(node, Level.DC_ONE).send(requests, [replies.append] * 3)
+    simulation.run_for(5.0)
+
+    assert simulation.nodes[name].engine.store.has_unstored
+    assert replies[1] is LOST or str(replies[1]).startswith("UNKNOWN")
+
+
+def test_refused_function_is_not_acknowledged_when_the_peers_answer() -> None:
+    simulation, name, _, _ = rack_of_two(has_servers=True)
+    node, slow, replies = simulation.nodes[name], simulation.nodes[A].server, list[Any]()
+    assert node.server is not None
+    assert slow is not None
+    node.server.is_full = slow.is_full = True
+    slow.pause(0.3)
+
+    library = b"#!lua name=l\nredis.register_function('f', function() return 1 end)"
+    Connection.open(node, Level.DC_ONE).send([[b"FUNCTION", b"LOAD", library]], [replies.append])
+    simulation.run_for(5.0)
+
+    assert replies == [LOST]
+
+
+def test_refused_blocking_pop_is_not_acknowledged_after_its_comparison() -> None:
+    simulation = Simulation(layout([1], [1]), 1)
+    simulation.start()
+    node, replies = simulation.nodes[A], list[Any]()
+    Connection.open(node, Level.DC_EACH_SAFE_QUORUM).send([[b"BLPOP", b"k", b"0"]], [replies.append])
+    simulation.run_for(0.5)
+
+    simulation.call(A, Level.DC_ONE, [b"RPUSH", b"k", b"job"], lambda reply: None)
+    node.engine.store.failure, node.engine.store.has_unstored = "No space left on device", True
+    simulation.run_for(1.0)
+
+    assert [str(reply).split()[0] for reply in replies] == ["UNKNOWN"]

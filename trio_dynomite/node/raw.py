@@ -61,8 +61,6 @@ class RawNode:
         self.engine.on_state = self._on_state
         self.engine.roster.on_busy = self.gossip.say_busy
         self.engine.disk.on_unstored = self.server.withhold
-        if (gate := self.engine.store.gate) is not None:
-            gate.on_refused = self.server.withhold
 
     def begin(self, now_ms: int, mono_s: float) -> None:
         """Begin a turn at this wall-clock and monotonic time."""

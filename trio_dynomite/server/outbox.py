@@ -59,9 +59,10 @@ class Outbox:
 
     @property
     def has_replies(self) -> bool:
-        """Whether replies may have been made, and not sent."""
+        """Whether replies may have been made, and not sent. A place may wait for the rest of its replies."""
         is_in_core = self.client is not None and self.client.has_work()
-        return is_in_core or self.pipe.unsent > 0 or any(place.reply is not None for place in self._queue)
+        is_queued = any(not place.blocks and place.reading is None for place in self._queue)
+        return is_in_core or is_queued or self.pipe.unsent > 0
 
     def wait(self, reading: Route | None = None) -> Place:
         """Append and return a place for a later reply. `reading` is the route if it is that of a read."""

@@ -288,7 +288,7 @@ class Server:
         return next(iter(alive(replicas_of(route, roster), roster)), None) is roster.node
 
     def withhold(self) -> None:
-        """Close the connections that have replies to send, since the turn's writes could not be stored."""
+        """Close the connections that have replies to send, now or later: writes could not be stored."""
         for session in list(self.clients.values()):
             if session.has_replies:
                 session.pipe.close("a write could not be stored")

@@ -33,7 +33,7 @@ class Gate:
     held: list[Held] = field(factory=list)
     """Channels whose output waits."""
     on_refused: Callable[[], None] = lambda: None
-    """Drops the replies that have not reached their channel, because they wait behind earlier ones."""
+    """Drops the replies that have not reached their channel, because they wait for something else."""
 
     @property
     def is_shut(self) -> bool:

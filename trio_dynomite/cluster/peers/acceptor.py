@@ -90,6 +90,7 @@ class Answer:
 
     def done(self, reply: Any) -> None:
         """Send the reply; None means that the request was not executed here."""
+        self.acceptor.writing.discard(self)
         self.acceptor.result(self.number, reply, self.clock)
 
 
@@ -128,6 +129,8 @@ class Acceptor:
     """Lane → its number of retries when a request of it was last refused here."""
     passed_on: dict[int, Any] = field(factory=dict)
     """Lane → what of it this node holds, or passes on (`coordinator.requests.lanes.Lanes`)."""
+    writing: set[Answer] = field(factory=set)
+    """Requests that may have written, and whose answers come in a later turn."""
     _results: list[Result] = field(factory=list)
     _answers: list[AnswerEntry] = field(factory=list)
     _line: FrameQueue = field(init=False)
@@ -505,8 +508,8 @@ class Acceptor:
             self._result_bytes = 0
 
     def withhold(self) -> None:
-        """Close the connection if the turn has made replies, since its writes could not be stored."""
-        if (self._answers or self._results) and not self.is_closed:
+        """Close the connection if it has replies to send, now or later: writes could not be stored."""
+        if (self._answers or self._results or self.writing) and not self.is_closed:
             self.pipe.close("a write could not be stored")
 
     def _acknowledge(self) -> None:

@@ -57,14 +57,16 @@ class Served(Answer):
         if reply is None:
             self.refuse()
         else:
-            self.acceptor.answer(self.number, [reply], self.clock)
+            self.have(0, [reply])
 
     def have(self, at: int, replies: Replies) -> None:
         """Answer all requests of the group."""
+        self.acceptor.writing.discard(self)
         self.acceptor.answer(self.number, replies, self.clock)
 
     def refuse(self) -> None:
         """Report that nothing was done. Refuse what follows in the lane until the peer knows."""
+        self.acceptor.writing.discard(self)
         refused = self.acceptor.refused
         if self.lane:
             refused[self.lane] = self.again
@@ -167,6 +169,8 @@ class Serving:
             answer.done(_OVERLOADED)
             return
         before = self.router.keyspace.clock.last
+        if row.write and row.blocking is None:
+            answer.acceptor.writing.add(answer)
         request = Request(row, args, *terms, answer, deadline_s=until_s)
         reply = self.router.submit(row, args, request)
         answer.made(before)
@@ -190,6 +194,7 @@ class Serving:
         if not (route.is_ready and route.serves) or need == UNREACHABLE:
             return False
         before = self.router.keyspace.clock.last
+        answer.acceptor.writing.add(answer)
         is_apart = need < 0 or self.router.keyspace.store.capabilities.is_remote
         here = Here(answer, 0, *terms)
         if bundles is not None and need >= 0:

@@ -54,7 +54,7 @@ class FullDisk:
     behind_bytes: int = 0
     """Approximate bytes of effects from peers that are not written yet."""
     on_unstored: Callable[[], None] = lambda: None
-    """Called when the replies of this turn must not leave, because its writes are only in memory."""
+    """Called when clients' unsent replies must not leave, because writes are only in memory."""
     _logs_damage_s: float = 0.0
     _logged_failure: str | None = None
     _logged_shortage: str | None = None
@@ -63,6 +63,8 @@ class FullDisk:
     def __attrs_post_init__(self) -> None:
         self.roster.store.on_refused = self._refused
         self.roster.store.on_unreadable = self._unreadable
+        if (gate := self.roster.store.gate) is not None:
+            gate.on_refused = self._withhold
 
     def _unreadable(self, error: Exception) -> None:
         store, reason = self.roster.store, str(error) or repr(error)
@@ -81,10 +83,14 @@ class FullDisk:
         for peer in self.roster.peers.values():
             if peer.link is not None:
                 peer.link.give_up_waiting()
-        if not self.roster.store.capabilities.is_remote:  # there, the gate has held them
-            for acceptor in list(self.roster.acceptors):
-                acceptor.withhold()
-            self.on_unstored()
+        if not self.roster.store.capabilities.is_remote:  # there, the gate reports it
+            self._withhold()
+
+    def _withhold(self) -> None:
+        """Close the connections whose replies may acknowledge a refused write."""
+        for acceptor in list(self.roster.acceptors):
+            acceptor.withhold()
+        self.on_unstored()
 
     @property
     def is_troubled(self) -> bool:

@@ -208,7 +208,10 @@ class VerifiedWrite(WriteReply):
         After a lapse of the lease, as in a long script, only the acknowledgements show that."""
         batch, self.batch = self.batch, None
         assert batch is not None
-        if self._is_still_primary or batch.acks + batch.outstanding < self.need:
+        store = self.comparing.replica.store
+        if store.has_unstored and store.failure is not None:  # a blocked client is still connected
+            super()._finish(self.failure("the primary's storage refuses writes"))
+        elif self._is_still_primary or batch.acks + batch.outstanding < self.need:
             super()._finish(self._if_still_primary(reply))
         elif batch.acks >= self.need:
             super()._finish(reply)
