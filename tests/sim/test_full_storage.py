@@ -279,3 +279,16 @@ def test_refused_blocking_pop_is_not_acknowledged_after_its_comparison() -> None
     simulation.run_for(1.0)
 
     assert [str(reply).split()[0] for reply in replies] == ["UNKNOWN"]
+
+
+def test_safe_quorum_counts_no_replica_that_has_the_write_only_in_memory() -> None:
+    simulation, replies = started(), list[bytes]()
+    table = simulation.nodes[A].engine.table
+    key = next(key for key in [b"k%d" % at for at in range(20)] if table.of_key(key).is_primary)
+    for name in (B, C):
+        simulation.nodes[name].engine.store.has_unstored = True
+
+    simulation.call(A, Level.DC_SAFE_QUORUM, [b"SET", key, b"v"], replies.append)
+    simulation.run_for(5.0)
+
+    assert [reply.split()[0] for reply in replies] == [b"-UNKNOWN"]

@@ -205,19 +205,21 @@ class VerifiedWrite(WriteReply):
     def _finish(self, reply: bytes) -> None:
         """Answer, if no other node was primary meanwhile: equal records could be those of the other one.
 
-        After a lapse of the lease, as in a long script, only the acknowledgements show that."""
+        After a lapse of the lease, as in a long script, only the acknowledgements show that. Those of this
+        datacenter are always awaited: a replica whose storage refuses a record has it in its digest, too."""
         batch, self.batch = self.batch, None
         assert batch is not None
         store = self.comparing.replica.store
+        need = self.route.others_needed if self._is_still_primary else self.need
         if store.has_unstored and store.failure is not None:  # a blocked client is still connected
             super()._finish(self.failure("the primary's storage refuses writes"))
-        elif self._is_still_primary or batch.acks + batch.outstanding < self.need:
+        elif batch.acks + batch.outstanding < need:
             super()._finish(self._if_still_primary(reply))
-        elif batch.acks >= self.need:
+        elif batch.acks >= need or reply is not self.reply:
             super()._finish(reply)
         else:
             self._end()
-            batch.waiting.append((self.need, self.waiter, reply))
+            batch.waiting.append((need, self.waiter, reply))
             self.comparing.deadlines.watch(batch, self.comparing.turn.mono_s)
 
 
