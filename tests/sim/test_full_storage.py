@@ -1,7 +1,6 @@
 """A node that cannot write is not primary while another replica can."""
 
 from collections.abc import Iterable
-from functools import partial
 from typing import Any
 
 import pytest
@@ -11,7 +10,6 @@ from trio_dynomite.commands.long_replies import LONG
 from trio_dynomite.data.record import ABSENT
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
-from trio_dynomite.storage.gate import Gate
 from trio_dynomite.testing.connection import LOST, Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -144,28 +142,6 @@ def test_disks_that_fill_and_heal_lose_no_acknowledged_write(seed: int) -> None:
     assert diverged(simulation) == []
 
 
-@pytest.mark.parametrize(("is_refused", "word"), [(False, b"+OK"), (True, b"-UNKNOWN")])
-@pytest.mark.parametrize("late_s", [0.0, 0.1])
-def test_flush_is_acknowledged_only_if_storage_accepts_it(
-    late_s: float, is_refused: bool, word: bytes
-) -> None:
-    simulation = Simulation(layout([1]), 1)
-    simulation.start()
-    store, replies = simulation.nodes[A].engine.store, list[bytes]()
-    simulation.call(A, Level.DC_ONE, [b"FLUSHALL"], replies.append)
-    if late_s:
-        store.gate = Gate(made=1)
-        simulation.run_for(late_s)
-    assert not replies
-
-    store.has_unstored = is_refused
-    if store.gate is not None:
-        simulation.nodes[A].turn(partial(store.gate.confirm, 1))
-    simulation.run_for(0.5)
-
-    assert [reply.split()[0] for reply in replies] == [word]
-
-
 def rack_of_two(*, has_servers: bool) -> tuple[Simulation, str, bytes, bytes]:
     """Also return the name of the second node, a key of its own, and a key of the first."""
     simulation = Simulation(layout([2]), 1)
@@ -192,19 +168,20 @@ def test_refused_write_is_not_acknowledged_behind_a_late_reply() -> None:
     assert replies == [LOST, LOST]
 
 
-@pytest.mark.parametrize("has_own_key", [True, False])
-def test_command_in_parts_is_unknown_if_storage_refuses_the_part_here(has_own_key: bool) -> None:
-    simulation = Simulation(layout([3]), 1)
-    simulation.start()
-    engine, replies = simulation.nodes[A].engine, list[bytes]()
-    keys = [b"k%d" % at for at in range(20)]
-    keys = [key for key in keys if has_own_key or not engine.table.of_key(key).is_primary]
+@pytest.mark.parametrize("command", ["MSET", "FLUSHALL"])
+def test_command_in_parts_is_not_acknowledged_if_storage_refuses_the_part_here(command: str) -> None:
+    simulation, name, own, foreign = rack_of_two(has_servers=True)
+    node, slow, replies = simulation.nodes[name], simulation.nodes[A].server, list[Any]()
+    assert node.server is not None
+    assert slow is not None
+    node.server.is_full = True
+    slow.pause(0.3)
 
-    simulation.call(A, Level.DC_ONE, [b"DEL", *keys], replies.append)
-    engine.store.has_unstored = True
-    simulation.run_for(0.5)
+    request = [b"MSET", own, b"v", foreign, b"v"] if command == "MSET" else [b"FLUSHALL"]
+    Connection.open(node, Level.DC_ONE).send([request], [replies.append])
+    simulation.run_for(5.0)
 
-    assert [reply.split()[0] for reply in replies] == [b"-UNKNOWN" if has_own_key else b":0"]
+    assert replies == [LOST]
 
 
 def test_flush_of_one_database_is_unknown_if_another_node_cannot_store_it() -> None:

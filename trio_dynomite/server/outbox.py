@@ -57,11 +57,12 @@ class Outbox:
     _queued_pushes: int = field(default=0, init=False)
     """Bytes of messages in the queue, until it is empty again."""
 
-    @property
-    def has_replies(self) -> bool:
-        """Whether replies may have been made, and not sent. A place may wait for the rest of its replies."""
+    def has_replies(self, *, is_blocked: bool) -> bool:
+        """Whether replies may have been made, and not sent. A place may wait for the rest of its replies.
+
+        `is_blocked`: it waits for elements. The place of a flush blocks, too, but that has written."""
         is_in_core = self.client is not None and self.client.has_work()
-        is_queued = any(not place.blocks and place.reading is None for place in self._queue)
+        is_queued = any(not (is_blocked and place.blocks) and place.reading is None for place in self._queue)
         return is_in_core or is_queued or self.pipe.unsent > 0
 
     def wait(self, reading: Route | None = None) -> Place:

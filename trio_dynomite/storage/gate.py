@@ -40,10 +40,6 @@ class Gate:
         """Whether any commit is not safe yet."""
         return self.made > self.safe
 
-    def when_open(self, act: Callable[[], None]) -> None:
-        """Call `act` when storage has answered all commits so far. The gate must be shut."""
-        self.held.append(_Call(self, self.made, act))
-
     def confirm(self, number: int) -> None:
         """Send what waited for the commits up to `number`: they are safe. Call it in a turn."""
         self.safe = max(self.safe, number)
@@ -56,21 +52,3 @@ class Gate:
         for channel in list(self.held):
             channel.refuse(number)
         self.on_refused()
-
-
-@define(eq=False)
-class _Call:
-    """A function that waits for a commit, like a channel's output."""
-
-    gate: Gate
-    number: int
-    act: Callable[[], None]
-
-    def release(self, safe: int) -> None:
-        if safe >= self.number:
-            self.act()
-        else:
-            self.gate.held.append(self)
-
-    def refuse(self, number: int) -> None:
-        """Do nothing: a refused commit is released, too."""

@@ -1,5 +1,6 @@
 """Groups of requests that another node sent: served whole, or not at all."""
 
+from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
@@ -15,10 +16,11 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 TERMS = (Level.DC_ONE, Level.DC_ONE, 2)
 
 
-@define
+@define(eq=False)
 class Answer:
     replies: list[bytes] = field(factory=list)
     lanes: None = None
+    acceptor: Any = field(factory=lambda: SimpleNamespace(writing=set()))
 
     def made(self, before: int) -> None:
         pass

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from trio_dynomite.turn import Turn
 
 _NO_LIST = error("ERR a node's storage cannot list the keys of one database: use FLUSHALL to delete all keys")
-UNSTORED = error("UNKNOWN storage has not accepted the flush yet; it may be kept")
+_UNSTORED = error("UNKNOWN storage has not accepted the flush yet; it may be kept")
 _LISTED_A_TURN = 1000
 
 Answer = Callable[[Any], None]
@@ -350,7 +350,7 @@ class Emptying:
                     break
         some = [self._found.popleft() for _ in range(min(len(self._found), _A_TURN))]
         if not some:  # in a later turn than the last deletes, so their refusal has not withheld it
-            self.answer(UNSTORED if self._deleted and store.has_unstored else OK)
+            self.answer(_UNSTORED if self._deleted and store.has_unstored else OK)
             return
         self._deleted += len(some)
         levels = (self.level, self.level)

@@ -124,7 +124,6 @@ class Walk:
     has_begun: bool = False
     """Whether one stretch is done."""
     _deadline_s: float = 0.0
-    _has_flushed_here: bool = False
 
     def start(self, waiter: Callable[[], Waiter]) -> bytes | None:
         """Start the walk. Return the reply if one turn and this node were enough, else None: it comes
@@ -138,18 +137,10 @@ class Walk:
     def _next(self) -> None:
         self.stretch = next(self.stretches, None)
         self.tried = []
-        gate = self.walker.surveyor.store.gate
-        if self.stretch is not None:
-            self._ask(self.stretch)
-        elif self._has_flushed_here and gate is not None and gate.is_shut:
-            gate.when_open(lambda: self.walker.groups.turn.soon(self._finish))
+        if self.stretch is None:
+            self._end(self.finish())
         else:
-            self._finish()
-
-    def _finish(self) -> None:
-        """Reply. Storage that refuses a flush withholds only the replies of that turn, and this is later."""
-        is_refused = self._has_flushed_here and self.walker.surveyor.store.has_unstored
-        self._end(survey.UNSTORED if is_refused else self.finish())
+            self._ask(self.stretch)
 
     def _ask(self, stretch: Stretch) -> None:
         if self.until_ms <= self.walker.groups.turn.steady_ms:
@@ -200,7 +191,6 @@ class Walk:
         return peers[0].link
 
     def _surveyed_here(self, value: Any) -> None:
-        self._has_flushed_here |= self.is_flush and value is not None
         # In the next turn, so that a long walk lets others work in between.
         self.walker.groups.turn.soon(lambda: self._surveyed(value))
 

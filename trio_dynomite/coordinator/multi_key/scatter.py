@@ -25,9 +25,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.storage.store import Store
-
-_UNSTORED = error("UNKNOWN storage has not accepted a part of the keys yet; they may be kept")
 
 
 @define(eq=False)
@@ -54,8 +51,6 @@ class Part(Request):
     def done(self, reply: bytes | None) -> None:
         """Take the reply."""
         self.reply = reply
-        if self.row.write and self.route is not None and self.route.is_primary:
-            self.whole.has_written_here = True
         self.whole.caller.note(self.reading, -1)
         self.whole.part_done()
 
@@ -66,12 +61,10 @@ class Scatter:
 
     row: Row
     caller: Caller
-    store: Store
     parts: list[Part] = field(factory=list)
     missing: int = 0
     waiter: Waiter | None = None
     """None while the parts are being sent."""
-    has_written_here: bool = False
 
     def part_done(self) -> None:
         """Count a reply, and answer after the last one."""
@@ -88,8 +81,6 @@ class Scatter:
             replies.append(nothing_done("the ring has changed meanwhile"))
         if (failure := failure_of(replies, may_change(self.row))) is not None:
             return failure
-        if self.has_written_here and self.store.has_unstored:  # a refusal has withheld only finished replies
-            return _UNSTORED
         if self.row.spread is Spread.SUM:
             return integer(sum([int(reply[1:-2]) for reply in replies]))
         if self.row.spread is Spread.SCATTER:
@@ -128,7 +119,7 @@ def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes
         return router.submit_to(next(iter(groups)), row, args, caller)
     if row.write and (reason := shortfall_of(groups, caller.write_level)) is not None:
         return nothing_done(reason)
-    scatter = Scatter(row, caller, router.keyspace.store, missing=len(groups))
+    scatter = Scatter(row, caller, missing=len(groups))
     for route, keys_at in groups.items():
         some = _part_args(row, args, keys_at)
         part = Part.of(caller, row, some, NOBODY, route=route, whole=scatter, keys_at=keys_at)
