@@ -9,6 +9,7 @@ from attrs import evolve
 
 from tests.sim.joining import a_node, nobody_yet, wait_serving
 from tests.sim.test_missing_data import ABSENT, VALUE, accept_loss, fill, values
+from tests.sim.test_pending_tokens import processes
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.model import Level, NodeState
@@ -359,6 +360,22 @@ def test_node_that_is_its_own_only_seed_says_so_once_there_are_others() -> None:
     assert [name for name in "ax" if "seeds_lack_others" in troubles(simulation, name)] == ["a"]
 
 
+@pytest.mark.usefixtures("all_slots")
+@pytest.mark.parametrize("seeds", [(), ("new",), ("new", "new-2"), ("new", "b")])
+def test_processes_of_one_machine_are_no_seeds_for_each_other(seeds: tuple[str, ...]) -> None:
+    simulation = nobody_yet()
+    names = [node.name for node in processes(simulation, *seeds)]
+    simulation.add(a_node("b", "rack-b"), seeds=["new"])
+    simulation.give_disks()
+    start(simulation, names, 10.0)
+    assert not any(["seeds_lack_others" in troubles(simulation, name) for name in names])
+
+    start(simulation, "b", 10.0)
+
+    warned = [name for name in simulation.nodes if "seeds_lack_others" in troubles(simulation, name)]
+    assert warned == ([] if "b" in seeds else names)
+
+
 def test_other_nodes_of_the_file_count_as_seeds() -> None:
     simulation = Simulation(layout([1, 1, 1]), 1)
     for node in simulation.settings.nodes:
@@ -368,7 +385,7 @@ def test_other_nodes_of_the_file_count_as_seeds() -> None:
     simulation.give_disks()
     start(simulation, simulation.nodes, 5.0)
 
-    assert simulation.nodes["d1r1n1"].engine.roster.members.seeds.has_only_itself
+    assert simulation.nodes["d1r1n1"].engine.roster.members.seeds.name_only({})
     assert not troubles(simulation, "d1r1n1")
 
 

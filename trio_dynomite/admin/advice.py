@@ -85,7 +85,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{name} is its own only seed",
             "If it loses its data and starts before the others, it begins a new cluster, and keys read as"
             " absent.",
-            "Add other nodes to its seeds. If they are in its cluster.toml, restart it then.",
+            "Add nodes of other machines to its seeds. If they are in its cluster.toml, restart it then.",
         ),
         "loss_accepted": Advice(
             WARNING,

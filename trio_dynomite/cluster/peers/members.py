@@ -393,8 +393,13 @@ class Members:
 
     @property
     def is_only_seed(self) -> bool:
-        """Whether neither its seeds nor its file name another node."""
-        return self.seeds.has_only_itself and len(self._suggested) == 1
+        """Whether there are other machines, but neither its seeds nor its file name one.
+
+        The processes of one machine lose their data together."""
+        siblings, peers = self.roster.settings.siblings, self.roster.peers
+        if self._suggested.keys() - {self.own.name, *siblings} or peers.keys() <= siblings:
+            return False
+        return self.seeds.name_only({name: address_of(peers[name].node) for name in peers.keys() & siblings})
 
     @property
     def unmet_seeds(self) -> list[Address]:

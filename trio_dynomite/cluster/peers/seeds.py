@@ -35,8 +35,8 @@ class Seeds:
     """Who has answered at each address. A member may announce another name for its host.
 
     That is stored, because a member that has left cannot show it again in the next run."""
-    has_only_itself: bool = False
-    """At the last check, the list of seeds named no other node."""
+    _listed_others: Collection[Address] | None = None
+    """The list of seeds at the last check, without this node; None if there was none."""
     are_all_away: bool = False
     """At that check, no seed was connected. If they return empty, they do not know the cluster."""
     all: Collection[Address] = ()
@@ -79,7 +79,7 @@ class Seeds:
         self.all = dict.fromkeys([*(listed or ()), *self.met])
         self.others = [one for one in self.all if one not in ours]
         found = [one for one in dict.fromkeys([*self.all, *away]) if one not in connected]
-        self.has_only_itself = listed is not None and ours.issuperset(listed)
+        self._listed_others = None if listed is None else set(listed) - ours
         is_any_up = any([one in connected or self.answered.get(one) in up for one in self.all])
         self.are_all_away = bool(self.all) and not is_any_up
         if listed is not None or self.met:
@@ -102,6 +102,12 @@ class Seeds:
     def name_no_other(self) -> bool:
         """Whether no seed can show this node its cluster, not even one of a list that is yet to be read."""
         return not (self.others or self.silent)
+
+    def name_only(self, peers: Mapping[str, Address]) -> bool:
+        """Whether there is a list, and it names no other nodes than this one and these."""
+        if self._listed_others is None:
+            return False
+        return all([one in peers.values() or self.answered.get(one) in peers for one in self._listed_others])
 
     def are_among(self, connected: Collection[str]) -> bool:
         """Like `are_connected`, but a seed may be one of these peers under another host name."""

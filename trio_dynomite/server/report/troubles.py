@@ -148,7 +148,7 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("members_unknown")
     elif roster.has_served and roster.identity.may_be_wiped and (unmet := roster.members.unmet_seeds):
         yield Trouble("seeds_unmet", reason=", ".join([joined(*address) for address in unmet]))
-    if roster.members.is_only_seed and roster.identity.is_durable and roster.peers:
+    if roster.members.is_only_seed and roster.identity.is_durable:
         yield Trouble("seeds_lack_others")
     if roster.gossip_view.is_name_taken:
         yield Trouble("name_taken")
