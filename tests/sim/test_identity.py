@@ -253,6 +253,21 @@ def test_new_cluster_with_other_names_stays_apart_at_two_former_addresses() -> N
     assert (members(simulation, "c"), members(simulation, "other x")) == ("abc", "xyz")
 
 
+@pytest.mark.parametrize("is_met", [False, True])
+def test_node_without_its_list_yet_joins_a_cluster_that_meets_it_but_none_with_a_stale_seed(is_met) -> None:
+    simulation = on_disks()
+    simulation.run_for(5.0)
+    simulation.add(a_node("x", "rack-x"), seeds=[]).is_list_empty = True
+    if is_met:
+        simulation.nodes["a"].engine.roster.members.seeds.meet(("x", 1))
+    else:
+        simulation.nodes["a"].seeds.append("x")
+
+    start(simulation, "x", 6.0)
+
+    assert members(simulation, "x") == ("abcx" if is_met else "x")
+
+
 def test_new_cluster_at_a_seeds_former_address_ends_no_node() -> None:
     simulation = on_disks()
     simulation.run_for(5.0)

@@ -95,7 +95,7 @@ class Claim:
     founders: frozenset[int] = frozenset()
     history: History | None = None
     expects: Expectation | None = None
-    """In a HELLO or a question for the members."""
+    """In a HELLO or a question for the members, except after CLUSTER MEET."""
 
     @classmethod
     def read(cls, identity: Any) -> Claim:

@@ -242,7 +242,7 @@ class Identity:
         members, own_name = self.roster.members, self.roster.node.name
         if (claim.founders and self.founders) or not (claim.founders or members.is_open):
             return ""
-        callee = None if claim.expects is None else claim.expects.name
+        callee = None if claim.expects is None else claim.expects.name  # CLUSTER MEET takes any node
         if callee and callee != own_name:
             return f"this is {own_name!r}, not {callee!r}, and it knows no {name!r} at your address"
         if claim.expects is not None and (namesake := find_namesake(claim.expects, self._running())):
@@ -252,8 +252,10 @@ class Identity:
         if peer is not None or name == own_name:
             return f"{_UNMET}, in which {name!r} is at another address"
         # Only the caller has an id. It may have a seed that has left, at this address.
-        is_meant = members.is_open and (bool(callee) or members.seeds.name_no_other)
-        if members.seeds.are_connected and (is_meant or callee is None):
+        seeds = members.seeds
+        is_lone = seeds.name_no_other and (callee is None or not seeds.are_unknown)
+        is_meant = members.is_open and (bool(callee) or is_lone)
+        if seeds.are_connected and (is_meant or callee is None):
             return ""
         if is_meant and members.admit_stranger():
             return ""

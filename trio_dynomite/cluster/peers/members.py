@@ -179,9 +179,11 @@ class Members:
         """Whether this node is alone and empty."""
         return len(self.known) == 1 and self.plans.plan is None and self._is_empty
 
-    def expected_at(self, address: Address) -> str:
-        """The member that a question to this address is meant for; "" if any node may answer it."""
-        peers = {} if address in self.seeds.met else self.roster.peers
+    def expected_at(self, address: Address) -> str | None:
+        """The member that a question to this address is meant for; "" for a seed, None after CLUSTER MEET."""
+        if address in self.seeds.met:
+            return None
+        peers = self.roster.peers
         answered = self.seeds.answered.get(address, "")  # a seed may announce another host name
         found = (name for name, peer in peers.items() if address_of(peer.node) == address)
         return next(found, answered if answered in peers else "")

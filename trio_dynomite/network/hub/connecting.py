@@ -32,6 +32,23 @@ async def connect(host: str, port: int) -> socket.socket:
     raise mistake or OSError(f"{host} has no address")
 
 
+async def other_machines(host: str) -> list[str]:
+    """The addresses of `host` that are not this machine's, in the families that have one of its own."""
+    found = await trio.socket.getaddrinfo(host, 0, type=trio.socket.SOCK_STREAM)
+    addresses = {(family, str(address[0])) for family, _, _, _, address in found}
+    own = {one for one in addresses if _is_own(*one)}
+    return sorted([address for family, address in addresses - own if family in dict(own)])
+
+
+def _is_own(family: socket.AddressFamily, address: str) -> bool:
+    try:
+        with socket.socket(family, socket.SOCK_DGRAM) as sock:
+            sock.bind((address, 0))
+    except OSError:
+        return False
+    return True
+
+
 def is_unknown_host(error: OSError) -> bool:
     """Whether an error means that the host does not exist. Other resolver errors may be temporary."""
     return isinstance(error, socket.gaierror) and error.errno in (socket.EAI_NONAME, socket.EAI_NODATA)

@@ -7,6 +7,7 @@ each other through a seed. Each error is logged once, and the task tries again w
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from math import inf
 
@@ -19,7 +20,7 @@ from trio_dynomite.cluster.peers.seeds import Address
 from trio_dynomite.logs import get_logger
 from trio_dynomite.membership.seeds import addresses, joined
 from trio_dynomite.network.calling import Caller, UnprovenError
-from trio_dynomite.network.hub.connecting import connect, is_unknown_host
+from trio_dynomite.network.hub.connecting import connect, is_unknown_host, other_machines
 from trio_dynomite.network.seeds.sources import Listed, NoSeedsError, SeedsError, Source
 
 EAGER_S, HURRIED_S, PATIENT_S = 0.5, 1.0, 5.0
@@ -46,6 +47,8 @@ class Asking:
     """Set when there is a new address to ask."""
     silent: set[Address | str] = field(factory=lambda: {SOURCE})
     """The seeds that did not answer the last time or yet, and SOURCE until the list is read."""
+    _behind: dict[Address, list[Address]] = field(factory=dict)
+    """For each seed that has led to this node, the other machines that its name stands for."""
     _read_s: float = -inf
     """When the list was last read."""
     _retry_s: float = 0.0
@@ -77,7 +80,9 @@ class Asking:
         """Read the list if it is time, and start the questions that are due."""
         if trio.current_time() - self._read_s >= self._period_s:
             await self._read()
-        to_ask, now_s = self._in_turn(lambda: self.members.to_ask(self.seeds)), trio.current_time()
+            await self._resolve_own_names()
+        listed = self.seeds and [one for seed in self.seeds for one in (seed, *self._behind.get(seed, ()))]
+        to_ask, now_s = self._in_turn(lambda: self.members.to_ask(listed)), trio.current_time()
         self.silent.intersection_update([SOURCE, *to_ask])
         self.silent.update([address for address in to_ask if address not in self._asked_s])
         self._asked_s = {address: self._asked_s.get(address, -inf) for address in to_ask}
@@ -100,7 +105,8 @@ class Asking:
         """The time between two readings of the list. Nodes that are away may return at new addresses."""
         if self._retry_s:
             return self._retry_s
-        is_calm = self.seeds and not (self.silent or any(map(self._logged.get, self._asked_s)))
+        is_any_away = self.silent or any(map(self._logged.get, self._asked_s))
+        is_calm = self.seeds and self.members.is_introduced and not is_any_away
         return self.source.period_s if is_calm else min(self.source.period_s, max(self._pause_s, HURRIED_S))
 
     async def _read(self) -> None:
@@ -119,6 +125,12 @@ class Asking:
             self._note(SOURCE, "")
             self.seeds = addresses(seeds)
         self._read_s = trio.current_time()
+
+    async def _resolve_own_names(self) -> None:
+        """Find the other nodes of a service's name. A call reaches only the first address that accepts."""
+        for host, port in self.members.seeds.ourselves.intersection(self.seeds or ()):
+            with trio.move_on_after(HURRIED_S), suppress(OSError):
+                self._behind[host, port] = [(one, port) for one in await other_machines(host)]
 
     def _note(self, who: Address | str, trouble: str, *, is_silent: bool = False) -> None:
         """Log a problem once, and its end. `is_silent` means that the address gave no answer at all, not

@@ -114,6 +114,25 @@ async def test_single_node_with_data_may_have_an_empty_list() -> None:
     assert members.asked == [[]]
 
 
+@pytest.mark.parametrize("is_ourselves", [False, True])
+async def test_name_that_leads_to_this_node_stands_for_its_other_machines(
+    is_ourselves, autojump_clock, monkeypatch
+) -> None:
+    async def resolve(host, port, **_):
+        four = [(socket.AF_INET, one) for one in ("127.0.0.1", "127.0.1.1", "192.0.2.7")]
+        return [(family, 0, 0, "", (one, port)) for family, one in [*four, (socket.AF_INET6, "2001:db8::7")]]
+
+    monkeypatch.setattr(trio.socket, "getaddrinfo", resolve)
+    monkeypatch.setattr(Calls, "call", hang)
+    task, _, members = asking([Seed("service", 1)])
+    members.seeds.ourselves.update([("service", 1)] * is_ourselves)
+
+    with trio.move_on_after(0.1):
+        await task.run()
+
+    assert members.asked == [[("service", 1), *[("192.0.2.7", 1)] * is_ourselves]]
+
+
 async def test_a_seed_that_does_not_listen_is_reported_once() -> None:
     port = await a_closed_port()
     task, _, _ = asking([Seed("127.0.0.1", port)])
