@@ -569,6 +569,19 @@ def test_data_without_members_is_no_quorum_until_another_node_is_met() -> None:
     assert_whole(simulation)
 
 
+def test_only_seed_with_data_of_the_first_release_sees_that_others_have_written_it() -> None:
+    simulation = on_disks(seeds="a")
+    fill(simulation, "a")
+    stop_around_writes(simulation)
+    store = simulation.nodes["a"].engine.store
+    store.members = store.identity = b""
+
+    start(simulation, "a", 5.0)
+
+    assert not simulation.nodes["a"].engine.roster.identity.founders
+    assert b"of an older version" in simulation.ask("a", Level.DC_QUORUM, b"GET", KEYS[0])
+
+
 @pytest.mark.parametrize("has_members", [True, False])
 def test_single_node_serves_quorums_after_a_restart(has_members: bool) -> None:
     simulation = on_disks(seeds="a", names="a")

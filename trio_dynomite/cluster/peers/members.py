@@ -34,6 +34,7 @@ from trio_dynomite.membership.stored import decode_members, encode_members
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged, Share
 from trio_dynomite.protocol.frames import PROTOCOL, Ability
+from trio_dynomite.storage.authors import has_other_authors
 from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
@@ -86,6 +87,8 @@ class Members:
     _has_begun: bool = False
     _lacks_members: bool = False
     """The data is of an older version, which did not store the members."""
+    _had_others: bool = False
+    """Such data shows that there were other members."""
     _recalled: list[str] | None = None
     """The members that its own data names, unless that may be outdated. `init` writes an empty list."""
     _has_answer: bool = False
@@ -266,6 +269,9 @@ class Members:
         store = self.roster.store
         has_run = store.is_restored or (store.capabilities.can_list and bool(self.roster.identity.founders))
         self._lacks_members = self.is_open and has_run and not store.members
+        self._had_others = self._lacks_members and (
+            bool(self.roster.identity.founders) or has_other_authors(store, self.roster.node.id)
+        )
         if self.is_open and store.members:
             owner, stored, plan = decode_members(store.members, self.roster.settings.cluster)
             if had_no_seeds and self.roster.settings.accepts_loss:
@@ -358,7 +364,7 @@ class Members:
         """Whether this node knows only itself, although its seeds or its data suggest other nodes."""
         if not self.is_open or len(self.known) > 1:
             return False
-        return not self.seeds.are_connected or (self._lacks_members and bool(self.roster.identity.founders))
+        return not self.seeds.are_connected or self._had_others
 
     @property
     def _lacks_list(self) -> bool:

@@ -1,0 +1,26 @@
+"""Tell from its records whether a store was part of a cluster. The first release stored no other sign."""
+
+from itertools import islice
+
+from trio_dynomite.data.record import STAMP
+from trio_dynomite.data.stamp import MAJORITY, NODE_MASK
+from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.store import Store
+
+_SAMPLES = 64
+_OWN = range(128)
+"""A node's stamps can have the next few numbers after its id, too."""
+
+
+def has_other_authors(store: Store, node: int) -> bool:
+    """Whether a sample of the records has one that the node with this id has not written."""
+    if store.capabilities.is_remote:  # its records cannot be read within a turn
+        return False
+    filled = store.filled(range(SLOTS))
+    for slot in filled[:: len(filled) // _SAMPLES + 1]:
+        with store.beside_damage():
+            for _, record in islice(store.records[slot].items(), 1):
+                author = record[STAMP] & NODE_MASK
+                if 0 < author < MAJORITY and author - node not in _OWN:
+                    return True
+    return False
