@@ -35,14 +35,14 @@ class Seeds:
     """Who has answered at each address. A member may announce another name for its host.
 
     That is stored, because a member that has left cannot show it again in the next run."""
-    _listed_others: Collection[Address] | None = None
-    """The list of seeds at the last check, without this node; None if there was none."""
     are_all_away: bool = False
-    """At that check, no seed was connected. If they return empty, they do not know the cluster."""
+    """At the last check, no seed was connected. If they return empty, they do not know the cluster."""
     all: Collection[Address] = ()
     """The seeds at that check."""
     others: Collection[Address] = ()
     """The same without this node."""
+    _listed_others: Collection[Address] | None = None
+    """The same without those from CLUSTER MEET; None if there was no list."""
     _unconnected: Collection[Address] | None = None
     """The result of that check; None while the seeds are unknown."""
 
