@@ -269,3 +269,51 @@ def test_safe_quorum_counts_no_replica_that_has_the_write_only_in_memory() -> No
     simulation.run_for(5.0)
 
     assert [reply.split()[0] for reply in replies] == [b"-UNKNOWN"]
+
+
+@pytest.mark.parametrize("full", [A, B, C])
+def test_full_replica_is_not_compared_while_another_can_take_a_repair(full: str) -> None:
+    simulation = started()
+    become(simulation, "failing", [full])
+    for name in set(NAMES) - {full}:
+        for route in simulation.nodes[name].engine.table.routes:
+            assert full not in [peer.name for peer in route.compared(Level.DC_QUORUM)]
+
+
+def test_flush_in_each_datacenter_does_not_wait_for_a_full_replica() -> None:
+    simulation = started()
+    become(simulation, "failing", [B])
+    assert simulation.ask(A, Level.DC_EACH_SAFE_QUORUM, b"FLUSHALL") == b"+OK\r\n"
+
+
+@pytest.mark.parametrize("full", [B, "d2r1n1"])
+@pytest.mark.parametrize("is_joint", [False, True])
+def test_each_datacenter_must_have_stored_the_write(full: str, is_joint: bool) -> None:
+    simulation, replies = Simulation(layout([1, 1], [1]), 1), list[bytes]()
+    simulation.start()
+    table = simulation.nodes[A].engine.table
+    keys = {table.of_key(key).is_primary: key for key in [b"k%d" % at for at in range(20)]}
+    request = [b"MSETNX", keys[True], b"v", keys[False], b"v"] if is_joint else [b"SET", keys[True], b"v"]
+    simulation.nodes[full].engine.store.has_unstored = True
+
+    simulation.call(A, Level.DC_EACH_SAFE_QUORUM, request, replies.append)
+    simulation.run_for(10.0)
+
+    assert [reply[:1] for reply in replies] == [b"-"]
+
+
+def test_refused_read_of_a_group_is_not_acknowledged_with_its_other_streams() -> None:
+    simulation, name, own, foreign = rack_of_two(has_servers=True)
+    node, replies = simulation.nodes[name], list[Any]()
+    for key in (own, foreign):
+        simulation.ask(name, Level.DC_ONE, b"XADD", key, b"*", b"f", b"v")
+        simulation.ask(name, Level.DC_ONE, b"XGROUP", b"CREATE", key, b"g", b"0")
+    simulation.run_for(0.1)
+    assert node.server is not None
+    node.server.is_full = True
+
+    request = [b"XREADGROUP", b"GROUP", b"g", b"c", b"STREAMS", own, foreign, b">", b">"]
+    Connection.open(node, Level.DC_ONE).send([request], [replies.append])
+    simulation.run_for(5.0)
+
+    assert replies == [LOST]

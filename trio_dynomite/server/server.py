@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Mapping
+from collections.abc import Callable, Mapping
 from heapq import heappop, heappush
 from math import ceil, inf
 from typing import TYPE_CHECKING
@@ -289,9 +289,8 @@ class Server:
 
     def withhold(self) -> None:
         """Close the connections that have replies to send, now or later: writes could not be stored."""
-        blocked: Container[object] = self.engine.blocking.blocked
         for session in list(self.clients.values()):
-            if session.has_replies(is_blocked=session in blocked):
+            if session.has_replies(is_blocked=self.engine.blocking.only_waits(session)):
                 session.pipe.close("a write could not be stored")
 
     def forget(self, session: Session) -> None:

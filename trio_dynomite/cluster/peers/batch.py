@@ -38,6 +38,8 @@ class Batch:
     held_since_s: float | None = None
     """When it was first held back until replicas acknowledge an earlier batch."""
     acks: int = 0
+    acked_in: tuple[str, ...] = ()
+    """The datacenter of each acknowledgement."""
     outstanding: int = 0
     """Replicas that have not acknowledged yet."""
     on_done: Callable[[bool], None] | None = None
@@ -61,8 +63,9 @@ class Batch:
         """Whether all its effects belong to quorum writes."""
         return self.guarded == [0, len(self.effects)]
 
-    def acked(self) -> None:
+    def acked(self, datacenter: str = "") -> None:
         """Count an acknowledgement."""
+        self.acked_in += (datacenter,)
         self.acks += 1
         self.outstanding -= 1
         if self.waiting:

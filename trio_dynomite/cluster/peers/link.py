@@ -432,7 +432,7 @@ class Link:
                 self.roster.disagree(self.peer)
                 batch.lost()
             else:
-                batch.acked()
+                batch.acked(self.peer.node.datacenter)
 
     def give_up_waiting(self) -> None:
         """Report an unknown outcome to all requests that wait for this peer's acknowledgement."""

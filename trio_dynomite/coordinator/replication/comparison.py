@@ -145,7 +145,7 @@ class Comparison:
         No replica is asked twice, and the first answers count: on a slow network, all are late."""
         spares = [peer for peer in self._spares() if peer.node.datacenter == lost.node.datacenter]
         if spares:
-            spare = min(spares, key=lambda peer: peer in self.unanswered)
+            spare = min(spares, key=lambda peer: (peer in self.unanswered, not peer.acknowledges))
             self.compared[self.compared.index(lost)] = spare
             if spare not in self.unanswered:
                 self._ask(spare)

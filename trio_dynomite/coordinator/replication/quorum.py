@@ -6,6 +6,7 @@ These are quorum reads, writes that changed nothing, and writes at `DC_SAFE_QUOR
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -16,8 +17,8 @@ from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.row import Gather, Row
 from trio_dynomite.coordinator.forwarding.group import Group
 from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison
-from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, TRY_READING
-from trio_dynomite.coordinator.requests.request import Request, over_limit
+from trio_dynomite.coordinator.requests.internal_commands import COMPARE, INTERNAL, TRY_READING
+from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error, is_error
 
@@ -72,6 +73,15 @@ class QuorumRead(Comparison):
     def _is_hard_to_repair(self) -> bool:
         """After each repair, it might find other keys."""
         return self.has_found_keys or super()._is_hard_to_repair()
+
+    def _agreed(self) -> None:
+        """If a transaction waits for this, the replicas must also have stored what they have. They
+        acknowledge an empty frame only then."""
+        is_for_write = self.row is COMPARE and self.level is Level.DC_EACH_SAFE_QUORUM
+        if is_for_write and not self.is_outdated:
+            self._send_settled([])
+        else:
+            super()._agreed()
 
     def _sent_back(self, complete: bool) -> None:
         if complete and self.has_new_keys:
@@ -205,22 +215,33 @@ class VerifiedWrite(WriteReply):
     def _finish(self, reply: bytes) -> None:
         """Answer, if no other node was primary meanwhile: equal records could be those of the other one.
 
-        After a lapse of the lease, as in a long script, only the acknowledgements show that. Those of this
-        datacenter are always awaited: a replica whose storage refuses a record has it in its digest, too."""
+        After a lapse of the lease, as in a long script, only the acknowledgements show that. Those of the
+        quorums are always awaited: a replica whose storage refuses a record has it in its digest, too."""
         batch, self.batch = self.batch, None
         assert batch is not None
         store = self.comparing.replica.store
-        need = self.route.others_needed if self._is_still_primary else self.need
         if store.has_unstored and store.failure is not None:  # a blocked client is still connected
             super()._finish(self.failure("the primary's storage refuses writes"))
-        elif batch.acks + batch.outstanding < need:
-            super()._finish(self._if_still_primary(reply))
-        elif batch.acks >= need or reply is not self.reply:
+        elif reply is not self.reply:
             super()._finish(reply)
         else:
             self._end()
-            batch.waiting.append((need, self.waiter, reply))
-            self.comparing.deadlines.watch(batch, self.comparing.turn.mono_s)
+            self._await(batch, 0 if self._is_still_primary else self.need, reply, b"")
+            if batch.waiting:
+                self.comparing.deadlines.watch(batch, self.comparing.turn.mono_s)
+
+    def _await(self, batch: Batch, need: int, reply: bytes, failure: bytes) -> None:
+        """Answer when there are `need` acknowledgements, and each datacenter has as many as were compared."""
+        wanted = [peer.node.datacenter for peer in self.compared]
+        has_quorums = all([batch.acked_in.count(one) >= wanted.count(one) for one in wanted])
+        if failure or (has_quorums and batch.acks >= need):
+            self.waiter.done(failure or reply)
+        elif batch.outstanding and batch.acks + batch.outstanding >= max(need, len(wanted)):
+            batch.waiting.append((batch.acks + 1, ReplyTo(partial(self._await, batch, need, reply)), b""))
+        elif all([peer.is_open and peer.acknowledges for peer in self.compared]):  # they got it another way
+            self.waiter.done(self._if_still_primary(reply))
+        else:
+            self.waiter.done(self.failure(f"{self.level.name}: a replica has not confirmed the write"))
 
 
 def _waiter(caller: Caller, announcer: Announcer | None) -> Waiter:

@@ -365,7 +365,9 @@ class Route:
         return needed(level, self.racks, self.local)[self.local] - 1
 
     def compared(self, level: Level) -> list[Peer]:
-        """Return the peers that a read at `level` compares with; fewer if not enough are up."""
+        """Return the peers that a read at `level` compares with; fewer if not enough are up.
+
+        Those that cannot write come last: they acknowledge no repair."""
         chosen: list[Peer] = []
         for datacenter, count in needed(level, self.racks, self.local).items():
             if datacenter == self.local:
@@ -374,7 +376,7 @@ class Route:
                 peers = self.remote.get(datacenter, [])
             known = [peer for peer in peers if self.knows(peer)]
             if len(known) > count:
-                known.sort(key=lambda peer: peer.link is not None and peer.link.is_late)
+                known.sort(key=lambda peer: (bool(peer.link and peer.link.is_late), not peer.acknowledges))
             chosen += known[:count]
         return chosen
 
@@ -387,7 +389,7 @@ class Route:
     def flush_acks(self, level: Level) -> int:
         """Return how many acknowledgements a flush waits for, at a level that can be reached."""
         if level == Level.DC_EACH_SAFE_QUORUM:
-            return sum(peer.is_open for peer in self.everywhere())
+            return sum(peer.is_open and peer.acknowledges for peer in self.everywhere())
         return needed(level, self.racks, self.local)[self.local] - 1
 
     def readers(self) -> list[Peer]:
