@@ -7,7 +7,9 @@ import pytest
 
 from tests.sim.joining import Writer, diverged
 from trio_dynomite.commands.long_replies import LONG
-from trio_dynomite.data.record import ABSENT
+from trio_dynomite.coordinator.loans.journal import Journal
+from trio_dynomite.data.databases import journal_of
+from trio_dynomite.data.record import ABSENT, VALUE
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.connection import LOST, Connection
@@ -317,3 +319,40 @@ def test_refused_read_of_a_group_is_not_acknowledged_with_its_other_streams() ->
     simulation.run_for(5.0)
 
     assert replies == [LOST]
+
+
+@pytest.mark.parametrize("has_servers", [False, True])
+def test_no_part_of_a_transaction_leaves_while_its_only_journal_is_not_stored(
+    has_servers: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    simulation, _, *keys = rack_of_two(has_servers=has_servers)
+    journal = journal_of("d1")
+    borrower, lender = sorted(
+        simulation.nodes.values(), key=lambda node: not node.engine.table.of_key(journal).is_primary
+    )
+    store, commit = borrower.engine.store, Journal.commit
+    end_turn, is_written = type(store).commit, list[bool]()
+
+    def writing(*args: Any) -> None:
+        commit(*args)
+        is_written.append(True)
+        if borrower.server is not None:
+            borrower.server.is_full = True
+
+    def refusing(self: Any) -> None:
+        end_turn(self)
+        if self is store and is_written and not (has_servers or store.has_unstored):
+            store.failure, store.has_unstored = "No space left on device", True
+            store.on_refused()
+
+    monkeypatch.setattr(Journal, "commit", writing)
+    monkeypatch.setattr(type(store), "commit", refusing)
+    Connection.open(borrower, Level.DC_ONE).send(
+        [[b"MSETNX", keys[0], b"v", keys[1], b"v"]], [lambda _: None]
+    )
+    simulation.run_for(5.0)
+
+    assert store.has_unstored
+    there = lender.engine.store
+    (key,) = [key for key in keys if lender.engine.table.of_key(key).is_primary]
+    assert there.records[there.slot_of(key)].get(key, ABSENT)[VALUE] is None

@@ -203,14 +203,23 @@ class Ledger:
             self._commits -= 1
             if failure:
                 self._has_failed = True
-            elif not self._has_failed:
+            elif new and self._is_only_copy:  # only the end of the turn shows whether storage takes it
+                self.post.roster.turn.soon(partial(self._committed, new))
+            else:
                 self._committed(new)
             then(failure)
 
         self._commits += 1
         self.journal.commit(new, self._count, needed, written)
 
+    @property
+    def _is_only_copy(self) -> bool:
+        """Whether the journal has no other replica."""
+        return not self.journal.route.others_needed
+
     def _committed(self, effects: list[Effect]) -> None:
+        if self._has_failed:
+            return
         for _, effect in effects:
             loan = self.loans[key := effect[2]]
             loan.committed += 1
@@ -334,7 +343,11 @@ class Ledger:
 
         for key in call.keys:
             self.loans[key].is_busy = True
-        self.post.call(route, call, answered)
+        roster = self.post.roster
+        if isinstance(call, Apply) and roster.store.has_unstored and self._is_only_copy:
+            roster.turn.soon(partial(answered, None))  # after a crash, nothing would complete this part
+        else:
+            self.post.call(route, call, answered)
 
     def _borrow(self, route: Route, keys: list[bytes], number: int) -> None:
         def lent(answer: Lent) -> None:
