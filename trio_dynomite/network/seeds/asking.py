@@ -48,7 +48,7 @@ class Asking:
     silent: set[Address | str] = field(factory=lambda: {SOURCE})
     """The seeds that did not answer the last time or yet, and SOURCE until the list is read."""
     _behind: dict[Address, list[Address]] = field(factory=dict)
-    """For each seed that has led to this node, the other machines that its name stands for."""
+    """For each seed that was reached, the other machines that its name stands for, if also for this one."""
     _read_s: float = -inf
     """When the list was last read."""
     _retry_s: float = 0.0
@@ -80,17 +80,24 @@ class Asking:
         """Read the list if it is time, and start the questions that are due."""
         if trio.current_time() - self._read_s >= self._period_s:
             await self._read()
-            await self._resolve_own_names()
-        listed = self.seeds and [one for seed in self.seeds for one in (seed, *self._behind.get(seed, ()))]
-        to_ask, now_s = self._in_turn(lambda: self.members.to_ask(listed)), trio.current_time()
-        self.silent.intersection_update([SOURCE, *to_ask])
-        self.silent.update([address for address in to_ask if address not in self._asked_s])
-        self._asked_s = {address: self._asked_s.get(address, -inf) for address in to_ask}
+            for seed in self.seeds or ():
+                if seed in self.members.seeds.ourselves or self._behind.get(seed):
+                    await self._resolve(seed)
+        to_ask, now_s = self._check(), trio.current_time()
         for address in to_ask:
             if address not in self._open and now_s - self._asked_s[address] >= self._pause_s:
                 self._asked_s[address] = now_s
                 self._open.add(address)
                 questions.start_soon(self._ask, address)
+
+    def _check(self) -> list[Address]:
+        """Tell the members the seeds, and return the addresses to ask."""
+        listed = self.seeds and [one for seed in self.seeds for one in (seed, *self._behind.get(seed, ()))]
+        to_ask = self._in_turn(lambda: self.members.to_ask(listed))
+        self.silent.intersection_update([SOURCE, *to_ask])
+        self.silent.update([address for address in to_ask if address not in self._asked_s])
+        self._asked_s = {address: self._asked_s.get(address, -inf) for address in to_ask}
+        return to_ask
 
     @property
     def _pause_s(self) -> float:
@@ -126,11 +133,18 @@ class Asking:
             self.seeds = addresses(seeds)
         self._read_s = trio.current_time()
 
-    async def _resolve_own_names(self) -> None:
+    async def _resolve(self, seed: Address) -> None:
         """Find the other nodes of a service's name. A call reaches only the first address that accepts."""
-        for host, port in self.members.seeds.ourselves.intersection(self.seeds or ()):
-            with trio.move_on_after(HURRIED_S), suppress(OSError):
-                self._behind[host, port] = [(one, port) for one in await other_machines(host)]
+        host, port = seed
+        with trio.move_on_after(HURRIED_S if seed in self._behind else ANSWER_S), suppress(OSError):
+            self._behind[seed] = [(one, port) for one in await other_machines(host)]
+
+    async def _look_behind(self, address: Address) -> None:
+        """Add the other machines of a seed's name, before its answer can count as that of all seeds."""
+        if address in (self.seeds or ()) and address not in self._behind:
+            await self._resolve(address)
+            if self._behind.get(address):
+                self._check()
 
     def _note(self, who: Address | str, trouble: str, *, is_silent: bool = False) -> None:
         """Log a problem once, and its end. `is_silent` means that the address gave no answer at all, not
@@ -157,6 +171,7 @@ class Asking:
     async def _question(self, address: Address) -> None:
         try:
             line = await self.caller.call(partial(connect, *address))
+            await self._look_behind(address)
         except trio.TooSlowError:
             self._note(address, "connecting timed out", is_silent=True)
             return

@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 from collections.abc import Awaitable, Callable
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 import trio
@@ -44,6 +45,7 @@ class Everybody:
     seeds: Seeds = field(factory=Seeds)
     is_introduced: bool = False
     needs_no_seeds: bool = False
+    roster: Any = None
     engine: Any = None
 
     def to_ask(self, seeds: list[tuple[str, int]]) -> list[tuple[str, int]]:
@@ -131,6 +133,24 @@ async def test_name_that_leads_to_this_node_stands_for_its_other_machines(
         await task.run()
 
     assert members.asked == [[("service", 1), *[("192.0.2.7", 1)] * is_ourselves]]
+
+
+@pytest.mark.parametrize("first", ["127.0.0.1", "192.0.2.6"])
+async def test_machines_of_a_name_are_seeds_before_it_answers(first, autojump_clock, monkeypatch) -> None:
+    async def resolve(host, port, **_):
+        return [(socket.AF_INET, 0, 0, "", (one, port)) for one in (first, "192.0.2.7")]
+
+    async def reach(*_):
+        return Mock()
+
+    monkeypatch.setattr(trio.socket, "getaddrinfo", resolve)
+    monkeypatch.setattr(Calls, "call", reach)
+    monkeypatch.setattr("trio_dynomite.network.seeds.asking.Question", Mock())
+    task, _, members = asking([Seed("service", 1)])
+
+    await a_round(task)
+
+    assert members.asked[-1] == [("service", 1), *[("192.0.2.7", 1)] * (first == "127.0.0.1")]
 
 
 async def test_a_seed_that_does_not_listen_is_reported_once() -> None:
