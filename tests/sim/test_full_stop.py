@@ -664,6 +664,18 @@ def test_copy_under_another_cluster_name_knows_no_members() -> None:
     assert simulation.ask("b", Level.DC_QUORUM, b"GET", KEYS[0]) == PAID
 
 
+@pytest.mark.parametrize("is_divided", [False, True])
+@pytest.mark.parametrize("is_renamed", [False, True])
+def test_copy_under_another_name_is_refused_if_a_plan_divides_a_rack(is_renamed, is_divided) -> None:
+    simulation = two_in_a_plan()
+    if not is_divided:
+        remove(simulation, "x")
+    roster = simulation.nodes["a"].engine.roster
+    roster.settings.cluster += "-copy" * is_renamed
+
+    assert bool(roster.members.why_no_copy()) == (is_renamed and is_divided)
+
+
 def test_renamed_node_replaces_its_former_name() -> None:
     simulation = on_disks(seeds="a", names="a")
     assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"k", b"paid") == OK

@@ -27,6 +27,12 @@ def encode_members(cluster: str, node: str, members: Iterable[Member], plan: byt
     return msgspec.msgpack.encode(_Stored(cluster, node, packed, plan))
 
 
+def plan_of_other_cluster(data: bytes, cluster: str) -> bytes:
+    """Return what a node knew of the plan, if its data was copied to begin a cluster with another name."""
+    stored = _decoder.decode(data)
+    return b"" if stored.cluster == cluster else stored.plan
+
+
 def decode_members(data: bytes, cluster: str) -> tuple[str, list[Member], bytes]:
     """Return the node that stored the members, the members, and what it knew of the plan.
 

@@ -30,7 +30,7 @@ from trio_dynomite.cluster.peers.seeds import Address, Seeds, address_of
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
 from trio_dynomite.membership.ring import as_owner, is_on_ring, is_token_taken, overruled, why_not_beside
-from trio_dynomite.membership.stored import decode_members, encode_members
+from trio_dynomite.membership.stored import decode_members, encode_members, plan_of_other_cluster
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged, Share
 from trio_dynomite.protocol.frames import PROTOCOL, Ability
@@ -299,6 +299,19 @@ class Members:
         names = {one.name for one in stored}
         has_new = owner == self.own.name and not names.issuperset(self.known)
         return sorted(names - self.known.keys()) if has_new else []
+
+    def why_no_copy(self) -> str:
+        """Why the data of a cluster with another name cannot be used; "" if it can. Ask before `begin`."""
+        data, settings, former = self.roster.store.members, self.roster.settings, KnownPlan(self.own.name)
+        if data and not settings.accepts_loss:
+            former.recall(plan_of_other_cluster(data, settings.cluster), is_own=False)
+        racks = [share.place for share in (former.plan.shares if former.plan else ()) if share.tokens]
+        if len(set(racks)) == len(racks):
+            return ""
+        return (
+            "the data is of a cluster with another name, and only its plan says which keys each node has:"
+            " keep that name, or start empty and import its backups"
+        )
 
     def _recall(self, owner: str, stored: list[Member], plan: bytes) -> None:
         self.plans.recall(plan, is_own=owner == self.own.name)
