@@ -144,12 +144,15 @@ def test_disks_that_fill_and_heal_lose_no_acknowledged_write(seed: int) -> None:
     assert diverged(simulation) == []
 
 
-def rack_of_two(*, has_servers: bool) -> tuple[Simulation, str, bytes, bytes]:
-    """Also return the name of the second node, a key of its own, and a key of the first."""
-    simulation = Simulation(layout([2]), 1)
+def rack_of_two(*, has_servers: bool, racks: int = 1) -> tuple[Simulation, str, bytes, bytes]:
+    """Also return the second node's name, a key of its own, and a key of the first. Other racks are down."""
+    simulation = Simulation(layout([2] * racks), 1)
     if has_servers:
         simulation.give_servers()
     simulation.start()
+    for name in list(simulation.nodes)[2:]:
+        simulation.crash(name)
+        simulation.run_for(2.5)
     other = next(name for name in simulation.nodes if name != A)
     table = simulation.nodes[other].engine.table
     keys = {table.of_key(key).is_primary: key for key in [b"k%d" % at for at in range(20)]}
@@ -321,14 +324,16 @@ def test_refused_read_of_a_group_is_not_acknowledged_with_its_other_streams() ->
     assert replies == [LOST]
 
 
+@pytest.mark.parametrize("racks", [1, 2])
 @pytest.mark.parametrize("has_servers", [False, True])
 def test_no_part_of_a_transaction_leaves_while_its_only_journal_is_not_stored(
-    has_servers: bool, monkeypatch: pytest.MonkeyPatch
+    has_servers: bool, racks: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    simulation, _, *keys = rack_of_two(has_servers=has_servers)
+    simulation, other, *keys = rack_of_two(has_servers=has_servers, racks=racks)
     journal = journal_of("d1")
     borrower, lender = sorted(
-        simulation.nodes.values(), key=lambda node: not node.engine.table.of_key(journal).is_primary
+        [simulation.nodes[A], simulation.nodes[other]],
+        key=lambda node: not node.engine.table.of_key(journal).is_primary,
     )
     store, commit = borrower.engine.store, Journal.commit
     end_turn, is_written = type(store).commit, list[bool]()

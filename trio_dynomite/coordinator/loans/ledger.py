@@ -14,9 +14,10 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.coordinator.loans.messages import WINDOW, Effect, Outcome, bodies_of
+from trio_dynomite.coordinator.loans.messages import WINDOW, Effect, Outcome, bodies_of, level_on
 from trio_dynomite.coordinator.loans.term import Term
 from trio_dynomite.data.stamp import STAMP_BYTES, pack, unpack
+from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Applied, Apply, Borrow, GiveBack, Lent
 from trio_dynomite.protocol.replies import error
 
@@ -214,8 +215,9 @@ class Ledger:
 
     @property
     def _is_only_copy(self) -> bool:
-        """Whether the journal has no other replica."""
-        return not self.journal.route.others_needed
+        """Whether a commit waits for no other replica: there is one rack, or one of two goes on alone."""
+        route = self.journal.route
+        return not route.others_needed or level_on(route) is Level.DC_ONE
 
     def _committed(self, effects: list[Effect]) -> None:
         if self._has_failed:
