@@ -343,6 +343,7 @@ def test_no_part_of_a_transaction_leaves_while_its_only_journal_is_not_stored(
         is_written.append(True)
         if borrower.server is not None:
             borrower.server.is_full = True
+            borrower.server.pause(0.3)  # so that the refusal comes after the next wave
 
     def refusing(self: Any) -> None:
         end_turn(self)

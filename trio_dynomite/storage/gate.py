@@ -52,3 +52,22 @@ class Gate:
         for channel in list(self.held):
             channel.refuse(number)
         self.on_refused()
+
+
+@define(eq=False)
+class AfterCommit:
+    """Calls `then` when storage has confirmed or refused the commits up to `number`."""
+
+    gate: Gate
+    number: int
+    then: Callable[[], None]
+
+    def release(self, safe: int) -> None:
+        """Call it, or wait on."""
+        if safe >= self.number:
+            self.then()
+        else:
+            self.gate.held.append(self)
+
+    def refuse(self, number: int) -> None:
+        """Do nothing: the gate opens after a refusal, too."""

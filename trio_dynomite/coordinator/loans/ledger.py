@@ -20,6 +20,7 @@ from trio_dynomite.data.stamp import STAMP_BYTES, pack, unpack
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Applied, Apply, Borrow, GiveBack, Lent
 from trio_dynomite.protocol.replies import error
+from trio_dynomite.storage.gate import AfterCommit
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.broadcast import Reply
@@ -204,8 +205,8 @@ class Ledger:
             self._commits -= 1
             if failure:
                 self._has_failed = True
-            elif new and self._is_only_copy:  # only the end of the turn shows whether storage takes it
-                self.post.roster.turn.soon(partial(self._committed, new))
+            elif new and self._is_only_copy:
+                self._when_tried(partial(self._committed, new))
             else:
                 self._committed(new)
             then(failure)
@@ -218,6 +219,16 @@ class Ledger:
         """Whether a commit waits for no other replica: there is one rack, or one of two goes on alone."""
         route = self.journal.route
         return not route.others_needed or level_on(route) is Level.DC_ONE
+
+    def _when_tried(self, then: Callable[[], None]) -> None:
+        """Call `then` when `has_unstored` shows whether storage has taken the writes so far.
+
+        The gate holds only replies, and no calls."""
+        soon, gate = self.post.roster.turn.soon, self.post.roster.store.gate
+        if gate is None:
+            soon(then)
+        else:
+            soon(lambda: AfterCommit(gate, gate.made, then).release(gate.safe))
 
     def _committed(self, effects: list[Effect]) -> None:
         if self._has_failed:
