@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from tests.sim.joining import Writer, diverged
+from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.commands.long_replies import LONG
 from trio_dynomite.coordinator.loans.journal import Journal
 from trio_dynomite.data.databases import journal_of
@@ -362,3 +363,44 @@ def test_no_part_of_a_transaction_leaves_while_its_only_journal_is_not_stored(
     there = lender.engine.store
     (key,) = [key for key in keys if lender.engine.table.of_key(key).is_primary]
     assert there.records[there.slot_of(key)].get(key, ABSENT)[VALUE] is None
+
+
+def test_only_journal_keeps_the_part_that_its_own_server_refuses(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A server that is nearly full refuses a large write, and takes the next small one."""
+    simulation, other, *keys = rack_of_two(has_servers=True)
+    is_first = simulation.nodes[A].engine.table.of_key(journal_of("d1")).is_primary
+    name, (own, foreign) = (A, keys[::-1]) if is_first else (other, keys)
+    server, replies = simulation.nodes[name].server, list[bytes]()
+    assert server is not None
+    put, apply = type(server)._put, Replica.merge_effects
+
+    def putting(self: Any, key: bytes, *more: Any) -> list[Any]:
+        self.is_full = key == own
+        reply, self.is_full = put(self, key, *more), False
+        return reply
+
+    def write(tag: bytes) -> None:
+        request = [b"MSETNX", b"{%b}%b" % (own, tag), b"v", b"{%b}%b" % (foreign, tag), b"v"]
+        simulation.call(name, Level.DC_ONE, request, lambda _: None)
+
+    def applying(self: Any, *args: Any) -> Any:
+        if self.node.name == name and own in list(args[1]):
+            server.pause(0.05)
+            simulation.timeline.after(0.02, lambda: write(b"x"))
+        return apply(self, *args)
+
+    simulation.call(name, Level.DC_ONE, [b"SET", b"{%b}x" % own, b"v"], lambda _: None)
+    simulation.run_for(0.1)
+    monkeypatch.setattr(type(server), "_put", putting)
+    monkeypatch.setattr(Replica, "merge_effects", applying)
+    script = b"redis.call('set', KEYS[3], 'v') return redis.call('set', KEYS[4], 'v')"
+    request = [b"EVAL", script, b"4", b"{%b}x" % own, b"{%b}x" % foreign, own, foreign]
+    simulation.call(name, Level.DC_ONE, request, replies.append)
+    simulation.run_for(1.0)
+    simulation.crash(name)
+    monkeypatch.undo()
+    simulation.restart(name)
+    simulation.run_for(5.0)
+
+    assert replies == [b"+OK\r\n"]
+    assert [simulation.ask(name, Level.DC_ONE, b"EXISTS", key) for key in keys] == [b":1\r\n"] * 2

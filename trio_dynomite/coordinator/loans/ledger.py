@@ -41,6 +41,11 @@ _KEYS_MAX = 1000
 """The most keys in one call."""
 
 
+def _is_only_copy(route: Route) -> bool:
+    """Whether a write waits for no other replica: there is one rack, or one of two goes on alone."""
+    return not route.others_needed or level_on(route) is Level.DC_ONE
+
+
 @define(eq=False)
 class Loan:
     """A key that is borrowed, is to be borrowed, or may still be lent."""
@@ -205,7 +210,7 @@ class Ledger:
             self._commits -= 1
             if failure:
                 self._has_failed = True
-            elif new and self._is_only_copy:
+            elif new and _is_only_copy(self.journal.route):
                 self._when_tried(partial(self._committed, new))
             else:
                 self._committed(new)
@@ -213,12 +218,6 @@ class Ledger:
 
         self._commits += 1
         self.journal.commit(new, self._count, needed, written)
-
-    @property
-    def _is_only_copy(self) -> bool:
-        """Whether a commit waits for no other replica: there is one rack, or one of two goes on alone."""
-        route = self.journal.route
-        return not route.others_needed or level_on(route) is Level.DC_ONE
 
     def _when_tried(self, then: Callable[[], None]) -> None:
         """Call `then` when `has_unstored` shows whether storage has taken the writes so far.
@@ -354,11 +353,17 @@ class Ledger:
             if also is not None:
                 also(answer)
 
+        def answered_here(answer: Any) -> None:
+            """No gate holds this answer. A server may refuse the effects, and take a journal without them."""
+            self._when_tried(lambda: answered(None if roster.store.has_unstored else answer))
+
         for key in call.keys:
             self.loans[key].is_busy = True
-        roster = self.post.roster
-        if isinstance(call, Apply) and roster.store.has_unstored and self._is_only_copy:
+        roster, is_apply = self.post.roster, isinstance(call, Apply)
+        if is_apply and roster.store.has_unstored and _is_only_copy(self.journal.route):
             roster.turn.soon(partial(answered, None))  # after a crash, nothing would complete this part
+        elif is_apply and roster.store.capabilities.is_remote and route.is_primary and _is_only_copy(route):
+            self.post.call(route, call, answered_here)
         else:
             self.post.call(route, call, answered)
 
