@@ -220,9 +220,7 @@ class Ledger:
         self.journal.commit(new, self._count, needed, written)
 
     def _when_tried(self, then: Callable[[], None]) -> None:
-        """Call `then` when `has_unstored` shows whether storage has taken the writes so far.
-
-        The gate holds only replies, and no calls."""
+        """Call `then` when `has_unstored` shows whether storage has taken the writes so far."""
         soon, gate = self.post.roster.turn.soon, self.post.roster.store.gate
         if gate is None:
             soon(then)
