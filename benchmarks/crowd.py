@@ -140,7 +140,7 @@ class Crowd(SimNode):
         super().turn(act)
         self.turns_s.append(thread_time() - began_s)
 
-    def _dial(self, peer: Peer) -> bool:
+    def _dial(self, peer: Peer, callee: str) -> bool:
         extra, network = self.extras[peer.name], self.simulation.network
         if extra.is_dead:
             return False
