@@ -10,12 +10,14 @@ from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.commands.long_replies import LONG
 from trio_dynomite.coordinator.loans.journal import Journal
 from trio_dynomite.data.databases import journal_of
-from trio_dynomite.data.record import ABSENT, VALUE
+from trio_dynomite.data.record import VALUE
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.connection import LOST, Connection
+from trio_dynomite.testing.contents import record_on
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.space import Space
 
 NAMES = A, B, C = "d1r1n1", "d1r2n1", "d1r3n1"
 STATES = {
@@ -145,49 +147,58 @@ def test_disks_that_fill_and_heal_lose_no_acknowledged_write(seed: int) -> None:
     assert diverged(simulation) == []
 
 
-def rack_of_two(*, has_servers: bool, racks: int = 1) -> tuple[Simulation, str, bytes, bytes]:
-    """Also return the second node's name, a key of its own, and a key of the first. Other racks are down."""
-    simulation = Simulation(layout([2] * racks), 1)
+def keys_by_primary(simulation: Simulation, name: str) -> tuple[bytes, bytes]:
+    """A key of which a node is primary, and one of another node."""
+    table = simulation.nodes[name].engine.table
+    keys = {table.of_key(key).is_primary: key for key in [b"k%d" % at for at in range(20)]}
+    return keys[True], keys[False]
+
+
+def space_of(simulation: Simulation, name: str) -> Space:
+    node = simulation.nodes[name]
+    return (node.server or node.disk).space
+
+
+def with_storage(racks: list[int], *, has_servers: bool) -> Simulation:
+    simulation = Simulation(layout(racks), 1)
     if has_servers:
         simulation.give_servers()
+    else:
+        simulation.give_slow_disks()
     simulation.start()
+    return simulation
+
+
+def rack_of_two(*, has_servers: bool, racks: int = 1) -> tuple[Simulation, str, bytes, bytes]:
+    """Also return the second node's name, a key of its own, and a key of the first. Other racks are down."""
+    simulation = with_storage([2] * racks, has_servers=has_servers)
     for name in list(simulation.nodes)[2:]:
         simulation.crash(name)
         simulation.run_for(2.5)
     other = next(name for name in simulation.nodes if name != A)
-    table = simulation.nodes[other].engine.table
-    keys = {table.of_key(key).is_primary: key for key in [b"k%d" % at for at in range(20)]}
-    return simulation, other, keys[True], keys[False]
+    return simulation, other, *keys_by_primary(simulation, other)
 
 
-def test_refused_write_is_not_acknowledged_behind_a_late_reply() -> None:
+@pytest.mark.parametrize("case", ["behind a late reply", "MSET", "FLUSHALL", "FUNCTION LOAD"])
+def test_write_that_storage_refuses_here_is_not_acknowledged_when_another_node_answers(case: str) -> None:
     simulation, name, own, foreign = rack_of_two(has_servers=True)
     node, slow, replies = simulation.nodes[name], simulation.nodes[A].server, list[Any]()
-    assert node.server is not None
-    assert slow is not None
-    node.server.is_full = True
+    node.server.space.fill()
     slow.pause(0.3)
+    if case == "FUNCTION LOAD":  # one copy of it is enough
+        slow.space.fill()
+    library = b"#!lua name=l\nredis.register_function('f', function() return 1 end)"
+    requests = {
+        "behind a late reply": [[b"GET", foreign], [b"SET", own, b"v"]],
+        "MSET": [[b"MSET", own, b"v", foreign, b"v"]],
+        "FLUSHALL": [[b"FLUSHALL"]],
+        "FUNCTION LOAD": [[b"FUNCTION", b"LOAD", library]],
+    }[case]
 
-    Connection.open(node, Level.DC_ONE).send([[b"GET", foreign], [b"SET", own, b"v"]], [replies.append] * 2)
-    simulation.run_for(1.0)
-
-    assert replies == [LOST, LOST]
-
-
-@pytest.mark.parametrize("command", ["MSET", "FLUSHALL"])
-def test_command_in_parts_is_not_acknowledged_if_storage_refuses_the_part_here(command: str) -> None:
-    simulation, name, own, foreign = rack_of_two(has_servers=True)
-    node, slow, replies = simulation.nodes[name], simulation.nodes[A].server, list[Any]()
-    assert node.server is not None
-    assert slow is not None
-    node.server.is_full = True
-    slow.pause(0.3)
-
-    request = [b"MSET", own, b"v", foreign, b"v"] if command == "MSET" else [b"FLUSHALL"]
-    Connection.open(node, Level.DC_ONE).send([request], [replies.append])
+    Connection.open(node, Level.DC_ONE).send(requests, [replies.append] * len(requests))
     simulation.run_for(5.0)
 
-    assert replies == [LOST]
+    assert replies == [LOST] * len(requests)
 
 
 def test_flush_of_one_database_is_unknown_if_another_node_cannot_store_it() -> None:
@@ -195,37 +206,21 @@ def test_flush_of_one_database_is_unknown_if_another_node_cannot_store_it() -> N
     connection, replies = Connection.open(simulation.nodes[A], Level.DC_ONE), list[Any]()
     connection.send([[b"SELECT", b"1"], [b"SET", own, b"v"]], [replies.append] * 2)
     simulation.run_for(0.1)
-    simulation.nodes[name].engine.store.has_unstored = True
+    space_of(simulation, name).fill()
 
     connection.send([[b"FLUSHDB"]], [replies.append])
-    simulation.run_for(0.5)
+    simulation.run_for(5.0)
 
     assert str(replies[2]).startswith("UNKNOWN")
 
 
-def refuse_write(simulation: Simulation, name: str, monkeypatch: pytest.MonkeyPatch, key: bytes) -> None:
-    """Have a node's store refuse the turn that writes `key`, as RocksDB does."""
-    store = simulation.nodes[name].engine.store
-    commit = type(store).commit
-
-    def refusing(self: Any) -> None:
-        commit(self)
-        if self is store and not store.has_unstored and store.get(store.slot_of(key), key) is not ABSENT:
-            store.failure, store.has_unstored = "No space left on device", True
-            store.on_refused()
-
-    monkeypatch.setattr(type(store), "commit", refusing)
-
-
 @pytest.mark.parametrize("is_forwarded", [False, True])
-def test_refused_write_is_not_acknowledged_with_the_rest_of_its_pipeline(
-    is_forwarded: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_refused_write_is_not_acknowledged_with_the_rest_of_its_pipeline(is_forwarded: bool) -> None:
     simulation, name, own, foreign = rack_of_two(has_servers=False)
     node, long, replies = simulation.nodes[A if is_forwarded else name], b"{%b}long" % own, list[Any]()
     simulation.call(name, Level.DC_ONE, [b"RPUSH", long, *[b"e"] * (2 * LONG)], lambda reply: None)
     simulation.run_for(0.1)
-    refuse_write(simulation, name, monkeypatch, own)
+    space_of(simulation, name).fill()
 
     requests = [[b"SET", foreign, b"v"], [b"SET", own, b"v"], [b"LRANGE", long, b"0", b"-1"]]
     Connection.open(node, Level.DC_ONE).send(requests, [replies.append] * 3)
@@ -233,21 +228,6 @@ def test_refused_write_is_not_acknowledged_with_the_rest_of_its_pipeline(
 
     assert simulation.nodes[name].engine.store.has_unstored
     assert replies[1] is LOST or str(replies[1]).startswith("UNKNOWN")
-
-
-def test_refused_function_is_not_acknowledged_when_the_peers_answer() -> None:
-    simulation, name, _, _ = rack_of_two(has_servers=True)
-    node, slow, replies = simulation.nodes[name], simulation.nodes[A].server, list[Any]()
-    assert node.server is not None
-    assert slow is not None
-    node.server.is_full = slow.is_full = True
-    slow.pause(0.3)
-
-    library = b"#!lua name=l\nredis.register_function('f', function() return 1 end)"
-    Connection.open(node, Level.DC_ONE).send([[b"FUNCTION", b"LOAD", library]], [replies.append])
-    simulation.run_for(5.0)
-
-    assert replies == [LOST]
 
 
 def test_refused_blocking_pop_is_not_acknowledged_after_its_comparison() -> None:
@@ -266,8 +246,7 @@ def test_refused_blocking_pop_is_not_acknowledged_after_its_comparison() -> None
 
 def test_safe_quorum_counts_no_replica_that_has_the_write_only_in_memory() -> None:
     simulation, replies = started(), list[bytes]()
-    table = simulation.nodes[A].engine.table
-    key = next(key for key in [b"k%d" % at for at in range(20)] if table.of_key(key).is_primary)
+    key, _ = keys_by_primary(simulation, A)
     for name in (B, C):
         simulation.nodes[name].engine.store.has_unstored = True
 
@@ -297,9 +276,8 @@ def test_flush_in_each_datacenter_does_not_wait_for_a_full_replica() -> None:
 def test_each_datacenter_must_have_stored_the_write(full: str, is_joint: bool) -> None:
     simulation, replies = Simulation(layout([1, 1], [1]), 1), list[bytes]()
     simulation.start()
-    table = simulation.nodes[A].engine.table
-    keys = {table.of_key(key).is_primary: key for key in [b"k%d" % at for at in range(20)]}
-    request = [b"MSETNX", keys[True], b"v", keys[False], b"v"] if is_joint else [b"SET", keys[True], b"v"]
+    own, foreign = keys_by_primary(simulation, A)
+    request = [b"MSETNX", own, b"v", foreign, b"v"] if is_joint else [b"SET", own, b"v"]
     simulation.nodes[full].engine.store.has_unstored = True
 
     simulation.call(A, Level.DC_EACH_SAFE_QUORUM, request, replies.append)
@@ -315,8 +293,7 @@ def test_refused_read_of_a_group_is_not_acknowledged_with_its_other_streams() ->
         simulation.ask(name, Level.DC_ONE, b"XADD", key, b"*", b"f", b"v")
         simulation.ask(name, Level.DC_ONE, b"XGROUP", b"CREATE", key, b"g", b"0")
     simulation.run_for(0.1)
-    assert node.server is not None
-    node.server.is_full = True
+    node.server.space.fill()
 
     request = [b"XREADGROUP", b"GROUP", b"g", b"c", b"STREAMS", own, foreign, b">", b">"]
     Connection.open(node, Level.DC_ONE).send([request], [replies.append])
@@ -337,32 +314,22 @@ def test_no_part_of_a_transaction_leaves_while_its_only_journal_is_not_stored(
         key=lambda node: not node.engine.table.of_key(journal).is_primary,
     )
     store, commit = borrower.engine.store, Journal.commit
-    end_turn, is_written = type(store).commit, list[bool]()
 
     def writing(*args: Any) -> None:
         commit(*args)
-        is_written.append(True)
-        if borrower.server is not None:
-            borrower.server.is_full = True
+        space_of(simulation, borrower.name).fill()
+        if has_servers:
             borrower.server.pause(0.3)  # so that the refusal comes after the next wave
 
-    def refusing(self: Any) -> None:
-        end_turn(self)
-        if self is store and is_written and not (has_servers or store.has_unstored):
-            store.failure, store.has_unstored = "No space left on device", True
-            store.on_refused()
-
     monkeypatch.setattr(Journal, "commit", writing)
-    monkeypatch.setattr(type(store), "commit", refusing)
     Connection.open(borrower, Level.DC_ONE).send(
         [[b"MSETNX", keys[0], b"v", keys[1], b"v"]], [lambda _: None]
     )
     simulation.run_for(5.0)
 
     assert store.has_unstored
-    there = lender.engine.store
     (key,) = [key for key in keys if lender.engine.table.of_key(key).is_primary]
-    assert there.records[there.slot_of(key)].get(key, ABSENT)[VALUE] is None
+    assert record_on(lender.engine)(key)[VALUE] is None
 
 
 def test_only_journal_keeps_the_part_that_its_own_server_refuses(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -371,12 +338,11 @@ def test_only_journal_keeps_the_part_that_its_own_server_refuses(monkeypatch: py
     is_first = simulation.nodes[A].engine.table.of_key(journal_of("d1")).is_primary
     name, (own, foreign) = (A, keys[::-1]) if is_first else (other, keys)
     server, replies = simulation.nodes[name].server, list[bytes]()
-    assert server is not None
     put, apply = type(server)._put, Replica.merge_effects
 
     def putting(self: Any, key: bytes, *more: Any) -> list[Any]:
-        self.is_full = key == own
-        reply, self.is_full = put(self, key, *more), False
+        self.space = Space(0) if key == own else Space()
+        reply, self.space = put(self, key, *more), Space()
         return reply
 
     def write(tag: bytes) -> None:
@@ -404,3 +370,36 @@ def test_only_journal_keeps_the_part_that_its_own_server_refuses(monkeypatch: py
 
     assert replies == [b"+OK\r\n"]
     assert [simulation.ask(name, Level.DC_ONE, b"EXISTS", key) for key in keys] == [b":1\r\n"] * 2
+
+
+def with_unstored_write(racks: int, full: Iterable[str], *, has_servers: bool) -> tuple[Simulation, bytes]:
+    """A key of the first node with the value 1, and the value 2 that the storage of some has refused."""
+    simulation = with_storage([1] * racks, has_servers=has_servers)
+    key = keys_by_primary(simulation, A)[0] if racks > 1 else b"k"
+    for name in (key, b"other"):
+        simulation.ask(A, Level.DC_QUORUM, b"SET", name, b"1")
+    simulation.run_for(0.2)
+    for name in full:
+        space_of(simulation, name).fill()
+    simulation.call(A, Level.DC_ONE, [b"SET", key, b"2"], lambda reply: None)
+    simulation.run_for(2.5)
+    return simulation, key
+
+
+@pytest.mark.parametrize("has_servers", [False, True])
+@pytest.mark.parametrize(("racks", "full"), [(1, [A]), (3, [B, C]), (3, [A, B]), (3, NAMES)])
+def test_quorum_read_shows_no_value_that_a_crash_can_take_back(
+    racks: int, full: list[str], has_servers: bool
+) -> None:
+    simulation, key = with_unstored_write(racks, full, has_servers=has_servers)
+
+    for name in simulation.nodes:
+        assert simulation.ask(name, Level.DC_QUORUM, b"GET", key).startswith(b"-TIMEOUT")
+        assert simulation.ask(name, Level.DC_QUORUM, b"GET", b"other") == b"$1\r\n1\r\n"
+
+
+@pytest.mark.parametrize("has_servers", [False, True])
+def test_two_replicas_answer_for_the_one_that_has_a_value_only_in_memory(has_servers: bool) -> None:
+    simulation, key = with_unstored_write(3, [B], has_servers=has_servers)
+
+    assert {simulation.ask(name, Level.DC_QUORUM, b"GET", key) for name in NAMES} == {b"$1\r\n2\r\n"}

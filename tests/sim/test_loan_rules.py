@@ -307,12 +307,12 @@ def test_journal_keeps_the_effects_that_a_lender_cannot_store() -> None:
     lender = simulation.nodes[cluster.primary(cluster.keys["$a"])]
     assert lender.server is not None
     assert cluster.client(cluster.borrower)(*BOTH) == [1, 1]
-    lender.server.is_full = True
+    lender.server.space.fill()
     assert cluster.client(cluster.borrower)(*BOTH) == [2, 2]
     simulation.run_for(5.0)
 
     lender.crash()
-    lender.server.is_full = False
+    lender.server.space.free()
     lender.start()
     simulation.run_for(5.0)
 

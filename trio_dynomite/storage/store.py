@@ -299,6 +299,10 @@ class Store(Listing):
         writers, self._writers, self.is_congested = self._writers, [], False
         return writers
 
+    def is_unstored(self, keys: Sequence[bytes]) -> bool:
+        """Whether a crash would change one of these records, because storage has refused writes."""
+        return False
+
     def missing(self, keys: Iterable[bytes]) -> list[bytes]:
         """Return the keys that must be fetched from a storage server."""
         return []

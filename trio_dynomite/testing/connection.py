@@ -40,6 +40,7 @@ class Connection:
     unheard: int = 0
     """Replies that arrived after the client had closed it."""
     unsent: int = 0
+    """Bytes that wait for the end of the turn, or for the gate."""
     _reader: Any = field(factory=hiredis.Reader)
     _waiting: deque[OnReply] = field(factory=deque)
 
@@ -97,6 +98,7 @@ class Connection:
 
     def write(self, data: bytes) -> None:
         """Send `data` to the client once the gate allows it. If it never will, close the connection."""
+        self.unsent += len(data)
         self.node.reply_gate.guard(self._hear, self.close)(data)
 
     def close(self, reason: str = "closed here") -> None:
@@ -113,6 +115,7 @@ class Connection:
         """Do nothing: these clients never send too much."""
 
     def _hear(self, data: bytes) -> None:
+        self.unsent -= len(data)
         self._reader.feed(data)
         # Later, since the client does not run in the node's turn.
         self.node.simulation.timeline.after(0, self._read)

@@ -19,6 +19,7 @@ from trio_dynomite.data.record import newest
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.watched import Watched
+from trio_dynomite.testing.space import Space
 from trio_dynomite.topology.partitioner import Partitioner
 
 _WORK_EVERY_S = 1.0
@@ -70,6 +71,8 @@ class SimDisk:
     folders: dict[str, SimFolder] = field(factory=dict)
     is_gentle: bool = False
     """Whether a crash leaves the logs undamaged."""
+    space: Space = field(factory=Space)
+    """Only a RocksDB (`SlowDisk`) can fill it."""
     _store: Store | None = None
     _unsettled: bytes = b""
     """As they were last stored. The store itself would ask the former run, which knows more."""

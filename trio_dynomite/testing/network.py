@@ -196,8 +196,9 @@ class SimPipe:
 
     @property
     def unsent(self) -> int:
-        """The number of bytes held by a cut."""
-        return sum([len(self._under_way[-at] or b"") for at in range(1, self._held + 1)])
+        """The number of bytes of this turn, and of those held by a cut."""
+        held = [self._under_way[-at] or b"" for at in range(1, self._held + 1)]
+        return sum(map(len, self._out + held))
 
 
 @define(eq=False)

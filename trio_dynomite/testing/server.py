@@ -25,6 +25,7 @@ from trio_dynomite.storage.remote.driver import Change, FullError, Head, Outcome
 from trio_dynomite.storage.remote.in_core import SplitCache, listed_store_class
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.servers.pipe import LOST
+from trio_dynomite.testing.space import Space
 from trio_dynomite.topology.partitioner import Partitioner
 
 if TYPE_CHECKING:
@@ -221,8 +222,7 @@ class SimServer:
     """Key → (version, packed record)."""
     notes: dict[bytes, bytes] = field(factory=dict)
     calendar: dict[bytes, int] = field(factory=dict)
-    is_full: bool = False
-    """The server refuses writes."""
+    space: Space = field(factory=Space)
     is_lost_with_node: bool = False
     """The server ends with the node's process, and has no disk."""
     conflicts: int = 0
@@ -296,7 +296,7 @@ class SimServer:
             most, until_ms = words
             due = [pair for pair in calendar.items() if until_ms is None or pair[1] <= until_ms]
             return _encode(sorted(due, key=itemgetter(1))[:most])
-        if self.is_full:
+        if not self.space.take():
             return _REFUSED
         if what == b"add":
             calendar.update({key: min(ms, calendar.get(key, ms)) for key, ms in words[0].items()})
@@ -325,7 +325,7 @@ class SimServer:
             return self._own_reply(words[1])
         if what == b"bundle":
             return _encode([self._put(*put) for put in words[0]])
-        if self.is_full and what in (b"note", b"wipe"):
+        if what in (b"note", b"wipe") and not self.space.take():
             return _REFUSED
         if what == b"note":
             self.notes[words[0]] = words[1]
@@ -342,7 +342,7 @@ class SimServer:
     def _put(self, key: bytes, version: bytes | None, packed: Any) -> list[Any]:
         """Replace this version, or any. Returns the new version and the old record."""
         now, old = self.held.get(key, (b"", None))
-        if self.is_full:
+        if not self.space.take():
             return [_REFUSED, old]
         return [self._write(key, now if version is None else version, packed), old]
 

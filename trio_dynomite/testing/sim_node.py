@@ -61,6 +61,10 @@ class ReplyGate:
     """The replies of one run of a node."""
 
     gate: Gate | None = None
+    may_refuse: bool = False
+    """Whether storage can refuse writes. Then no reply leaves before its turn has ended."""
+    refusals: int = 0
+    """How often the node has closed the connections with open requests, because storage refused a write."""
     _replies: list[_Reply] = field(factory=list)
     """Replies of this turn."""
     _kept: deque[tuple[int, list[_Reply]]] = field(factory=deque)
@@ -69,9 +73,16 @@ class ReplyGate:
         self, on_reply: Callable[[bytes], None], on_dropped: Callable[[], None] = lambda: None
     ) -> Callable[[bytes], None]:
         """Wrap `on_reply`: it is called once the gate allows the reply. Otherwise, `on_dropped` is."""
-        if self.gate is None:
+        if not self.may_refuse:
             return on_reply
         return lambda reply: self._replies.append((lambda: on_reply(reply), on_dropped))
+
+    def guard_call(self, on_reply: Callable[[bytes], None]) -> Callable[[bytes], None]:
+        """As `guard`, for a call without a connection. It gets b"" where its connection would be closed."""
+        refusals = self.refusals
+        return self.guard(
+            lambda reply: on_reply(reply if self.refusals == refusals else b""), partial(on_reply, b"")
+        )
 
     def end_turn(self) -> None:
         """End a turn, after its writes were committed."""
@@ -184,7 +195,8 @@ class SimNode:
         raw.pulse.set_alarm = lambda when_s: alarm.set(
             when_s + self.behind_s + _ROUNDED_S * (self.behind_s > 0)
         )
-        self.reply_gate = ReplyGate(self.engine.store.gate)
+        self.reply_gate = ReplyGate(self.engine.store.gate, not isinstance(self.engine.store, MemoryStore))
+        self.engine.disk.on_unstored = self._withhold
         if self.server is not None:
             self.server.turn, self.server.now_ms = self.run_turn(), self.wall_ms
         if self.disk is not None:
@@ -199,6 +211,10 @@ class SimNode:
             self.turn(lambda: store.begin(self._open))
         else:
             self.turn(self._open)
+
+    def _withhold(self) -> None:
+        self.reply_gate.refusals += 1
+        self.front.withhold()
 
     def _open(self) -> None:
         """Join the cluster, after the storage was read."""

@@ -69,13 +69,13 @@ class Simulation:
         for node in self.nodes.values():
             node.disk = node.disk or SimDisk(random.Random(f"disk of {node.name} {self.seed}"))
 
-    def give_slow_disks(self) -> None:
+    def give_slow_disks(self, *, is_synced: bool = False) -> None:
         """Give each node a RocksDB whose reads take time. Call this before `start`."""
         from trio_dynomite.testing.slow_disk import SlowDisk  # it needs rocksdict
 
         for node in self.nodes.values():
             rng = random.Random(f"disk of {node.name} {self.seed}")
-            node.disk = SlowDisk(rng, node=node, timeline=self.timeline)
+            node.disk = SlowDisk(rng, node=node, timeline=self.timeline, is_synced=is_synced)
 
     def give_servers(self) -> None:
         """Give each node a storage server that survives it. Call this before `start`."""
@@ -147,7 +147,9 @@ class Simulation:
         lanes: Lanes | None = None,
     ) -> Client:
         node = self.nodes[name]
-        client = Client(level, level, node.reply_gate.guard(on_reply), node.lanes if lanes is None else lanes)
+        client = Client(
+            level, level, node.reply_gate.guard_call(on_reply), node.lanes if lanes is None else lanes
+        )
 
         def submit() -> None:
             try:

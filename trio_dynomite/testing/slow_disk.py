@@ -1,7 +1,7 @@
 """A slow disk: a real RocksDB in a temporary directory, whose reads take simulated time.
 
 The node's cache is so small that records leave it all the time. Now and then, a read fails, or writes must
-wait as they do before RocksDB would stall.
+wait as they do before RocksDB would stall. A full disk refuses commits.
 """
 
 from __future__ import annotations
@@ -12,18 +12,19 @@ import tempfile
 import weakref
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
-from attrs import define, field
+from attrs import define, evolve, field
 
 from trio_dynomite.storage.rocksdb.name_lists import DiskNameLists
-from trio_dynomite.storage.rocksdb.opening import Tuning
+from trio_dynomite.storage.rocksdb.opening import ALWAYS, Tuning
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.testing.disk import SimDisk
 
 if TYPE_CHECKING:
     from trio_dynomite.storage.rocksdb.fetching import Batch
     from trio_dynomite.testing.network import Timeline
+    from trio_dynomite.testing.space import Space
     from trio_dynomite.topology.partitioner import Partitioner
 
 _FOLDER = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
@@ -32,6 +33,7 @@ _CACHES = (0, 2000, 20_000)
 _READS_S = (0.0001, 0.001, 0.001, 0.005, 0.03)
 _AT_HAND, _FAILS, _CONGESTS, _WAITS = 0.2, 0.01, 0.01, 0.2
 _TURN_S = 0.001
+_ROOM = 1 << 40
 
 
 class Owner(Protocol):
@@ -44,11 +46,29 @@ class Owner(Protocol):
 
 
 @define(eq=False)
+class _Limited:
+    """A database whose writes need space."""
+
+    database: Any
+    space: Space
+
+    def write(self, batch: object) -> None:
+        if not self.space.take():
+            raise OSError("No space left on device")
+        self.database.write(batch)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.database, name)
+
+
+@define(eq=False)
 class SlowDisk(SimDisk):
     """The disk of one node, and the reader of its store."""
 
     node: Owner = field(kw_only=True)
     timeline: Timeline = field(kw_only=True)
+    is_synced: bool = field(default=False, kw_only=True)
+    """Whether replies wait for a sync of the commits."""
     reads: int = 0
     """The batches that were read."""
     _path: str = field(factory=lambda: tempfile.mkdtemp(prefix="trio-dynomite-", dir=_FOLDER))
@@ -65,12 +85,25 @@ class SlowDisk(SimDisk):
             self._path,
             partitioner.slot,
             partitioner.fingerprint,
-            tuning=_TUNING,
+            room=lambda: 0 if self.space.is_full else _ROOM,
+            tuning=evolve(_TUNING, durability=ALWAYS) if self.is_synced else _TUNING,
             cache_bytes=self.rng.choice(_CACHES),
             has_core=self.node.has_core,
         )
         store.fetcher.reader, store.name_lists = self, partial(DiskNameLists, self._path)
+        store.on_commit = partial(self._sync, store)
         return store
+
+    def _sync(self, store: RocksStore) -> None:
+        number, turn, took_s = store.unsynced(), self.node.run_turn(), self.rng.choice(_READS_S)
+        if number is not None:
+            self.timeline.after(took_s, lambda: turn(lambda: store.synced(number, took_s, None)))
+
+    def work(self, now_s: float) -> None:
+        """As in `SimDisk`. The store may have opened its database again, without the limit."""
+        super().work(now_s)
+        if self._rocks is not None and not isinstance(self._rocks.disk.database, _Limited):
+            self._rocks.disk.database = _Limited(self._rocks.disk.database, self.space)
 
     def close(self) -> None:
         """Close the database of the last run, which holds several files."""

@@ -13,7 +13,7 @@ from trio_dynomite.cluster.peers.deltas import deltas_for
 from trio_dynomite.cluster.peers.frame_queue import FrameQueue, keys_of
 from trio_dynomite.cluster.peers.gaps import Gaps
 from trio_dynomite.cluster.peers.joint_frames import JointFrames
-from trio_dynomite.cluster.peers.link import LENT
+from trio_dynomite.cluster.peers.link import LENT, UNREADABLE
 from trio_dynomite.cluster.peers.long_frames import reader_in_steps
 from trio_dynomite.cluster.peers.packed import entries_reader, raw, size_of
 from trio_dynomite.cluster.peers.parts import Parts
@@ -222,6 +222,10 @@ class Acceptor:
         digest_of, is_mixed = self.roster.replica.digest_of, asked.is_mixed
         assert self.peer is not None
         digests = [digest_of(keys, is_mixed=is_mixed) for keys in asked.keys]
+        if self.roster.store.has_unstored and self.peer.passes_over:  # older versions ask no other replica
+            for at, keys in enumerate(asked.keys):
+                if self.roster.store.is_unstored([keys] if isinstance(keys, bytes) else keys):
+                    digests[at] = UNREADABLE
         for at in self.roster.coordinator.lent_among(self.peer, asked.keys):
             digests[at] = LENT
         self.pipe.write(Digests(digests).encoded())
@@ -509,7 +513,7 @@ class Acceptor:
 
     def withhold(self) -> None:
         """Close the connection if it has replies to send, now or later: writes could not be stored."""
-        if (self._answers or self._results or self.writing) and not self.is_closed:
+        if (self._answers or self._results or self.writing or self.pipe.unsent) and not self.is_closed:
             self.pipe.close("a write could not be stored")
 
     def _acknowledge(self) -> None:

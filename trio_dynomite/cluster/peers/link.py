@@ -81,7 +81,7 @@ LATE = -1
 LENT = 1
 """In place of a digest: a key is on loan, so its record may be outdated."""
 UNREADABLE = -2
-"""In place of a digest: a record is in a damaged block."""
+"""In place of a digest: a record is in a damaged block, or storage has refused it."""
 LOST = object()
 """The answer to a request whose link has ended."""
 Answer = Callable[..., None]

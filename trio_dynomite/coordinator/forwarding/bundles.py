@@ -233,7 +233,9 @@ class Compared:
             self.unconfirmed.add(at)
         self.missing -= 1
         if not self.missing:
-            if self.unconfirmed:
+            if self.forwarder.router.keyspace.store.has_unstored:  # since they have run
+                self._answer_each(range(len(self.requests)))
+            elif self.unconfirmed:
                 self._answer_each(self.unconfirmed)
             else:
                 self._answer(self.replies)

@@ -4,7 +4,7 @@ This node's copy gives the reply. As many other replicas as the level needs are 
 keys. If all digests are equal, the reply is sent (after reading again, if newer writes have arrived).
 Otherwise the records that differ are fetched and merged here, and sent back to these replicas. When they have
 acknowledged, the reply is made from the merged records. So a value that was read once is on a quorum, and no
-later quorum read returns an older one.
+later quorum read returns an older one. A record that storage has refused does not count for that quorum.
 
 Between replicas, a write on its way looks like a difference. Only the primary compares in the order of its
 writes. So other replicas do not repair large values: they pass the read to the primary.
@@ -35,6 +35,13 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.unsettled import Unsettled
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.turn import Turn
+
+
+def not_stored(level: Level, name: str) -> str:
+    """Return why a request fails whose records a crash would change."""
+    return (
+        f"{level.name}: the storage of {name} has refused the last write of a key, and no replica stands in"
+    )
 
 
 @define(eq=False)
@@ -71,6 +78,8 @@ class Comparison:
     has_agreed: bool = False
     """Whether the digests were equal before. This node has had all earlier writes since, so a second reply is
     never outdated, and constant writes cannot starve a read."""
+    counts_itself: bool = True
+    """If not, another replica takes this node's place in the quorum."""
     waiting_for: int = 0
     deadline_s: float = 0.0
     is_over: bool = False
@@ -207,13 +216,24 @@ class Comparison:
     def _agreed(self) -> None:
         """Answer: all replicas are equal. If the reply is outdated, read and compare again."""
         if not self.is_outdated:
-            self._finish(self.reply)
+            self._conclude()
             return
         self.has_agreed = True
         self._compare_again()
 
+    def _conclude(self) -> None:
+        """Answer, unless this node is one of the quorum, and has the records only in memory."""
+        replica = self.comparing.replica
+        if not (self.counts_itself and self.level and replica.store.is_unstored(self.keys)):
+            self._finish(self.reply)
+        elif len(self.route.compared(self.level, counts_itself=False)) > len(self.compared):
+            self.counts_itself = False
+            self._compare_again()
+        else:
+            self._fail(not_stored(self.level, replica.node.name))
+
     def _compare_again(self) -> None:
-        compared = self.route.compared(self.level)
+        compared = self.route.compared(self.level, counts_itself=self.counts_itself)
         if len(compared) < len(self.compared):
             end = self.try_again if self._is_moving else self._fail
             end(f"{self.level.name}: a replica went away meanwhile")
@@ -274,7 +294,7 @@ class Comparison:
         if self.is_over:
             return
         if complete:
-            self._finish(self.reply)
+            self._conclude()
         else:
             self._fail(f"{self.level.name}: a replica went away during a repair")
 

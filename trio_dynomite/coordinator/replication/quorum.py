@@ -16,7 +16,7 @@ from trio_dynomite.cluster.peers.link import NO_LANE
 from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.row import Gather, Row
 from trio_dynomite.coordinator.forwarding.group import Group
-from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison
+from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison, not_stored
 from trio_dynomite.coordinator.requests.internal_commands import COMPARE, INTERNAL, TRY_READING
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
 from trio_dynomite.model import Level
@@ -278,6 +278,8 @@ class Quorums:
         compared = route.compared(read.level)
         if compared:
             read.begin(caller.wait(route) if read.pieces is None else caller.stall(), compared)
+        elif self.comparing.replica.store.is_unstored(read.keys):
+            return read.failure(not_stored(read.level, self.comparing.replica.node.name))
         elif read.pieces is not None:
             self.long_replies.finish(read.pieces, caller.stall())
         else:

@@ -364,14 +364,14 @@ class Route:
             return VERIFIED
         return needed(level, self.racks, self.local)[self.local] - 1
 
-    def compared(self, level: Level) -> list[Peer]:
+    def compared(self, level: Level, *, counts_itself: bool = True) -> list[Peer]:
         """Return the peers that a read at `level` compares with; fewer if not enough are up.
 
         Those that cannot write come last: they acknowledge no repair."""
         chosen: list[Peer] = []
         for datacenter, count in needed(level, self.racks, self.local).items():
             if datacenter == self.local:
-                peers, count = self.copies, count - 1
+                peers, count = self.copies, count - counts_itself
             else:
                 peers = self.remote.get(datacenter, [])
             known = [peer for peer in peers if self.knows(peer)]

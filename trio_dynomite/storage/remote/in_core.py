@@ -183,6 +183,9 @@ class NativeListedStore(BodiesInCore, ListedStore):
     def _unsent(self) -> list[bytes]:
         return super()._unsent() + self.cache.in_core.unsent()
 
+    def _has_unsent(self, keys: Sequence[bytes]) -> bool:
+        return super()._has_unsent(keys) or not set(keys).isdisjoint(self.cache.in_core.unsent())
+
     def flush(self, first: int, last: int, stamp: int) -> None:
         """As in `Store`."""
         for slot, floor in enumerate(self.floors[first : last + 1], first):

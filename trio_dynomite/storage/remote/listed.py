@@ -417,6 +417,16 @@ class ListedStore(BatchedStore):
         floor = min(self.floors[first : last + 1])  # not lower, should an older flush have come late
         self._notes[_FLOOR + first.to_bytes(2) + last.to_bytes(2)] = pack(floor)
 
+    def is_unstored(self, keys: Sequence[bytes]) -> bool:
+        """As in `Store`."""
+        if not self.has_unstored:
+            return False
+        has_flush = any([name.startswith(_FLOOR) for name in (*self._notes, *self.unwritten.subjects)])
+        return has_flush or self._has_unsent(keys)
+
+    def _has_unsent(self, keys: Sequence[bytes]) -> bool:
+        return not self.cache.busy.keys().isdisjoint(keys)
+
     def commit(self) -> None:
         """Send the changes of the turn."""
         self._note_unsent()

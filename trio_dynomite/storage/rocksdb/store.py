@@ -343,6 +343,14 @@ class RocksStore(Store):
             self.gate.made = self.disk.commits
             self.on_commit()
 
+    def is_unstored(self, keys: Sequence[bytes]) -> bool:
+        """As in `Store`."""
+        if not self.has_unstored:
+            return False
+        self._book.write()
+        names = [HEADS[self.slot_of(key)] + key for key in keys]
+        return bool(self._floor_area.pending) or not self._book.headers.pending.keys().isdisjoint(names)
+
     def abandon_turn(self, error: UnreadableError) -> None:
         """As in `Store`."""
         self.on_unreadable(error)

@@ -80,9 +80,9 @@ class ServedStorm(CollectingStorm):
             super()._slow(victim)
             return
         self._note(f"the server of {victim} is full")
-        server.is_full = True
+        server.space.fill()
         self.simulation.run_for(self.rng.uniform(0.1, 3.5))
         if self.rng.random() < 0.3:
             self._crash(victim)
         self._note(f"the server of {victim} has room again")
-        server.is_full = False
+        server.space.free()

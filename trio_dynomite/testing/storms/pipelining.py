@@ -74,11 +74,11 @@ class Pipeliner(Program):
     def _request(self, keys: list[bytes]) -> tuple[list[bytes], Model]:
         rng, word = self.workload.rng, self._new_word()
         key, (first, second, *_) = rng.choice(keys), keys
-        brief = first + b":brief"
+        brief, longest = first + b":brief", self.workload.simulation.settings.string_max
         requests: list[tuple[list[bytes], Model]] = [
             ([b"SET", key, word], partial(_set, key, word, b"OK")),
             ([b"GETSET", key, word], lambda values: _set(key, word, values.get(key), values)),
-            ([b"APPEND", key, word * 3], partial(_append, key, word * 3)),
+            ([b"APPEND", key, word * 3], partial(_append, key, word * 3, longest)),
             ([b"GET", key], lambda values: values.get(key)),
             ([b"MGET", first, second], lambda values: [values.get(first), values.get(second)]),
             ([b"SET", brief, word, b"PX", b"1"], lambda values: b"OK"),
@@ -114,9 +114,9 @@ def _set(key: bytes, value: bytes, reply: bytes | None, values: Values) -> bytes
     return reply
 
 
-def _append(key: bytes, suffix: bytes, values: Values) -> int | str:
+def _append(key: bytes, suffix: bytes, longest: int, values: Values) -> int | str:
     value = values.get(key, b"") + suffix
-    if len(value) > STRING_MAX:
+    if len(value) > longest:
         return _TOO_LONG
     values[key] = value
     return len(value)

@@ -10,6 +10,7 @@ from tests.unit.storage.remote.server import NOW_MS, connected
 from trio_dynomite.data.effect import unpack_record
 from trio_dynomite.data.record import ABSENT
 from trio_dynomite.storage import contract
+from trio_dynomite.testing.space import Space
 from trio_dynomite.topology.partitioner import redis_slot
 
 pytestmark = pytest.mark.usefixtures("few_slots")
@@ -71,7 +72,7 @@ class History(Node):
                 assert plain(unpack_record(held[1])) == plain(record)
 
     def fill_or_empty(self):
-        self.server.held.is_full = self.rng.random() < 0.4
+        self.server.held.space = Space(0) if self.rng.random() < 0.4 else Space()
 
     def recover(self):
         self.now_s += 5
@@ -97,7 +98,7 @@ class History(Node):
             node.turn(lambda node=node: node.ks.flush(0, contract.SLOTS - 1), set())
 
     def settle(self):
-        self.server.held.is_full = False
+        self.server.held.space.free()
         for _ in range(3):
             self.recover()
             self.commit()

@@ -55,7 +55,7 @@ def full() -> tuple[ListedStore, Server]:
     put(store, b"1", STAMP)
     store.commit()
     settle(server)
-    server.held.is_full = True
+    server.held.space.fill()
     return store, server
 
 
@@ -73,7 +73,7 @@ def test_a_refused_write_is_not_replicated_and_is_written_later() -> None:
     assert not store.gate.is_shut, "others are not held up"
     assert (store.failure, store.has_unstored) == ("its storage server says: the server is full", True)
     assert store.get(SLOT, KEY)[1] == b"2"
-    server.held.is_full = False
+    server.held.space.free()
     recover(store, server, 10.0)
     assert (store.failure, store.has_unstored) == (None, False)
     assert at_server(server) == packed((STAMP + TICK, b"2", 0, 0, None))
@@ -122,21 +122,21 @@ def test_refused_write_is_retried_with_pauses_and_one_key() -> None:
     assert len(asked) > 4
     assert pauses == sorted(pauses)
     assert max(pauses) < 5
-    server.held.is_full = False
+    server.held.space.free()
     recover(store, server, 100.0)
     assert at_server(server) == at_server(server, b"other") == packed((STAMP + TICK, b"2", 0, 0, None))
 
 
 def test_write_that_is_refused_again_stays_pending() -> None:
     store, server = two_refused()
-    server.held.is_full = False
+    server.held.space.free()
     store.recover(10.0)
     server.answer(1)
-    server.held.is_full = True
+    server.held.space.fill()
     settle(server)
     assert store.has_unstored
     assert store.failure is not None
-    server.held.is_full = False
+    server.held.space.free()
     recover(store, server, 20.0)
     assert (store.failure, store.has_unstored) == (None, False)
     assert at_server(server, b"other") == at_server(server)
@@ -155,7 +155,7 @@ def test_a_string_that_was_put_over_the_unknown_is_counted_once() -> None:
     for _ in range(2):
         assert store.key_count(0, SLOTS - 1) == 1
         assert store.sums[SLOT] == hash_of(KEY) * digest(new)
-        server.held.is_full = False
+        server.held.space.free()
         recover(store, server, 10.0)
     assert at_server(server) == packed(new)
 
@@ -175,7 +175,7 @@ def test_a_flush_that_is_refused_hides_what_it_killed(is_older: bool) -> None:
     fetch(store, server, KEY) if is_older else None
     assert store.get(SLOT, KEY)[1] == (None if is_older else b"2")
     assert store.key_count(0, SLOTS - 1) == (0 if is_older else 1)
-    server.held.is_full = False
+    server.held.space.free()
     recover(store, server, 10.0)
     assert (store.failure, store.has_unstored) == (None, False)
     assert at_server(server) == (None if is_older else packed((STAMP + 5 * TICK, b"2", 0, 0, None)))
