@@ -116,7 +116,8 @@ class RedisDriver:
         return packed("FLUSHDB")
 
     def done(self, reply: Reply) -> None:
-        """Raise an error if the reply is one."""
+        """Raise an error if the reply is one. That of a forced request is in an array."""
+        reply = reply.removeprefix(b"*1\r\n")
         if failed(reply):
             raise mistake_in(reply, "carry this out")
 

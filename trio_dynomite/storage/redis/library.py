@@ -15,6 +15,7 @@ SAMPLE, GARBAGE, LACKING = [
     (files(__package__) / f"{name}.lua").read_bytes() for name in ("sample", "garbage", "lacking")
 ]
 """Scripts for eviction. They are not among the functions, since a full server could not load new ones."""
+FORCING = (files(__package__) / "forcing.lua").read_bytes()
 
 
 def load_steps() -> list[Step]:

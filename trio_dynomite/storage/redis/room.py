@@ -4,6 +4,9 @@ INFO returns its memory. A full server with the policy noeviction refuses every 
 that writes a tombstone. So the last sixteenth of its memory is reserved for deletes. If the node started the
 server, and it has a file, the disk is checked, too.
 
+A server can fill up all the same. Then deletes and notes are forced on it (`forcing.py`). So is another
+sixteenth of other writes: one that it refuses makes the node refuse all later ones, including deletes.
+
 The calendar (`remote/calendar.py`) leaves another sixteenth, so that a start never ends the clients' writes.
 
 A server that evicts would take values, heads, cells and notes one by one, and unknown to the replicas. So the
@@ -18,8 +21,10 @@ from math import inf
 from attrs import define, field
 
 from trio_dynomite.errors import ProtocolError
+from trio_dynomite.protocol.replies import bulk_array
+from trio_dynomite.storage.redis.forcing import adds_data, script_of, split
 from trio_dynomite.storage.redis.witness import Witness
-from trio_dynomite.storage.servers.handshake import packed
+from trio_dynomite.storage.servers.handshake import failed, packed
 from trio_dynomite.storage.usage import NO_EVICTION
 
 _LOOK_EVERY_S = 0.25
@@ -31,6 +36,8 @@ ASK_AT = 9 / 8
 """The part of the target above which a node asks other primaries to evict. So it gets at least that low."""
 _WRITTEN = 64
 """The server is measured whenever this part of its limit was written."""
+_FULL = 1 - 2 / _WRITTEN
+"""Above this part of its limit, the server may be full before it is measured again."""
 _DATE_BYTES = 110
 """A member of a sorted set, without its name."""
 _MEMORY, _STATISTICS = packed("INFO", "memory", "stats"), packed("INFO", "stats")
@@ -84,6 +91,10 @@ class Room:
     """Whether the memory was measured since the server has evicted keys."""
     _written: int = 0
     """Bytes since the last request."""
+    _may_force: bool = False
+    """Whether the server permits the script for that."""
+    _forced: int = 0
+    """The bytes of the writes with data that were forced since the server last had room."""
 
     def __attrs_post_init__(self) -> None:
         self.witness = Witness(self._miss_witness)
@@ -124,6 +135,25 @@ class Room:
         """The used part of the limit; 0 without one, or while evictions keep the server below it."""
         fills_up = not self.evicts or (self.is_stuck and self.managed is None)
         return self.used / self.limit if self.limit and fills_up else 0.0
+
+    def forcing_request(self) -> bytes:
+        """Return the request that shows whether writes can be forced."""
+        return script_of([])
+
+    def note_forcing(self, reply: bytes) -> None:
+        """Take the reply."""
+        self._may_force = not failed(reply)
+
+    def forced(self, request: bytes, count: int) -> tuple[bytes, int]:
+        """Return a write and its number of replies; for a full server, in a form that it accepts."""
+        if self.fullness < _FULL or not self._may_force:
+            return request, count
+        reads, writes = split(request)
+        if any(map(adds_data, writes)):
+            if self._forced >= self.limit // _KEPT:
+                return request, count
+            self._forced += len(request)
+        return b"".join([*map(bulk_array, reads), script_of(writes)]), len(reads) + 1
 
     def wrote(self, size: int) -> bytes | None:
         """Count a write. Return the request for the server's memory if much was written."""
@@ -184,6 +214,8 @@ class Room:
         self._spare = inf
         self.is_freeing = self.limit > 0 and int(facts.get("lazyfree_pending_objects", 0)) > 0
         self.is_stuck &= self.excess > 0
+        if self.fullness < _FULL:
+            self._forced = 0
         if self.is_stuck and self.managed:
             self.shortage = (
                 f"its storage server takes {self.counted} bytes, more than {self.target},"

@@ -180,6 +180,15 @@ class Room(Protocol):
     def fullness(self) -> float:
         """The used part of the memory limit; 0 without one, or while evictions keep the server below it."""
 
+    def forcing_request(self) -> bytes:
+        """Return the request that shows whether writes can be forced on a full server."""
+
+    def note_forcing(self, reply: Reply) -> None:
+        """Take the reply."""
+
+    def forced(self, request: bytes, count: int) -> tuple[bytes, int]:
+        """Return a bundle or a note, and its number of replies, as they must be sent now."""
+
     def wrote(self, size: int) -> bytes | None:
         """Count a write. Return the request that asks for the room, if much was written."""
 

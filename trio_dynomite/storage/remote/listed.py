@@ -97,6 +97,8 @@ class ListedStore(BatchedStore):
 
     def begin(self, then: Callable[[], None]) -> None:
         """Read what the server has, and call `then`."""
+        if self.room is not None:
+            self.ask(self.room.forcing_request(), self.room.note_forcing, lambda _: None)
         self.ask(self.driver.notes(), self.driver.noted, partial(self._begin, then))
 
     def _begin(self, then: Callable[[], None], notes: dict[bytes, bytes]) -> None:

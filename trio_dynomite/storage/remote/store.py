@@ -415,7 +415,10 @@ class RemoteStore(Store):
             self.unwritten.subjects[about] = None
             self._not_taken([], commits, why)
 
-        self.ask(self._requests[about], self.driver.done, lambda _: self._written(about, commits), refused)
+        request = self._requests[about]
+        if self.room is not None:
+            request, _ = self.room.forced(request, 1)
+        self.ask(request, self.driver.done, lambda _: self._written(about, commits), refused)
 
     def _written(self, about: bytes, commits: list[Commit]) -> None:
         for commit in commits:

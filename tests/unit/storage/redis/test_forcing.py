@@ -1,0 +1,80 @@
+"""Clients can free a server that is full."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import pytest
+
+from tests.servers import connected
+from tests.unit.storage.redis.node import Node, RemoteNode
+from tests.unit.storage.redis.sync_connection import SyncConnection
+from tests.unit.storage.redis.test_troubles import CHANGE, KINDS, MAKE, assert_there
+from trio_dynomite.data.stamp import pack
+from trio_dynomite.storage.redis.layout import NOTES
+from trio_dynomite.storage.redis.room import Room
+from trio_dynomite.storage.remote.listed import ListedStore
+
+pytestmark = pytest.mark.usefixtures("few_slots")
+LIMIT = 160_000
+"""Less than an empty server uses."""
+
+
+def begun(wire: SyncConnection) -> RemoteNode:
+    node = RemoteNode(wire)
+    assert isinstance(node.store, ListedStore)
+    node.store.room = Room()
+    node.store.begin(lambda: None)
+    wire.pump()
+    return node
+
+
+@contextmanager
+def full(wire: SyncConnection, node: RemoteNode, limit: int) -> Iterator[None]:
+    wire.ask("CONFIG", "SET", "maxmemory", limit)
+    try:
+        node.turn(lambda: node.store.recover(1.0), set())
+        yield
+    finally:
+        wire.ask_anew("CONFIG", "SET", "maxmemory", 0)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_deletes_and_flushes_are_stored(wire: SyncConnection, kind: str) -> None:
+    node, like = begun(wire), Node()
+    node.run(*MAKE[kind])
+    like.run(*MAKE[kind])
+
+    with full(wire, node, 1):
+        assert node.run(b"DEL", b"k") == like.run(b"DEL", b"k")
+        assert not node.store.has_unstored
+        assert_there(node, like)
+        node.flush()
+        assert not node.store.has_unstored
+        assert wire.ask("KEYS", "*") == [NOTES]
+        assert wire.ask("HVALS", NOTES) == [pack(node.store.floors[0])]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_sixteenth_of_other_writes_is_stored(wire: SyncConnection, kind: str) -> None:
+    node, like = begun(wire), Node()
+
+    with full(wire, node, LIMIT):
+        for words in (MAKE[kind], CHANGE[kind]):
+            assert node.run(*words) == like.run(*words)
+        assert_there(node, like)
+        node.run(b"SET", b"large", b"x" * (LIMIT // 16))
+        assert not node.store.has_unstored
+        node.run(b"SET", b"more", b"x")
+        assert "OOM" in (node.store.failure or "")
+
+
+def test_without_permission_for_scripts_the_write_is_kept(wire: SyncConnection, socket_path: str) -> None:
+    wire.ask("ACL", "SETUSER", "no-eval", "on", "nopass", "~*", "+@all", "-eval")
+    with connected(socket_path) as opened:
+        limited = SyncConnection(opened)
+        limited.ask("AUTH", "no-eval", "any")
+        node = begun(limited)
+
+        with full(wire, node, LIMIT):
+            node.run(b"SET", b"k", b"x")
+            assert "OOM" in (node.store.failure or "")
