@@ -1,11 +1,13 @@
 """Real nodes with a server of their own: it is told in INFO, outlives lives of the node, and not the node."""
 
 import os
+import shutil
 import signal
 import socket
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from unittest.mock import ANY
 
 import pytest
 
@@ -132,11 +134,17 @@ def test_a_reload_at_the_end_of_a_stop_is_no_crash(node: LocalNode) -> None:
 
 @pytest.mark.parametrize("engine", ["redis"])
 def test_a_redis_that_is_killed_at_a_stop_may_lack_writes(node: LocalNode, tmp_path: Path) -> None:
+    wait_until(lambda: (last := read_last_run(tmp_path / node.name)) and last.witness, "the witness is noted")
     freeze(server_of(node))
     node.send_signal(signal.SIGTERM)
     assert node.process is not None
     assert node.process.wait(PATIENCE_S) == 0
-    assert read_last_run(tmp_path / node.name) == LastRun("redis", BEHIND)
+    assert read_last_run(tmp_path / node.name) == LastRun("redis", BEHIND, witness=ANY)
+
+    shutil.rmtree(tmp_path / node.name / "redis")
+    node.start()
+    node.wait_ready()
+    assert "server_lost_data" in [problem["kind"] for problem in get(node, "/api/cluster").json()["problems"]]
 
 
 @pytest.mark.parametrize("engine", ["redis"])

@@ -69,6 +69,7 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.snapshotter import Snapshotter
 
 _LOOK_S = 0.05
+_WITNESS_S = 0.25
 _REDIS_SYNC_S = 3.0
 """With `everysec`, a Redis delays a write for up to two seconds while the sync before it runs."""
 
@@ -339,12 +340,18 @@ class NodeProcess:
             task_status.started()
             task_status = trio.TASK_STATUS_IGNORED
             await self.is_normal.wait()
+        store = self.engine.store
+        lacks_witness = store.capabilities.is_remote and store.capabilities.can_list and not store.witness
         await self._note_run(has_stopped=False)
         task_status.started()
+        if lacks_witness:  # an empty server gets one with the node's identity
+            while not store.witness:
+                await trio.sleep(_WITNESS_S)
+            await self._note_run(has_stopped=False)
 
     async def _note_run(self, *, has_stopped: bool) -> None:
         note = partial(store_factory.note_run, self.settings, self.name, has_stopped=has_stopped)
-        await trio.to_thread.run_sync(partial(note, witness=self.engine.store.witness if has_stopped else 0))
+        await trio.to_thread.run_sync(partial(note, witness=self.engine.store.witness))
 
     async def _pulse(self, *, task_status: trio.TaskStatus[None]) -> None:
         """Begin to join the cluster, and wake the node for its periodic work."""

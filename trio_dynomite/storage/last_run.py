@@ -1,8 +1,8 @@
 """A note in a node's directory on how its last run ended, so that the next knows whether writes are missing.
 
 The first line has the engine, the state, and for a running node the id of the machine's boot. With an
-external Redis, a second line has its address and database. After an orderly stop, a third line has the
-witness of a Redis, so that the next run notices if the server has lost data meanwhile.
+external Redis, a second line has its address and database. A third line has the witness of a Redis at the
+start or at an orderly stop, so that the next run notices if the server has lost data meanwhile.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class LastRun:
     place: str = field(default="", kw_only=True)
     """Where the data is, if not in the directory."""
     witness: int = field(default=0, kw_only=True)
-    """`Store.witness` at the stop; 0 if it is unknown."""
+    """`Store.witness` when the note was written; 0 if it is unknown."""
 
     def may_lack_writes(self, engine: str, boot: str) -> bool:
         """Whether the files of `engine` may lack writes of this run, now that the machine is in `boot`."""

@@ -138,7 +138,7 @@ class Store(Listing):
     may_lack_writes: bool = False
     """Whether these records may be older than the last write that the node acknowledged."""
     earlier_witness: int = 0
-    """`witness` at the end of an earlier run in this process, or at the last orderly stop."""
+    """`witness` at the end of an earlier run in this process, or as the last process noted it."""
     has_gone_back: bool = False
     """Whether the storage server has lost data since then."""
     was_damaged: bool = False
