@@ -281,6 +281,30 @@ def test_new_cluster_at_a_seeds_former_address_ends_no_node() -> None:
     assert not simulation.nodes["b"].engine.roster.identity.is_taken
 
 
+@pytest.mark.parametrize("host", ["b", "d"], ids=["a member", "a seed"])
+def test_other_cluster_ends_no_node_whose_cluster_has_no_id(host: str) -> None:
+    simulation = on_disks(seeds="abcd")
+    assert clusters(simulation) == {0}
+    for name in "abc":
+        simulation.crash(name)
+    simulation.move("c", "new")
+    start(simulation, add_other_cluster(simulation, {"a": "x", "b": host, "c": "y"}, "xy"), 5.0)
+
+    start(simulation, "c", 3.0)
+
+    assert not simulation.nodes["c"].engine.roster.identity.is_taken
+    assert simulation.nodes["other b"].engine.roster.peers["c"].node.host == "y"
+
+
+@pytest.mark.parametrize("seeds", ["a", "ab"])
+def test_new_node_with_a_members_name_is_ended_by_its_seeds(seeds: str) -> None:
+    simulation = on_disks(seeds)
+
+    start(simulation, add_other_cluster(simulation, {"c": "x"}, seeds), 3.0)
+
+    assert simulation.nodes["other c"].engine.roster.identity.is_taken
+
+
 def test_stored_members_that_meet_before_a_foreign_seed_refuses_them_serve(monkeypatch) -> None:
     simulation = on_disks()
     simulation.run_for(5.0)

@@ -12,7 +12,8 @@ same founders.
 * Where the founders cannot decide, a caller is **familiar** if this node knows it at its address, or if it
   is or knows this node's seeds (`likeness.py`).
 * If two processes use one name, the connected one stays, provided that it answers a ping sent after the other
-  has connected. The other one ends with an error.
+  has connected. The other one ends with an error, unless it may remember another cluster: then it is only
+  refused.
 """
 
 from __future__ import annotations
@@ -235,7 +236,15 @@ class Identity:
             return Refuse(foreign)
         if not is_familiar and (reason := self._why_unfamiliar(name, peer, claim)):
             return Refuse(reason)
-        return self._why_second(name, peer, claim.run, is_expected=is_expected)
+        refusal = self._why_second(name, peer, claim.run, is_expected=is_expected)
+        if refusal is not None and not (is_familiar or self._is_ours(claim)):
+            return Refuse(f"another {name!r} runs in this node's cluster, which may not be yours")
+        return refusal
+
+    def _is_ours(self, claim: Claim) -> bool:
+        """Whether an unfamiliar caller is of this cluster: by its id, or since only its file names one."""
+        remembers_cluster = self.roster.members.is_open and claim.expects is not None and claim.expects.peers
+        return bool(claim.founders & self.founders) or not remembers_cluster
 
     def _why_unfamiliar(self, name: str, peer: Peer | None, claim: Claim) -> str:
         """Why such a caller may be of another cluster, if no two ids can show that."""
