@@ -21,7 +21,8 @@ if TYPE_CHECKING:
     from trio_dynomite.network.certificates import Certificates
     from trio_dynomite.network.hub.hub import Hub
 
-Connect = Callable[[], Awaitable[socket.socket]]
+Connect = Callable[[float], Awaitable[socket.socket]]
+"""Takes a timeout, after which it raises TooSlowError."""
 Way = tuple[bool, bool]
 """Whether to use TLS, and whether to prove the secret."""
 _ROUND_TRIPS = 2
@@ -139,14 +140,10 @@ class Caller:
         While a cluster changes to a secret or TLS, nodes that lack them are called without."""
         *preferred, last = self._ways(place)
         for way in preferred:
-            sock = await self._connect(connect)
+            sock = await connect(self.timeout_s)
             with suppress(UnprovenError, ConnectionError):
                 return await self._try(sock, way, names, others)
-        return await self._try(await self._connect(connect), last, names, others)
-
-    async def _connect(self, connect: Connect) -> socket.socket:
-        with trio.fail_after(self.timeout_s):
-            return await connect()
+        return await self._try(await connect(self.timeout_s), last, names, others)
 
     def _ways(self, place: tuple[str, str] | None) -> Iterator[Way]:
         has_tls, has_secret = self.security.needs_tls(place), self.security.key is not None

@@ -75,15 +75,15 @@ class Supervisor:
             return
         await self._serve(line)
 
-    async def _connect(self) -> socket.socket:
+    async def _connect(self, timeout_s: float) -> socket.socket:
         """Connect to the peer; if its name does not resolve, to the address from which it has called."""
         node, caller = self.peer.node, self.peer.called_from
         try:
-            return await connect(node.host, node.peer_port)
+            return await connect(node.host, node.peer_port, timeout_s)
         except socket.gaierror:
             if not caller:
                 raise
-            return await connect(caller, node.peer_port)
+            return await connect(caller, node.peer_port, timeout_s)
 
     async def _serve(self, line: Line) -> None:
         ended = trio.Event()

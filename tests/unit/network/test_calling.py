@@ -30,8 +30,9 @@ async def is_answered(connect_s: float, round_trip_s: float) -> bool:
     near, far = socket.socketpair()
     near.setblocking(False)
 
-    async def connect() -> socket.socket:
-        await trio.sleep(connect_s)
+    async def connect(timeout_s: float) -> socket.socket:
+        with trio.fail_after(timeout_s):
+            await trio.sleep(connect_s)
         return near
 
     with near, trio.socket.from_stdlib_socket(far) as there:

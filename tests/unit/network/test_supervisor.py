@@ -31,8 +31,8 @@ async def test_unresolvable_peer_is_called_at_its_source_address() -> None:
         peer.node = evolve(peer.node, host="db2.test", peer_port=port)
         supervisor = Supervisor(None, roster, peer)  # type: ignore[arg-type]  # it opens no channel
         with pytest.raises(socket.gaierror):
-            await supervisor._connect()
+            await supervisor._connect(5.0)
 
         peer.called_from = "127.0.0.1"
-        with await supervisor._connect() as connected:
+        with await supervisor._connect(5.0) as connected:
             assert connected.getpeername() == ("127.0.0.1", port)

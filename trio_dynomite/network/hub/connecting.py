@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import socket
 from collections.abc import Callable
+from math import inf
 
 import trio
 
@@ -12,14 +13,18 @@ _AGAIN_S = 1.0
 """Between two attempts to resolve a name."""
 
 
-async def connect(host: str, port: int) -> socket.socket:
-    """Connect to the first address of `host` that accepts. Raises OSError."""
+async def connect(host: str, port: int, timeout_s: float = inf) -> socket.socket:
+    """Connect to the first address of `host` that accepts. Raises OSError or TooSlowError.
+
+    The timeout begins when the name is resolved. The resolver has its own, and may need seconds each time."""
     found = await trio.socket.getaddrinfo(host, port, type=trio.socket.SOCK_STREAM)
+    deadline = trio.current_time() + timeout_s
     mistake: OSError | None = None
     for family, kind, protocol, _, address in found:
         sock = trio.socket.socket(family, kind, protocol)
         try:
-            await sock.connect(address)
+            with trio.fail_at(deadline):
+                await sock.connect(address)
         except OSError as error:
             sock.close()
             # Without the address that Trio adds, which the reader knows.

@@ -49,6 +49,8 @@ class Asking:
     """The seeds that did not answer the last time or yet, and SOURCE until the list is read."""
     _behind: dict[Address, list[Address]] = field(factory=dict)
     """For each seed that was reached, the other machines that its name stands for, if also for this one."""
+    _resolving: set[Address] = field(factory=set)
+    """The seeds whose other machines are being looked up."""
     _read_s: float = -inf
     """When the list was last read."""
     _retry_s: float = 0.0
@@ -80,9 +82,9 @@ class Asking:
         """Read the list if it is time, and start the questions that are due."""
         if trio.current_time() - self._read_s >= self._period_s:
             await self._read()
-            for seed in self.seeds or ():
+            for seed in set(self.seeds or ()) - self._resolving:
                 if seed in self.members.seeds.ourselves or self._behind.get(seed):
-                    await self._resolve(seed)
+                    questions.start_soon(self._resolve, seed)
         to_ask, now_s = self._check(), trio.current_time()
         for address in to_ask:
             if address not in self._open and now_s - self._asked_s[address] >= self._pause_s:
@@ -135,16 +137,13 @@ class Asking:
 
     async def _resolve(self, seed: Address) -> None:
         """Find the other nodes of a service's name. A call reaches only the first address that accepts."""
-        host, port = seed
-        with trio.move_on_after(HURRIED_S if seed in self._behind else ANSWER_S), suppress(OSError):
+        (host, port), before = seed, self._behind.get(seed, [])
+        self._resolving.add(seed)
+        with suppress(OSError):
             self._behind[seed] = [(one, port) for one in await other_machines(host)]
-
-    async def _look_behind(self, address: Address) -> None:
-        """Add the other machines of a seed's name, before its answer can count as that of all seeds."""
-        if address in (self.seeds or ()) and address not in self._behind:
-            await self._resolve(address)
-            if self._behind.get(address):
-                self._check()
+        self._resolving.discard(seed)
+        if self._behind.get(seed, []) != before:
+            self._check()
 
     def _note(self, who: Address | str, trouble: str, *, is_silent: bool = False) -> None:
         """Log a problem once, and its end. `is_silent` means that the address gave no answer at all, not
@@ -171,7 +170,8 @@ class Asking:
     async def _question(self, address: Address) -> None:
         try:
             line = await self.caller.call(partial(connect, *address))
-            await self._look_behind(address)
+            if address in (self.seeds or ()) and address not in self._behind:
+                await self._resolve(address)  # before its answer can count as that of all seeds
         except trio.TooSlowError:
             self._note(address, "connecting timed out", is_silent=True)
             return

@@ -2,12 +2,13 @@
 
 import socket
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 import trio
 import trio.testing
 
-from trio_dynomite.network.hub.connecting import is_unknown_host, until_resolved
+from trio_dynomite.network.hub.connecting import connect, is_unknown_host, until_resolved
 
 
 class Late(trio.abc.HostnameResolver):
@@ -61,3 +62,16 @@ async def test_stop_ends_the_wait_for_a_name(autojump_clock: trio.testing.MockCl
 )
 def test_only_an_answer_says_that_there_is_no_host(error: OSError, is_unknown: bool) -> None:
     assert is_unknown_host(error) is is_unknown
+
+
+async def test_connecting_times_out(autojump_clock: trio.testing.MockClock, monkeypatch) -> None:
+    async def hang(address: object) -> None:
+        await trio.sleep_forever()
+
+    hanging = Mock(connect=hang)
+    monkeypatch.setattr(trio.socket, "socket", lambda *_: hanging)
+
+    with pytest.raises(trio.TooSlowError):
+        await connect("127.0.0.1", 1, 2.0)
+
+    assert (trio.current_time(), hanging.close.call_count) == (2.0, 1)

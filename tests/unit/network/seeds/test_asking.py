@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Awaitable, Callable
+from math import inf
 from typing import Any
 from unittest.mock import Mock
 
@@ -15,6 +16,7 @@ from structlog.testing import capture_logs
 
 from trio_dynomite.cluster.peers.seeds import Seeds
 from trio_dynomite.membership.seeds import Seed
+from trio_dynomite.network.calling import Caller
 from trio_dynomite.network.seeds.asking import HURRIED_S, PATIENT_S, RETRY_FIRST_S, SOURCE, Asking
 from trio_dynomite.network.seeds.sources import NoSeedsError, SeedsError
 
@@ -63,8 +65,8 @@ class Calls:
     def turn(self, act: Callable[[], None]) -> None:
         act()
 
-    async def call(self, connect: Callable[[], Awaitable[socket.socket]]) -> None:
-        (await connect()).close()
+    async def call(self, connect: Callable[[float], Awaitable[socket.socket]]) -> None:
+        (await connect(inf)).close()
 
 
 def asking(*said: list[Seed] | str) -> tuple[Asking, Sources, Everybody]:
@@ -132,7 +134,47 @@ async def test_name_that_leads_to_this_node_stands_for_its_other_machines(
     with trio.move_on_after(0.1):
         await task.run()
 
-    assert members.asked == [[("service", 1), *[("192.0.2.7", 1)] * is_ourselves]]
+    assert members.asked[-1] == [("service", 1), *[("192.0.2.7", 1)] * is_ourselves]
+
+
+async def test_slow_resolver_shows_the_later_machines_of_a_name(autojump_clock, monkeypatch) -> None:
+    answers = [[], ["192.0.2.7"]]
+
+    async def resolve(host):
+        await trio.sleep(6.0)
+        return answers.pop(0)
+
+    monkeypatch.setattr("trio_dynomite.network.seeds.asking.other_machines", resolve)
+    monkeypatch.setattr(Calls, "call", hang)
+    task, _, members = asking([Seed("service", 1)])
+    members.seeds.ourselves.add(("service", 1))
+
+    with trio.move_on_after(15.0):
+        await task.run()
+
+    assert members.asked[-1] == [("service", 1), ("192.0.2.7", 1)]
+
+
+async def test_seed_is_reached_although_the_resolver_takes_longer_than_a_call_may(monkeypatch) -> None:
+    async def resolve(host, port, **_):
+        await trio.sleep(0.3)
+        return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", port))]
+
+    async def greet(self, sock, *_):
+        sock.close()
+        raise ConnectionError("it was reached")
+
+    task, _, _ = asking([])
+    task.caller = Caller(Calls(), Mock(), None, Mock(), 0, timeout_s=0.2)  # type: ignore[arg-type]
+    (listener,) = await trio.open_tcp_listeners(0, host="127.0.0.1")
+    task.source = Sources([[Seed("seed", port := listener.socket.getsockname()[1])]])
+    monkeypatch.setattr(trio.socket, "getaddrinfo", resolve)
+    monkeypatch.setattr(Caller, "_try", greet)
+    async with listener:
+        with capture_logs() as logs:
+            await a_round(task)
+
+    assert [line["event"] for line in logs] == [f"seed seed:{port}: it was reached"]
 
 
 @pytest.mark.parametrize("first", ["127.0.0.1", "192.0.2.6"])
