@@ -227,14 +227,15 @@ class Identity:
         name, address, seeds = member.name, address_of(member), self.roster.members.seeds
         peer = self.roster.peers.get(name)
         is_expected = peer is not None and address_of(peer.node) == address
-        is_familiar = is_expected or address in seeds.others
+        is_familiar, namesake = is_expected or address in seeds.others, None
         if not is_familiar and claim.expects is not None:
-            is_familiar = is_alike(claim.expects, self.roster.node.name, seeds.others, self._running())
+            namesake = find_namesake(claim.expects, self._running())
+            is_familiar = namesake is None and is_alike(claim.expects, self.roster.node.name, seeds.others)
         foreign = self.why_foreign(claim, is_familiar=is_familiar)
         if foreign is not None:
             self._foreign = name, foreign, self.roster.turn.mono_s
             return Refuse(foreign)
-        if not is_familiar and (reason := self._why_unfamiliar(name, peer, claim)):
+        if not is_familiar and (reason := self._why_unfamiliar(name, peer, claim, namesake)):
             return Refuse(reason)
         refusal = self._why_second(name, peer, claim.run, is_expected=is_expected)
         if refusal is not None and not (is_familiar or self._is_ours(claim)):
@@ -246,7 +247,7 @@ class Identity:
         remembers_cluster = self.roster.members.is_open and claim.expects is not None and claim.expects.peers
         return bool(claim.founders & self.founders) or not remembers_cluster
 
-    def _why_unfamiliar(self, name: str, peer: Peer | None, claim: Claim) -> str:
+    def _why_unfamiliar(self, name: str, peer: Peer | None, claim: Claim, namesake: str | None) -> str:
         """Why such a caller may be of another cluster, if no two ids can show that."""
         members, own_name = self.roster.members, self.roster.node.name
         if (claim.founders and self.founders) or not (claim.founders or members.is_open):
@@ -254,7 +255,7 @@ class Identity:
         callee = None if claim.expects is None else claim.expects.name  # CLUSTER MEET takes any node
         if callee and callee != own_name:
             return f"this is {own_name!r}, not {callee!r}, and it knows no {name!r} at your address"
-        if claim.expects is not None and (namesake := find_namesake(claim.expects, self._running())):
+        if namesake:
             return f"your cluster and this node's each have a {namesake!r}: they are two"
         if not claim.founders:
             return ""

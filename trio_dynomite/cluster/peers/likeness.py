@@ -33,15 +33,15 @@ def expectation(
     return Expectation(callee, tuple(map(_hash, islice(seeds, _HASHES_MAX))), tuple(peers))
 
 
-def is_alike(expects: Expectation, name: str, seeds: Collection[Address], up: Iterable[Node]) -> bool:
-    """Whether the caller's cluster looks like that of the node `name`, with these other seeds and peers.
+def is_alike(expects: Expectation, name: str, seeds: Collection[Address]) -> bool:
+    """Whether the caller's cluster looks like that of the node `name`, with these other seeds.
 
     One address can have passed from another cluster to this one by chance, but hardly half of the seeds, too,
     and the name of a member."""
     known = {*expects.seeds, *[address for _, address, _ in expects.peers]}
     knows_seeds = 2 * sum([_hash(seed) in known for seed in seeds]) >= len(seeds) > 0
     knows_node = not expects.name or _hash(name) in [peer for peer, _, _ in expects.peers]
-    return knows_seeds and knows_node and find_namesake(expects, up) is None
+    return knows_seeds and knows_node
 
 
 def find_namesake(expects: Expectation, up: Iterable[Node]) -> str | None:
