@@ -52,11 +52,10 @@ def _finish(roster: Roster) -> None:
     missing = roster.holdings.missing(roster.own.view)
     if roster.holdings.ring is None or roster.holdings.is_behind:  # a backup may be older than the others
         # Its seeds are taken to be like this node: if they are stopped, only a disk keeps their data.
-        members = roster.members
         # Seeds that have left may have had other host names. A mere kill must not wait for them.
         may_be_backup = roster.holdings.ring is not None and not _is_often_behind(roster)
-        is_unsure = members.may_lack_others or (may_be_backup and members.may_lack_owners)
-        is_unsure |= roster.holdings.ring is None and members.may_lack_most
+        is_unsure = roster.members.may_lack_others or (may_be_backup and _may_lack_owners(roster))
+        is_unsure |= roster.holdings.ring is None and _may_lack_most(roster)
         roster.holdings.is_guess |= roster.identity.is_durable and is_unsure
     roster.holdings.complete(roster.own.view)
     check_quorums(roster)
@@ -102,7 +101,31 @@ def check_quorums(roster: Roster) -> None:
 
 
 def _is_ring_confirmed(roster: Roster) -> bool:
-    return not (roster.members.may_lack_owners or roster.members.may_lack_most)
+    return not (_may_lack_owners(roster) or _may_lack_most(roster))
+
+
+def _may_lack_owners(roster: Roster) -> bool:
+    """Like `Members.may_lack_others`, also if this node knows others, but no owner confirms its ring."""
+    members, nodes = roster.members, roster.own.view.nodes
+    if members.may_lack_others:
+        return True
+    if not (members.unmet_seeds or (members.lacks_list and roster.holdings.may_predate_moves)):
+        return False
+    agreeing = [peer.name for peer in roster.peers.values() if peer.is_up and peer.has_same_ring]
+    return not any([nodes[name].tokens for name in agreeing if name in nodes])
+
+
+def _may_lack_most(roster: Roster) -> bool:
+    """Whether most seeds are unmet, and the peers are as unsure. Wiped nodes would confirm each other.
+
+    If this node knows only its own rack, which is one replica, half of the seeds are enough, or no list."""
+    members, peers = roster.members, roster.peers.values()
+    place = members.own.datacenter, members.own.rack
+    is_one_rack = {(peer.node.datacenter, peer.node.rack) for peer in peers} == {place}
+    has_met_none = members.lacks_list and is_one_rack and members.known.keys() <= members.suggested.keys()
+    if not (has_met_none or members.seeds.are_most_unmet(members.known, or_half=is_one_rack)):
+        return False
+    return not any([peer.is_serving and peer.counts_for_quorums for peer in peers])
 
 
 def _do_all_agree(roster: Roster) -> bool:

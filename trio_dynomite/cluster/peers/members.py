@@ -104,7 +104,7 @@ class Members:
     _digest: int | None = None
     _incarnation: int = 0
     """The lowest with which this run announces itself."""
-    _suggested: dict[str, tuple[int, ...]] = field(factory=dict)
+    suggested: dict[str, tuple[int, ...]] = field(factory=dict)
     """The tokens that its file gives to each node."""
 
     def __attrs_post_init__(self) -> None:
@@ -123,7 +123,7 @@ class Members:
         know of it stays valid."""
         self.is_open, self.is_introduced, self.wait_s = True, False, wait_s
         self._incarnation = self.own.incarnation
-        self._suggested = {name: member.tokens for name, member in self.known.items()}
+        self.suggested = {name: member.tokens for name, member in self.known.items()}
         if self.roster.settings.without_seeds:
             self._put(evolve(self.own, incarnation=0))
 
@@ -380,26 +380,9 @@ class Members:
         return not self.seeds.are_connected or self._had_others
 
     @property
-    def _lacks_list(self) -> bool:
+    def lacks_list(self) -> bool:
+        """Whether this node has seeds, but no list of them yet."""
         return self.is_open and self.seeds.are_unknown
-
-    @property
-    def may_lack_owners(self) -> bool:
-        """Like `may_lack_others`, also if it knows others, but no owner confirms its ring."""
-        may_be_unmet = bool(self.unmet_seeds) or (self._lacks_list and self.roster.holdings.may_predate_moves)
-        return self.may_lack_others or (may_be_unmet and not self._does_an_owner_agree)
-
-    @property
-    def may_lack_most(self) -> bool:
-        """Whether most seeds are unmet, and the peers are as unsure. Wiped nodes would confirm each other.
-
-        If it knows only its own rack, which is one replica, half of the seeds are enough, or no list."""
-        peers, place = self.roster.peers.values(), (self.own.datacenter, self.own.rack)
-        is_one_rack = {(peer.node.datacenter, peer.node.rack) for peer in peers} == {place}
-        has_met_none = self._lacks_list and is_one_rack and self.known.keys() <= self._suggested.keys()
-        if not (has_met_none or self.seeds.are_most_unmet(self.known, or_half=is_one_rack)):
-            return False
-        return not any([peer.is_serving and peer.counts_for_quorums for peer in peers])
 
     @property
     def _is_sure_of_ring(self) -> bool:
@@ -418,7 +401,7 @@ class Members:
 
         The processes of one machine lose their data together."""
         siblings, peers = self.roster.settings.siblings, self.roster.peers
-        if self._suggested.keys() - {self.own.name, *siblings} or peers.keys() <= siblings:
+        if self.suggested.keys() - {self.own.name, *siblings} or peers.keys() <= siblings:
             return False
         return self.seeds.name_only({name: address_of(peers[name].node) for name in peers.keys() & siblings})
 
@@ -426,12 +409,6 @@ class Members:
     def unmet_seeds(self) -> list[Address]:
         """The seeds that this node has never known as members."""
         return self.seeds.unmet(self.known)
-
-    @property
-    def _does_an_owner_agree(self) -> bool:
-        nodes = self.roster.own.view.nodes
-        agreeing = [peer.name for peer in self.roster.peers.values() if peer.is_up and peer.has_same_ring]
-        return any([nodes[name].tokens for name in agreeing if name in nodes])
 
     @property
     def no_quorum(self) -> str | None:
@@ -615,7 +592,7 @@ class Members:
         if self.roster.has_served or self.roster.settings.has_tokens:
             return False
         is_guess = not known.incarnation and member.status is known.status
-        return is_guess and member.tokens not in ((), known.tokens, self._suggested.get(member.name))
+        return is_guess and member.tokens not in ((), known.tokens, self.suggested.get(member.name))
 
     @property
     def _ring_size(self) -> int:
