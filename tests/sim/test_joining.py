@@ -215,6 +215,19 @@ def test_a_seed_that_does_not_answer_may_have_a_cluster(has_empty_snapshot: bool
     assert node.engine.own.state is NodeState.NORMAL
 
 
+def test_node_that_has_not_asked_its_seeds_yet_begins_no_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("trio_dynomite.testing.sim_node.ask_seeds", lambda node, turn: None)
+    simulation = nobody_yet()
+    node = simulation.add(a_node("a", "rack-a"), seeds=["b"])
+    node.start()
+    members = node.engine.roster.members
+    members.open(members.wait_s)  # again, since a simulated node begins without silent seeds
+
+    simulation.run_for(8.0)
+
+    assert node.engine.own.state is NodeState.JOINING
+
+
 def test_a_node_that_was_given_another_address_is_found_there() -> None:
     simulation = three_racks()
     before = simulation.nodes["a"].engine.table.view

@@ -26,7 +26,7 @@ from attrs import define, evolve, field
 from trio_dynomite.cluster.peers.known_plan import KnownPlan
 from trio_dynomite.cluster.peers.latecomers import LATECOMERS
 from trio_dynomite.cluster.peers.peer import Liveness
-from trio_dynomite.cluster.peers.seeds import Address, Seeds, address_of
+from trio_dynomite.cluster.peers.seeds import SOURCE, Address, Seeds, address_of
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
 from trio_dynomite.membership.ring import as_owner, is_on_ring, is_token_taken, overruled, why_not_beside
@@ -122,6 +122,7 @@ class Members:
         So such a node does not know its tokens yet. It has no incarnation until it does, and what others
         know of it stays valid."""
         self.is_open, self.is_introduced, self.wait_s = True, False, wait_s
+        self.seeds.silent = [SOURCE]  # opening the ports can take longer than `wait_s`
         self._incarnation = self.own.incarnation
         self.suggested = {name: member.tokens for name, member in self.known.items()}
         if self.roster.settings.without_seeds:

@@ -10,6 +10,8 @@ from trio_dynomite.model import Node
 
 Address = tuple[str, int]
 """Host and peer port."""
+SOURCE = "source"
+"""Stands for the list of seeds."""
 
 
 def address_of(node: Member | Node) -> Address:

@@ -16,7 +16,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.members import Members
 from trio_dynomite.cluster.peers.question import Question
-from trio_dynomite.cluster.peers.seeds import Address
+from trio_dynomite.cluster.peers.seeds import SOURCE, Address
 from trio_dynomite.logs import get_logger
 from trio_dynomite.membership.seeds import addresses, joined
 from trio_dynomite.network.calling import Caller, UnprovenError
@@ -27,7 +27,6 @@ EAGER_S, HURRIED_S, PATIENT_S = 0.5, 1.0, 5.0
 """The time between two questions to an address: until this node knows its cluster, while all seeds are away,
 and otherwise. Seeds that restart empty must be called before they begin a cluster of their own."""
 RETRY_FIRST_S = 1.0
-SOURCE = "source"
 ANSWER_S = 5.0
 """The maximum time for a seed's answer."""
 

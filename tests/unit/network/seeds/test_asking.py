@@ -14,10 +14,10 @@ import trio.testing
 from attrs import define, field
 from structlog.testing import capture_logs
 
-from trio_dynomite.cluster.peers.seeds import Seeds
+from trio_dynomite.cluster.peers.seeds import SOURCE, Seeds
 from trio_dynomite.membership.seeds import Seed
 from trio_dynomite.network.calling import Caller
-from trio_dynomite.network.seeds.asking import HURRIED_S, PATIENT_S, RETRY_FIRST_S, SOURCE, Asking
+from trio_dynomite.network.seeds.asking import HURRIED_S, PATIENT_S, RETRY_FIRST_S, Asking
 from trio_dynomite.network.seeds.sources import NoSeedsError, SeedsError
 
 
