@@ -1101,6 +1101,31 @@ def start_damaged(simulation: Simulation, *names: str) -> None:
         simulation.nodes[name].engine.store.was_damaged = True
 
 
+def test_two_nodes_with_emptied_servers_wait_for_the_third_also_after_a_restart() -> None:
+    simulation = Simulation(layout([1, 1, 1]), 1)
+    simulation.give_servers()
+    simulation.start()
+    simulation.ask(A, Level.DC_QUORUM, b"SET", b"k", b"v")
+    simulation.run_for(2.0)
+    stop_all(simulation)
+    for name in (A, SECOND):
+        node = simulation.nodes[name]
+        node.server.is_lost_with_node = True
+        simulation.restart(name)
+        node.server.is_lost_with_node, node.engine.store.has_gone_back = False, True
+    simulation.run_for(1.0)
+    for name in (A, SECOND):
+        simulation.crash(name)
+        simulation.restart(name)
+    simulation.run_for(5.0)
+    assert reason(simulation, A).endswith(f"their replicas do not answer ({THIRD})")
+
+    simulation.restart(THIRD)
+    simulation.run_for(3.0)
+
+    assert simulation.ask(A, Level.DC_QUORUM, b"GET", b"k") == b"$1\r\nv\r\n"
+
+
 def test_two_nodes_with_damaged_snapshots_wait_for_the_third_and_accept_it() -> None:
     simulation = filled(1, 1, 1)
     simulation.run_for(2.0)

@@ -76,6 +76,8 @@ class Holdings:
     """`unread` at the start."""
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
+    has_lost_data: bool = False
+    """The node had data, so this is no cold start, even if its peers are empty. Used without a `ring`."""
     is_guess: bool = False
     """The node may be wiped or restored: it has begun `ring` without seeds that it still lacks."""
     may_predate_moves: bool = False
@@ -103,6 +105,7 @@ class Holdings:
         That is taken to be complete, unless records of other nodes show that `[[nodes]]` was edited."""
         self.is_behind |= store.may_lack_writes or bool(stored and stored.get("is_behind"))
         self.elders.update(stored.get("elders", ()) if stored else ())
+        self.has_lost_data = store.has_gone_back or bool(stored and stored.get("has_lost_data"))
         if stored:
             self.former_ranges |= msgspec.convert(stored.get("former_ranges", ()), set[FormerRange])
             self.unread = list(stored.get("unread", ()))
@@ -133,7 +136,7 @@ class Holdings:
             "unread": self.unread,
         }
         if self.ring is None:
-            return both | {"elders": sorted(self.elders)}
+            return both | {"elders": sorted(self.elders), "has_lost_data": self.has_lost_data}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         doubts = {"is_guess": self.is_guess, "may_predate_moves": self.may_predate_moves}
         return both | doubts | {"owner": self.owner, "ring": ring}

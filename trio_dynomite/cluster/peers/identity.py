@@ -162,6 +162,13 @@ class Identity:
         return self.roster.node.name in self.durable_nodes
 
     @property
+    def had_data(self) -> bool:
+        """Whether this node is empty because its snapshot is damaged, or its storage server has lost all."""
+        holdings = self.roster.holdings
+        is_emptied = self.is_durable and holdings.has_lost_data and holdings.ring is None
+        return self.roster.store.was_damaged or is_emptied
+
+    @property
     def _awaits_deleted(self) -> bool:
         """Whether the writes of a deleted datacenter count for more than the memory that tombstones take."""
         roster = self.roster
@@ -427,8 +434,8 @@ class Identity:
         """The data ids of the nodes that can found the cluster now; empty without a majority."""
         roster = self.roster
         members = roster.members
-        if (roster.store.other_data or roster.store.was_damaged) and not roster.has_served:
-            return []  # its unread files may name founders, whose nodes would be refused
+        if (roster.store.other_data or self.had_data) and not roster.has_served:
+            return []  # its former data may name founders, whose nodes would be refused
         here = {peer.name: peer.data for peer in roster.peers.values() if peer.is_up and peer.data}
         if not here or any(peer.refusal for peer in roster.peers.values()):
             return []

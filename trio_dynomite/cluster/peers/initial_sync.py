@@ -228,8 +228,8 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         return f"nodes that may have them are not in [[nodes]] ({', '.join(sorted(removed))})"
     if reason := _why_unread(roster, part, read):
         return reason
-    # A damaged snapshot shows that this is no cold start: any one replica may have the last copy.
-    is_awaited, spared = (_may_have_data, 0) if roster.store.was_damaged else (_is_silent, len(replicas) // 2)
+    # Lost data shows that this is no cold start: any one replica may have the last copy.
+    is_awaited, spared = (_may_have_data, 0) if roster.identity.had_data else (_is_silent, len(replicas) // 2)
     silent = [peer.name for peer in replicas if peer.name not in read and is_awaited(roster, peer)]
     return f"their replicas do not answer ({', '.join(silent)})" if len(silent) > spared else ""
 
