@@ -14,7 +14,7 @@ from trio_dynomite.data.record import VALUE
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.connection import LOST, Connection
-from trio_dynomite.testing.contents import record_on
+from trio_dynomite.testing.contents import contents, record_on
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.testing.space import Space
@@ -340,10 +340,8 @@ def test_only_journal_keeps_the_part_that_its_own_server_refuses(monkeypatch: py
     server, replies = simulation.nodes[name].server, list[bytes]()
     put, apply = type(server)._put, Replica.merge_effects
 
-    def putting(self: Any, key: bytes, *more: Any) -> list[Any]:
-        self.space = Space(0) if key == own else Space()
-        reply, self.space = put(self, key, *more), Space()
-        return reply
+    def putting(self: Any, key: bytes, version: bytes | None, packed: Any, fits: bool) -> list[Any]:
+        return put(self, key, version, packed, key != own)
 
     def write(tag: bytes) -> None:
         request = [b"MSETNX", b"{%b}%b" % (own, tag), b"v", b"{%b}%b" % (foreign, tag), b"v"]
@@ -403,3 +401,20 @@ def test_two_replicas_answer_for_the_one_that_has_a_value_only_in_memory(has_ser
     simulation, key = with_unstored_write(3, [B], has_servers=has_servers)
 
     assert {simulation.ask(name, Level.DC_QUORUM, b"GET", key) for name in NAMES} == {b"$1\r\n2\r\n"}
+
+
+def test_crash_leaves_no_part_of_a_command_on_the_server() -> None:
+    for waited_s in (0.0, 0.001, 0.002, 0.003):
+        simulation = with_storage([1], has_servers=True)
+        for request in ([b"RPUSH", b"todo", b"first"], [b"RPUSH", b"done", b"second"]):
+            simulation.ask(A, Level.DC_ONE, *request)
+        for request in ([b"RPUSH", b"done", b"third"], [b"LMOVE", b"todo", b"done", b"LEFT", b"LEFT"]):
+            simulation.call(A, Level.DC_ONE, request, lambda reply: None)
+        simulation.run_for(waited_s)
+        simulation.crash(A)
+        simulation.run_for(0.1)
+        simulation.restart(A)
+        simulation.run_for(0.5)
+
+        lists = [contents(record_on(simulation.nodes[A].engine)(key), 0) or () for key in (b"todo", b"done")]
+        assert sum(lists, ()).count(b"first") == 1

@@ -14,7 +14,7 @@ from trio_dynomite.testing.storms.forms import LONG, SHORT, Form
 from trio_dynomite.testing.storms.kinds import STORMS
 from trio_dynomite.testing.storms.storm import Storm
 
-SEEDS = int(os.environ.get("SIM_SEEDS", "95"))
+SEEDS = int(os.environ.get("SIM_SEEDS", "100"))
 """Short storms, of all kinds together."""
 LONG_SEEDS = int(os.environ.get("SIM_LONG", "0"))
 """Long ones, of each kind. Without them, the storm with all slots is the only long one."""

@@ -83,6 +83,7 @@ class Connection:
     def leave(self) -> None:
         """Close the connection. The node still reads what was sent."""
         self.has_left = True
+        self.unheard += self.session.has_commands  # they wait for a disk, and still run
         self.lose()
         self.node.turn(lambda: self.session.closed(Lost("the client left")))
 

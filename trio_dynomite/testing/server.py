@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from trio_dynomite.testing.network import Timeline
 
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
-_BUNDLE_MAX = 3
+BUNDLE_MAX = 3
 _SMALL_BYTES = 1000
 _REFUSED = b"refused"
 _ANY = b"any"
@@ -76,14 +76,15 @@ class SimBundle:
     """Implements `remote.driver.Bundle`. Strings replace any version, other values only the one that was
     read."""
 
+    keys_max: int
     keys: list[tuple[bytes, Entry, bytes | None]] = field(factory=list)
     """Keys with the version to replace, or None for any."""
     blind: set[bytes] = field(factory=set)
 
     @property
     def room(self) -> int:
-        """Few keys fit, so that a turn needs several bundles."""
-        return _BUNDLE_MAX - len(self.keys)
+        """How many more keys it takes."""
+        return self.keys_max - len(self.keys)
 
     def add_changes(self, changes: list[Change]) -> int:
         """Add keys that replace any version."""
@@ -132,6 +133,7 @@ class SimListingDriver(SimDriver):
     """Implements `remote.driver.ListingDriver`."""
 
     slot_of: Callable[[bytes], int]
+    bundle_max: int = BUNDLE_MAX
 
     def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:
         """A request for several records."""
@@ -161,7 +163,7 @@ class SimListingDriver(SimDriver):
 
     def bundle(self) -> SimBundle:
         """An empty bundle."""
-        return SimBundle()
+        return SimBundle(self.bundle_max)
 
     def command(self, args: list[bytes]) -> bytes:
         """A client's command, unchanged."""
@@ -225,6 +227,8 @@ class SimServer:
     space: Space = field(factory=Space)
     is_lost_with_node: bool = False
     """The server ends with the node's process, and has no disk."""
+    bundle_max: int = BUNDLE_MAX
+    """By default few keys fit, so that a turn needs several bundles."""
     conflicts: int = 0
     _slot_of: Callable[[bytes], int] = field(init=False)
     _keys: dict[int, dict[bytes, None]] = field(factory=dict)
@@ -245,7 +249,7 @@ class SimServer:
             self._keys.clear()
         self._waiting.clear()
         self._slot_of = partitioner.slot
-        driver = SimListingDriver(partitioner.slot)
+        driver = SimListingDriver(partitioner.slot, self.bundle_max)
         store = listed_store_class(has_core=has_core)(
             partitioner.slot, driver=driver, cache_bytes=_CACHE_BYTES, now_ms=lambda: self.now_ms()
         )
@@ -324,7 +328,8 @@ class SimServer:
             assert words[0].upper() == b"GET", "only GET is supported"
             return self._own_reply(words[1])
         if what == b"bundle":
-            return _encode([self._put(*put) for put in words[0]])
+            fits = self.space.take()
+            return _encode([self._put(key, version, packed, fits) for key, version, packed in words[0]])
         if what in (b"note", b"wipe") and not self.space.take():
             return _REFUSED
         if what == b"note":
@@ -339,10 +344,10 @@ class SimServer:
                 del self.held[key]
         return b"ok"
 
-    def _put(self, key: bytes, version: bytes | None, packed: Any) -> list[Any]:
+    def _put(self, key: bytes, version: bytes | None, packed: Any, fits: bool) -> list[Any]:
         """Replace this version, or any. Returns the new version and the old record."""
         now, old = self.held.get(key, (b"", None))
-        if not self.space.take():
+        if not fits:
             return [_REFUSED, old]
         return [self._write(key, now if version is None else version, packed), old]
 

@@ -601,7 +601,7 @@ class Blocking:
         """Whether a client's command is blocked."""
         return owner in self.blocked
 
-    def only_waits(self, owner: Caller) -> bool:
+    def only_waits(self, owner: Any) -> bool:
         """Whether a client's command is blocked, and keeps no entries that a group has delivered to it."""
         blocked = self.blocked.get(owner)
         return blocked is not None and not (blocked.row.write and any([one.reply for one in blocked.stakes]))

@@ -47,6 +47,8 @@ class BatchedStore(RemoteStore):
     _unanswered: int = 0
     """Bytes of the parcels that are on their way."""
     _is_paused: bool = False
+    _joint: Commit | None = None
+    """The one commit of all turns whose changes wait to be sent together."""
     _long_work: int = 0
     """The elements of the long requests that are on their way."""
 
@@ -134,10 +136,26 @@ class BatchedStore(RemoteStore):
     # Sending
 
     def commit(self) -> None:
-        """As in `RemoteStore`."""
+        """Send the changes in one transaction, so that a crash leaves no part of a command on the server.
+
+        A key can be sent only after the reply to its last change. Until then, the other keys wait, too."""
+        if self.unwritten.why is None and any([entry.is_sent for entry in self.cache.dirty.values()]):
+            self._joint = self._joint or self._new_commit(1)
+            self.cache.end_turn()
+            return
         self._begin_sending()
         super().commit()
         self._send_parcel()
+        joint, self._joint = self._joint, None
+        if joint is not None:
+            joint.left -= 1
+            self._confirm_commits()
+
+    def _new_commit(self, left: int) -> Commit:
+        if self._joint is None:
+            return super()._new_commit(left)
+        self._joint.left += left
+        return self._joint
 
     def _send_all(self, changed: list[tuple[bytes, Entry]]) -> None:
         """Send the changes in a few requests."""

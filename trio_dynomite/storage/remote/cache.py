@@ -84,7 +84,7 @@ class Cache:
     """Approximate bytes of the young entries."""
     old_weight: int = 0
     dirty: dict[bytes, Entry] = field(factory=dict)
-    """Entries that were changed in this turn."""
+    """Entries that were changed since the last commit."""
     locked: dict[bytes, Entry] = field(factory=dict)
     """Entries that requests cannot use now; never among the young ones."""
     pins: dict[bytes, int] = field(factory=dict)

@@ -154,6 +154,9 @@ class NativeListedStore(BodiesInCore, ListedStore):
 
     def commit(self) -> None:
         """As in `ListedStore`. Also free a part of the large bodies that were deleted."""
+        cache = self.cache
+        for key in cache.in_core.take_outgrown() + (cache.in_core.unsent() if self.unwritten.keeps else []):
+            cache.find(key)
         super().commit()
         self._bodies.free_garbage()
 
@@ -196,8 +199,6 @@ class NativeListedStore(BodiesInCore, ListedStore):
     def _begin_sending(self) -> None:
         """Put the table's changes into parcels. The last one stays open for the turn's entries."""
         cache = self.cache
-        for key in cache.in_core.take_outgrown() + (cache.in_core.unsent() if self.unwritten.keeps else []):
-            cache.find(key)
         number, changes = cache.in_core.take()
         if not changes:
             return

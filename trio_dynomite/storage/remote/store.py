@@ -294,13 +294,13 @@ class RemoteStore(Store):
 
     def _arrived(self, changed: list[tuple[bytes, Entry]], commits: list[Commit]) -> None:
         """Process a confirmed write."""
-        again = []
+        again, dirty, unwritten = [], self.cache.dirty, self.unwritten.entries
         for sent in changed:
             entry = sent[1]
             entry.is_sent = False
             if entry.commits:
                 again.append(sent)
-            elif not entry.is_dirty and sent[0] not in self.unwritten.entries:  # those are sent again
+            elif not (entry.is_dirty or sent[0] in dirty or sent[0] in unwritten):  # those are sent again
                 self._idle(*sent)
         for commit in commits:
             commit.left -= 1

@@ -17,6 +17,7 @@ from trio_dynomite.testing.storms.storm import Storm
 from trio_dynomite.testing.storms.transacting import CHECKERS
 
 _WRITES_LEFT = (0, 1, 2, 3, 5, 8, 13, 21)
+_BUNDLE_MAX = 1000
 _FULL_S = (0.02, 0.1, 0.5, 1.5, 3.5)
 
 
@@ -38,20 +39,16 @@ class RefusingStorm(Storm):
         storage = self.rng.choice(("server", "disk", "synced disk"))
         self._note(f"each node has a {storage}")
         if storage == "server":
-            self.simulation.give_servers()
+            self.simulation.give_servers(bundle_max=_BUNDLE_MAX)
         else:
             self.simulation.give_slow_disks(is_synced=storage == "synced disk")
         self.simulation.start()
 
     def _begin(self) -> None:
-        first, workload = next(iter(self.simulation.nodes.values())), self.workload
+        workload = self.workload
         clients = self.rng.choice(
             (workload.start, workload.calls, self._transact, self._span, self._pipeline)
         )
-        if first.server is not None and first.engine.table.routes[0].others_needed == 0:
-            clients = (
-                self._pipeline
-            )  # a server may store a part of a transaction, and no replica has the rest
         self._note(f"clients: {clients.__name__}")
         clients()
 

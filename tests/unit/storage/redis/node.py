@@ -118,6 +118,9 @@ class RemoteNode(Node):
     def end_turn(self) -> None:
         self.store.commit()
         self.wire.pump()
+        if self.store.cache.dirty:  # the replies come in a turn, too
+            self.store.commit()
+            self.wire.pump()
 
     def forget(self) -> None:
         """Have nothing here but what the server has."""

@@ -96,6 +96,7 @@ def test_a_key_that_changes_on_its_way_is_sent_once_more() -> None:
         store.commit()
     assert len(server.asked) == 1
     server.answer(1)
+    store.commit()
     assert store.gate.is_shut
     assert len(server.asked) == 1
     server.answer(1)
@@ -103,7 +104,7 @@ def test_a_key_that_changes_on_its_way_is_sent_once_more() -> None:
     assert at_server(server) == packed((STAMP + 4 * TICK, b"4", 0, 0, None))
 
 
-def test_commits_become_safe_in_their_order() -> None:
+def test_later_changes_wait_for_a_key_that_is_on_its_way() -> None:
     store, server = connected()
     fetch(store, server, b"a", b"b")
     put(store, b"1", STAMP, b"a")
@@ -112,12 +113,12 @@ def test_commits_become_safe_in_their_order() -> None:
     store.commit()
     put(store, b"3", STAMP + 2 * TICK, b"b")
     store.commit()
-    server.answer(1)
-    assert store.gate.safe == 1
-    server.answer(1)
-    assert store.gate.safe == 1, "the second is still on its way"
-    server.answer()
-    assert store.gate.safe == 3
+    assert server.answer() == 1
+    store.commit()
+    assert (store.gate.safe, store.gate.is_shut, at_server(server, b"b")) == (1, True, None)
+    assert server.answer() == 1
+    assert not store.gate.is_shut
+    assert at_server(server, b"b") == packed((STAMP + 2 * TICK, b"3", 0, 0, None))
 
 
 def test_another_version_at_the_server_is_joined_and_not_lost() -> None:
