@@ -43,6 +43,8 @@ class Doubt:
     attempts: int = 0
     harmless_attempts: int = 0
     """Those after which a copy could have been kept."""
+    rivals: list[int] = field(factory=list)
+    """The ids of the replicas that it is fetching records from, and that are in doubt, too."""
     is_asking: bool = False
     is_in_minority: bool = False
     """Whether this node reached no majority at the last tick."""

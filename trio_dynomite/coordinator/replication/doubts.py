@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.terms import Terms
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.topology.spans import Spans
 
 _PAUSE_S = 0.05
 """Between two attempts to end a doubt."""
@@ -70,6 +71,8 @@ class Doubts:
     open: list[Doubt] = field(factory=list)
     has_changed: bool = False
     """Whether they must be stored."""
+    of_peers: dict[tuple[int, Spans], int] = field(factory=dict)
+    """For each author and range, `until` of the last doubt that this node was asked about."""
     _waiting: list[Callable[[], None]] = field(factory=list)
     _was_left_out: bool = False
     """Whether a replica of this datacenter has read this node without the doubtful keys."""
@@ -194,12 +197,21 @@ class Doubts:
             judges = self._judges(doubt)
             peers = [peer for peer in judges if peer.is_open and peer.has_same_ring]
             may_guard = self.roster.own.abilities & Ability.GUARDS and all([one.may_guard for one in judges])
-            if not (judges and may_guard):
+            if not (judges and may_guard) or self._ends_deadlock(doubt):
                 self._end(doubt, "doubt.kept")
             elif peers and not doubt.is_asking and self.roster.turn.mono_s >= doubt.next_s:
                 call = AskVerdict(doubt.spans, doubt.since, doubt.until, doubt.author)
                 judge = self._judge_copy if doubt.is_copy else self._judge
                 self._ask(doubt, peers, partial(self._send, call), judge)
+
+    def _ends_deadlock(self, doubt: Doubt) -> bool:
+        """Whether this node and a former primary wait for each other's records, so that it keeps its writes.
+
+        That one's writes were being kept when it crashed, so they overrule the later ones. But all replicas
+        have answered, and none has written since."""
+        clocks = [self.of_peers.get((rival, doubt.spans), doubt.until) for rival in doubt.rivals]
+        is_stuck = doubt.is_asking and self.roster.turn.mono_s > doubt.next_s + _ATTEMPTS * _PAUSE_S
+        return is_stuck and any([until < doubt.until for until in clocks])
 
     def _send(self, call: AskVerdict | KeepWrites, peer: Peer, answer: Reply) -> None:
         self.roster.broadcasts.send(peer, call, answer)
@@ -217,7 +229,7 @@ class Doubts:
         def answered(peer: Peer, answer: Any) -> None:
             answers[peer] = answer
             if len(answers) == len(peers) and doubt in self.open:
-                doubt.is_asking, doubt.next_s = False, self.roster.turn.mono_s + _PAUSE_S
+                doubt.is_asking, doubt.next_s, doubt.rivals = False, self.roster.turn.mono_s + _PAUSE_S, []
                 then(
                     doubt, {peer: one for peer, one in answers.items() if one is not LOST and one is not None}
                 )
@@ -234,15 +246,21 @@ class Doubts:
         silent = [peer.name for peer in self._judges(doubt) if peer not in verdicts]
         with_data = {self.roster.node.name, *[peer.name for peer, one in verdicts.items() if one.has_data]}
         is_moved = len(doubt.routes) > 1 or len(doubt.groups) > 1
+        # If this node may lose the writes in a crash, it is no majority with a replica that keeps them.
+        is_unstored = self.roster.store.has_unstored
         # A peer in doubt sends no records, and may be waiting for those of this node.
-        prefers_all = (is_moved or doubt.is_overruled) and not any([v.is_in_doubt for v in verdicts.values()])
+        rivals = [peer for peer, verdict in verdicts.items() if verdict.is_in_doubt]
+        prefers_all = (is_moved or is_unstored or doubt.is_overruled) and not rivals
         keepers = willing
         if silent and len(doubt.witnesses) <= RACKS:
             # If two had to accept, one could do so while the other writes with the silent replica.
             keepers = [peer for peer in willing if self._are_enough(doubt, [peer])]
+        if is_unstored and doubt.attempts < _ATTEMPTS:
+            keepers = []
         if copied := [peer for peer, verdict in verdicts.items() if verdict.has_copied]:
-            self._fetch(doubt, copied[:1])
+            self._fetch(doubt, [min(copied, key=rivals.__contains__)])
         elif not silent and doubt.witnesses <= with_data and (prefers_all or not willing):
+            doubt.rivals = [peer.node.id for peer in rivals]
             self._fetch(doubt, list(verdicts))
         elif keepers and self._are_enough(doubt, keepers) and not doubt.is_overruled:
             self._offer(doubt, keepers)

@@ -143,7 +143,8 @@ class Unsettled:
             began = self.doubts.terms.writing(route, newest_clock(batch.effects))
             pending.guard = Guard(began, batch.guarded).encoded()
         self._pending.setdefault(route, deque()).append(pending)
-        if not route.is_in_doubt:
+        # With one replica, this node is a majority only for what it has stored.
+        if not (route.is_in_doubt or self.roster.store.has_unstored):
             for peer in route.copies:
                 if _agrees(peer, route):
                     self._send_missing(route, peer, pending)

@@ -60,6 +60,7 @@ class Verdicts:
             answer(None)
             return
         author = call.author or acceptor.peer.node.id
+        self.doubts.of_peers[author, call.spans] = call.until
         primaries = self._overruling(call, author)
         has_data = terms.has_data(call.spans)
         if not all([route.is_replica for route in routes]):  # it may have handed its records over
