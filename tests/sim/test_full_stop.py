@@ -3,16 +3,18 @@
 from collections.abc import Iterable
 from functools import partial
 from itertools import permutations
+from unittest.mock import Mock
 
 import pytest
 from attrs import evolve
 
 from tests.sim.joining import a_node, nobody_yet, wait_serving
-from tests.sim.test_missing_data import ABSENT, VALUE, accept_loss, fill, values
+from tests.sim.test_missing_data import ABSENT, VALUE, accept_loss, fill, reason, start_damaged, values
 from tests.sim.test_pending_tokens import processes
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.model import Level, NodeState
+from trio_dynomite.node.carrying import carry_over
 from trio_dynomite.server.report.troubles import Trouble, Troubles
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -197,6 +199,52 @@ def test_two_wiped_nodes_name_their_stopped_seeds_and_wait_for_most(seeds: str, 
     wait_serving(simulation)
     assert values(simulation, "a", Level.DC_QUORUM) == {VALUE}
     assert "seeds_unmet" not in troubles(simulation, "a")
+
+
+@pytest.mark.parametrize("way", ["it starts", "the loss is accepted", "all are damaged"])
+def test_nodes_with_damaged_snapshots_wait_for_a_stopped_seed(way: str) -> None:
+    simulation = on_disks()
+    fill(simulation, "a")
+    for name in "abc":
+        simulation.crash(name)
+    start_damaged(simulation, "a", "b")
+    simulation.run_for(8.0)
+    assert "seeds that may have them do not answer (c:" in reason(simulation, "a")
+
+    if way == "it starts":
+        start(simulation, "c")
+    elif way == "the loss is accepted":
+        accept_loss(simulation, "a")
+    else:
+        start_damaged(simulation, "c")
+
+    assert values(simulation, "a") == {VALUE if way == "it starts" else ABSENT}
+
+
+def test_running_nodes_remember_the_members_when_their_servers_are_emptied() -> None:
+    simulation = nobody_yet()
+    for name in "abc":
+        simulation.add(a_node(name, f"rack-{name}"), seeds=["a", "b"])
+    simulation.give_servers()
+    start(simulation, "abc")
+    wait_serving(simulation)
+    fill(simulation, "a")
+    simulation.run_for(3.0)
+    simulation.crash("c")
+    for name in "ab":
+        node = simulation.nodes[name]
+        before = Mock(engine=node.engine, server=node.front)
+        node.server.is_lost_with_node = True
+        simulation.crash(name)
+        simulation.restart(name)
+        carry_over(before, Mock(engine=node.engine, server=node.front))
+        node.engine.store.has_gone_back = True
+    simulation.run_for(8.0)
+    assert reason(simulation, "a").endswith("their replicas do not answer (c)")
+
+    start(simulation, "c")
+
+    assert values(simulation, "a") == values(simulation, "c") == {VALUE}
 
 
 @pytest.mark.parametrize("is_list_empty", [False, True])
