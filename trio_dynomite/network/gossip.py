@@ -116,7 +116,7 @@ class GossipTask:
         """The address in the socket's format if `host` is numeric, otherwise None."""
         try:
             return str(socket.getaddrinfo(host, self.port, **self._wish(socket.AI_NUMERICHOST))[0][4][0])
-        except OSError:
+        except (OSError, UnicodeError):
             return None
 
     def _wish(self, flags: int = 0) -> dict[str, int]:

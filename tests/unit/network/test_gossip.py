@@ -121,6 +121,14 @@ async def test_two_nodes_learn_of_each_other(ports: list[int], host: str, listen
         nursery.cancel_scope.cancel()
 
 
+async def test_malformed_host_is_no_address(ports: list[int]) -> None:
+    node = Couple(ports, "node..test", "127.0.0.1").nodes[0]
+    async with trio.open_nursery() as nursery:
+        await node.start(nursery)
+        assert node.task._numeric("node..test") is None
+        nursery.cancel_scope.cancel()
+
+
 async def test_leaving_member_is_heard(ports: list[int]) -> None:
     couple = Couple(ports)
     async with trio.open_nursery() as nursery:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import os
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from math import inf
+from typing import Any
 
 import trio
 
@@ -13,11 +14,19 @@ _AGAIN_S = 1.0
 """Between two attempts to resolve a name."""
 
 
+async def _resolve(host: str, port: int = 0) -> Sequence[tuple[Any, ...]]:
+    """Like `getaddrinfo`, but a malformed name, such as `a..b`, is an unknown host."""
+    try:
+        return await trio.socket.getaddrinfo(host, port, type=trio.socket.SOCK_STREAM)
+    except UnicodeError:
+        raise socket.gaierror(socket.EAI_NONAME, "not a valid host name") from None
+
+
 async def connect(host: str, port: int, timeout_s: float = inf) -> socket.socket:
     """Connect to the first address of `host` that accepts. Raises OSError or TooSlowError.
 
     The timeout begins when the name is resolved. The resolver has its own, and may need seconds each time."""
-    found = await trio.socket.getaddrinfo(host, port, type=trio.socket.SOCK_STREAM)
+    found = await _resolve(host, port)
     deadline = trio.current_time() + timeout_s
     mistake: OSError | None = None
     for family, kind, protocol, _, address in found:
@@ -39,7 +48,7 @@ async def connect(host: str, port: int, timeout_s: float = inf) -> socket.socket
 
 async def other_machines(host: str) -> list[str]:
     """The addresses of `host` that are not this machine's, in the families that have one of its own."""
-    found = await trio.socket.getaddrinfo(host, 0, type=trio.socket.SOCK_STREAM)
+    found = await _resolve(host)
     addresses = {(family, str(address[0])) for family, _, _, _, address in found}
     own = {one for one in addresses if _is_own(*one)}
     return sorted([address for family, address in addresses - own if family in dict(own)])
@@ -64,10 +73,10 @@ async def until_resolved(host: str, stop: trio.Event, say: Callable[..., None]) 
     is_logged = False
     while not stop.is_set():
         try:
-            await trio.socket.getaddrinfo(host, 0, type=trio.socket.SOCK_STREAM)
-        except (OSError, UnicodeError) as error:
+            await _resolve(host)
+        except OSError as error:
             if not is_logged:
-                say(reason=getattr(error, "strerror", None) or str(error))
+                say(reason=error.strerror or str(error))
             is_logged = True
             with trio.move_on_after(_AGAIN_S):
                 await stop.wait()

@@ -136,7 +136,7 @@ class Http:
                 status, page = await fetch(self.settings.url, PAGE_MAX)
         except trio.TooSlowError:
             raise SeedsError(f"{self.settings.url} did not answer in time") from None
-        except (FetchError, OSError) as error:
+        except (FetchError, OSError, UnicodeError) as error:  # the last for a malformed host name
             raise SeedsError(f"{self.settings.url}: {error}") from None
         if status != 200:
             raise SeedsError(f"{self.settings.url} answered {status}")

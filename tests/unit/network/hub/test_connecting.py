@@ -75,3 +75,11 @@ async def test_connecting_times_out(autojump_clock: trio.testing.MockClock, monk
         await connect("127.0.0.1", 1, 2.0)
 
     assert (trio.current_time(), hanging.close.call_count) == (2.0, 1)
+
+
+@pytest.mark.parametrize("host", ["node..test", "\u201cnode.test", "n" * 64 + ".test"])
+async def test_malformed_name_is_an_unknown_host(host: str) -> None:
+    with pytest.raises(socket.gaierror) as raised:
+        await connect(host, 1)
+
+    assert is_unknown_host(raised.value)
