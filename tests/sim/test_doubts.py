@@ -1,6 +1,7 @@
 """A quorum write of unknown outcome is whole or absent, and never comes back over later writes."""
 
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,7 @@ from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.commands.memcached.rows import INCR, MA, STORING
 from trio_dynomite.commands.row import Row
 from trio_dynomite.config.settings import Limits, Repair, Storage
+from trio_dynomite.coordinator.replication.doubts import Doubts
 from trio_dynomite.coordinator.replication.terms import Terms
 from trio_dynomite.model import Level
 from trio_dynomite.node.store_factory import make_snapshotter
@@ -306,6 +308,53 @@ def test_two_primaries_in_doubt_need_no_third_node() -> None:
     cluster.heal()
     assert cluster.held() == [b"94", b"100", b"106"]
     cluster.write(first, "INCR {t}a")
+
+
+def test_a_write_that_the_primary_could_not_store_wipes_no_increments() -> None:
+    cluster = started([1, 1, 1], prepare=Simulation.give_slow_disks)
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    for name in (first, third):
+        simulation.nodes[name].disk.space.fill()
+    cluster.send(first, "DEL {t}a")
+    simulation.run_for(1.0)
+    for name in cluster.names:
+        simulation.crash(name)
+        simulation.nodes[name].disk.space.free()
+    for name in (first, third):
+        simulation.restart(name)
+    simulation.run_for(2.0)
+    cluster.write(first, "INCR {t}a")
+
+    simulation.restart(second)
+    simulation.run_for(2.0)
+
+    assert cluster.ask(second, "GET {t}a") == b"$3\r\n101\r\n"
+
+
+def test_two_primaries_in_doubt_do_not_wait_for_each_other(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The first crashes while its write is kept, which then overrules that of the second."""
+    cluster = started([1, 1, 1], prepare=Simulation.give_disks)
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    simulation.isolate([first])
+    cluster.send(first, "SET {t}a 1")
+    simulation.run_for(3.0)
+    with monkeypatch.context() as patch:
+        patch.setattr(
+            Doubts, "_offered", lambda *_: simulation.timeline.after(0, partial(simulation.crash, first))
+        )
+        simulation.network.heal()
+        while simulation.nodes[first].is_up:
+            simulation.run_for(0.01)
+    cluster.write(second, "SET {t}b 2")
+    simulation.isolate([second])
+    cluster.send(second, "SET {t}a 3")
+    simulation.run_for(3.0)
+
+    simulation.network.heal()
+    simulation.restart(first)
+    simulation.run_for(5.0)
+
+    assert [cluster.ask(name, "GET {t}a") for name in cluster.names] == [b"$1\r\n3\r\n"] * 3
 
 
 def test_a_replica_that_has_not_copied_the_new_primary_is_not_enough(monkeypatch: pytest.MonkeyPatch) -> None:
