@@ -20,7 +20,7 @@ def carry_over(before: NodeProcess, node: NodeProcess) -> None:
     old, new = before.engine.store, node.engine.store
     new.earlier_witness = old.witness or old.earlier_witness
     new.has_gone_back = old.has_gone_back and not before.engine.roster.holdings.has_caught_up
-    node.engine.roster.members.carried = old.members or before.engine.roster.members.carried
+    new.earlier_members = old.members or old.earlier_members
     _carry_shared(before.server, node.server)
     _carry_parameters(before.server, node.server)
     if (pause := before.server.pause).is_on:

@@ -76,10 +76,15 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
         store.other_data, store.is_superseded = files.text, files.are_newer
         if engine == kinds.ROCKSDB:
             store.damage, store.keep_damage = read_damage(path), partial(write_damage, path)
+        members = b""
+        if settings.storage.engine == kinds.REDIS and settings.records_outlive_node:
+            from trio_dynomite.storage.snapshotter import copy_members
+
+            members = copy_members(path, store)
         if last is not None and not is_cache(settings):
             store.may_lack_writes |= last.may_lack_writes(engine, last_run.boot_id())
             if (last.engine, last.place) == (engine, place_of(settings)):
-                store.earlier_witness = last.witness
+                store.earlier_witness, store.earlier_members = last.witness, members
         return store
 
     return make_store

@@ -170,6 +170,14 @@ def restored(
     return store
 
 
+def copy_members(folder: Path, store: Store) -> bytes:
+    """Keep a copy of the members of a store on a server in `folder`. Return the last one.
+
+    Failures are not reported, since the server has the members, too."""
+    store.on_members = lambda members: _keep_members(folder / MEMBERS, lambda reason: None, members)
+    return _read_members(folder / MEMBERS, lambda reason: None)
+
+
 def _read_members(path: Path, failed: Callable[[str], None]) -> bytes:
     try:
         data = path.read_bytes()

@@ -139,8 +139,10 @@ class Store(Listing):
     """Whether these records may be older than the last write that the node acknowledged."""
     earlier_witness: int = 0
     """`witness` at the end of an earlier run in this process, or as the last process noted it."""
+    earlier_members: bytes = b""
+    """`members` at that time. An emptied storage server has lost them."""
     has_gone_back: bool = False
-    """Whether the storage server has lost data since then."""
+    """Whether the storage server has lost data since that witness."""
     was_damaged: bool = False
     """Whether this run or an earlier one has set aside a snapshot that it could not read."""
     damage: str = ""

@@ -174,17 +174,18 @@ def test_store_knows_whether_the_last_run_may_have_lost_writes(
         ({"append_only": "no"}, {}, 0),
     ],
 )
-def test_store_gets_the_witness_of_the_last_stop_if_its_server_should_have_it(
+def test_store_gets_the_last_witness_and_members_if_its_server_should_have_them(
     tmp_path: Path, before: dict[str, Any], after: dict[str, Any], witness: int
 ) -> None:
     settings = with_storage(3, Storage(engine="redis", path=str(tmp_path)))
     settings = evolve(settings, redis=evolve(settings.redis, **before))
     (tmp_path / NODE).mkdir()
+    store_maker(settings, NODE)(SLOTS).keep_members(b"members")
     note_run(settings, NODE, has_stopped=True, witness=7)
 
     store = store_maker(evolve(settings, redis=evolve(settings.redis, **after)), NODE)(SLOTS)
 
-    assert store.earlier_witness == witness
+    assert (store.earlier_witness, store.earlier_members) == (witness, b"members" if witness else b"")
 
 
 @pytest.mark.parametrize(("append_only", "may_lack_writes"), [("everysec", True), ("always", False)])

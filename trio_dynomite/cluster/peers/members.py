@@ -84,8 +84,6 @@ class Members:
     """Called with a new peer, to connect to it."""
     on_left: Callable[[Peer], None] = lambda peer: None
     """Called with a peer that has left the cluster."""
-    carried: bytes = b""
-    """The stored members of an earlier run in this process. Its storage server may have lost them."""
     _has_begun: bool = False
     _lacks_members: bool = False
     """The data is of an older version, which did not store the members."""
@@ -275,7 +273,7 @@ class Members:
         self._had_others = self._lacks_members and (
             bool(self.roster.identity.founders) or has_other_authors(store, self.roster.node.id)
         )
-        if self.is_open and (data := store.members or self.carried):
+        if self.is_open and (data := store.members or store.earlier_members):
             owner, stored, plan = decode_members(data, self.roster.settings.cluster)
             if had_no_seeds and self.roster.settings.accepts_loss:
                 # Nobody has noted the deleted ones as forgotten, so they would return to the ring.

@@ -295,6 +295,7 @@ class ListedStore(BatchedStore):
         self._date(slot, entry.record or ABSENT, -1)
         super()._reconcile(key, entry, found)
         self._date(slot, entry.record or ABSENT, 1)
+        self._plan(slot, key, entry.record or ABSENT)
         after = counted_as(entry.record)
         self.records[slot].size += after[0] - before[0]
         self.dead[slot] += after[1] - before[1]
@@ -403,7 +404,8 @@ class ListedStore(BatchedStore):
 
     def keep_members(self, members: bytes) -> None:
         """As in `Store`; the server keeps them, too."""
-        self.members = self._notes[_MEMBERS] = members
+        super().keep_members(members)
+        self._notes[_MEMBERS] = members
 
     def keep_libraries(self, libraries: bytes) -> None:
         """As in `Store`; the server keeps them, too."""
