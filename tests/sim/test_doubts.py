@@ -334,7 +334,7 @@ def test_a_write_that_the_primary_could_not_store_wipes_no_increments() -> None:
 def test_two_primaries_in_doubt_do_not_wait_for_each_other(monkeypatch: pytest.MonkeyPatch) -> None:
     """The first crashes while its write is kept, which then overrules that of the second."""
     cluster = started([1, 1, 1], prepare=Simulation.give_disks)
-    simulation, (first, second, third) = cluster.simulation, cluster.names
+    simulation, (first, second, _) = cluster.simulation, cluster.names
     simulation.isolate([first])
     cluster.send(first, "SET {t}a 1")
     simulation.run_for(3.0)

@@ -70,6 +70,18 @@ def test_primary_says_why_if_no_replica_can_write() -> None:
     assert simulation.ask(A, Level.DC_QUORUM, b"DEL", b"k1") == b":0\r\n"
 
 
+@pytest.mark.parametrize(("state", "level"), [("full", Level.DC_QUORUM), ("failing", Level.DC_ONE)])
+def test_transaction_that_only_reads_needs_no_room(state: str, level: Level) -> None:
+    simulation, replies = started(), list[bytes]()
+    become(simulation, state, NAMES)
+
+    for name in NAMES:
+        simulation.transact(name, level, [[b"GET", b"k"], [b"STRLEN", b"k"]], replies.append)
+    simulation.run_for(0.5)
+
+    assert replies == [b"*2\r\n$-1\r\n:0\r\n"] * 3
+
+
 def test_flush_is_refused_if_it_cannot_be_stored() -> None:
     simulation = started()
     become(simulation, "failing", NAMES)
@@ -394,6 +406,10 @@ def test_quorum_read_shows_no_value_that_a_crash_can_take_back(
     for name in simulation.nodes:
         assert simulation.ask(name, Level.DC_QUORUM, b"GET", key).startswith(b"-TIMEOUT")
         assert simulation.ask(name, Level.DC_QUORUM, b"GET", b"other") == b"$1\r\n1\r\n"
+    replies = list[bytes]()
+    simulation.transact(A, Level.DC_QUORUM, [[b"GET", key]], replies.append)
+    simulation.run_for(3.0)
+    assert [reply.split()[0] for reply in replies] == [b"-MISCONF" if len(full) == racks else b"-NOREPLICAS"]
 
 
 @pytest.mark.parametrize("has_servers", [False, True])

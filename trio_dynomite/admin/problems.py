@@ -38,7 +38,7 @@ _JOINING_S = 60.0
 _NAMES_MAX = 5
 
 _UNREACHABLE = "The nodes are down, or the network to them is. In that case they still serve their clients."
-_NO_ROOM = "Replicas cannot store them, so clients get MISCONF, OOM or NOREPLICAS. Reads continue."
+_NO_ROOM = "Replicas cannot store them, so clients get MISCONF, OOM or NOREPLICAS. Most reads continue."
 _TAKEOVER = "Another node is becoming primary for these keys. That takes about two seconds; reads continue."
 _EDITED = (
     "Nodes run with different [[nodes]]. Restart those with the old list, one at a time, and start only"

@@ -26,6 +26,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     VERSIONS,
     inner_of,
     needs_memory,
+    only_reads,
 )
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
@@ -161,7 +162,8 @@ class FullDisk:
                 refusal = self.eviction.refusal(row, args)
             self.counters.out_of_memory += refusal is not None
             return refusal
-        if row is VERSIONS or row is OWNED:
+        is_harmless = only_reads(row, args) and not store.is_unstored(row.keys(args))
+        if row is VERSIONS or row is OWNED or is_harmless:
             return None
         self.refused += 1
         where = "" if store.capabilities.is_remote else " to its disk"

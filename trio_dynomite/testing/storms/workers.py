@@ -42,10 +42,14 @@ class Jobs(Shared):
     def left(self, connection: Connection) -> None:
         """Handle a worker that disconnected. Without faults, it has taken only jobs that its node sent."""
         simulation = self.workload.simulation
-        crashes, is_cut = simulation.crashes, bool(simulation.network.cuts)
+
+        def count_faults() -> tuple[int, int]:
+            return simulation.crashes, sum([node.reply_gate.refusals for node in simulation.nodes.values()])
+
+        faults, is_cut = count_faults(), bool(simulation.network.cuts)
 
         def look() -> None:
-            if is_cut or simulation.network.cuts or simulation.crashes > crashes:
+            if is_cut or simulation.network.cuts or count_faults() != faults:
                 self.lost_max += 1
             else:
                 self.gone.append(connection)
