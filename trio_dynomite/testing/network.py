@@ -162,14 +162,16 @@ class SimPipe:
             self.handler.received(data)
 
     def close(self, reason: str = "closed here") -> None:
-        """Close the connection. The handler is notified immediately, the other end when the network allows
-        it."""
+        """Close the connection, and drop the output of this turn. The handler is notified immediately, the
+        other end when the network allows it."""
         if not self.is_closed:
-            self.flush()
             self._send(None)
             self.lose(reason)
 
-    close_when_sent = close
+    def close_when_sent(self) -> None:
+        """Send the output, and close the connection."""
+        self.flush()
+        self.close()
 
     def abort(self, reason: str) -> None:
         """Close the connection with a reset. Data that is held by a cut is dropped.
