@@ -221,17 +221,19 @@ def test_nodes_with_damaged_snapshots_wait_for_a_stopped_seed(way: str) -> None:
     assert values(simulation, "a") == {VALUE if way == "it starts" else ABSENT}
 
 
-def test_running_nodes_remember_the_members_when_their_servers_are_emptied() -> None:
+def on_servers(names: str, seeds: str, started: str) -> Simulation:
     simulation = nobody_yet()
-    for name in "abc":
-        simulation.add(a_node(name, f"rack-{name}"), seeds=["a", "b"])
+    for name in names:
+        simulation.add(a_node(name, f"rack-{name}"), seeds=list(seeds))
     simulation.give_servers()
-    start(simulation, "abc")
-    wait_serving(simulation)
-    fill(simulation, "a")
+    start(simulation, started, 15.0)
+    fill(simulation, started[0])
     simulation.run_for(3.0)
-    simulation.crash("c")
-    for name in "ab":
+    return simulation
+
+
+def empty_servers(simulation: Simulation, names: str) -> None:
+    for name in names:
         node = simulation.nodes[name]
         before = Mock(engine=node.engine, server=node.front)
         node.server.is_lost_with_node = True
@@ -240,6 +242,36 @@ def test_running_nodes_remember_the_members_when_their_servers_are_emptied() -> 
         carry_over(before, Mock(engine=node.engine, server=node.front))
         node.engine.store.has_gone_back = True
     simulation.run_for(8.0)
+
+
+def test_nodes_whose_servers_were_all_emptied_wait_for_no_seed_that_was_no_member() -> None:
+    simulation = on_servers("abcd", seeds="abd", started="abc")
+
+    empty_servers(simulation, "abc")
+
+    assert values(simulation, "a") == {ABSENT}
+
+
+def test_node_whose_server_was_emptied_brings_no_members_into_another_cluster() -> None:
+    simulation = on_servers("abc", seeds="ab", started="abc")
+    for name in "ab":
+        simulation.crash(name)
+    for name in "xy":
+        simulation.add(a_node(name, f"rack-{name}"), seeds=["x", "y"])
+    simulation.give_servers()
+    start(simulation, "xy", 15.0)
+
+    simulation.nodes["c"].seeds = ["x", "y"]
+    empty_servers(simulation, "c")
+
+    assert simulation.nodes["x"].engine.roster.members.known.keys() == {"x", "y"}
+    assert "they are two" in reason(simulation, "c")
+
+
+def test_running_nodes_remember_the_members_when_their_servers_are_emptied() -> None:
+    simulation = on_servers("abc", seeds="ab", started="abc")
+    simulation.crash("c")
+    empty_servers(simulation, "ab")
     assert reason(simulation, "a").endswith("their replicas do not answer (c)")
 
     start(simulation, "c")

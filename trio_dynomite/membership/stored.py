@@ -16,15 +16,24 @@ class _Stored(msgspec.Struct, frozen=True):
     node: str
     members: list[bytes]
     plan: bytes = b""
+    founders: tuple[int, ...] = ()
 
 
 _decoder = msgspec.msgpack.Decoder(_Stored)
 
 
-def encode_members(cluster: str, node: str, members: Iterable[Member], plan: bytes = b"") -> bytes:
+def encode_members(
+    cluster: str, node: str, members: Iterable[Member], plan: bytes = b"", founders: Iterable[int] = ()
+) -> bytes:
     """Encode the members that `node` knows, forgotten ones too. Their states end with their processes."""
     packed = [encode_member(evolve(member, state=NodeState.UNKNOWN)) for member in members]
-    return msgspec.msgpack.encode(_Stored(cluster, node, packed, plan))
+    return msgspec.msgpack.encode(_Stored(cluster, node, packed, plan, tuple(sorted(founders))))
+
+
+def founders_of(data: bytes, cluster: str) -> tuple[int, ...]:
+    """Return the founders of the cluster that the members belong to, if it has this name."""
+    stored = _decoder.decode(data)
+    return stored.founders if stored.cluster == cluster else ()
 
 
 def plan_of_other_cluster(data: bytes, cluster: str) -> bytes:

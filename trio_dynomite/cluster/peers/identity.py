@@ -28,6 +28,7 @@ from trio_dynomite.cluster.peers.holdings import is_left_out
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
 from trio_dynomite.cluster.peers.seeds import address_of
 from trio_dynomite.membership.member import decode_member
+from trio_dynomite.membership.stored import founders_of
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
 
@@ -84,6 +85,9 @@ class Identity:
         is_own = kept.get("node") == roster.node.name
         if self.run:
             self.founders = frozenset(() if is_copy else kept["founders"])
+            if roster.members.is_open and store.earlier_members and not store.members:
+                # Without their id, the members of an emptied server could be brought into another cluster.
+                self.founders |= set(founders_of(store.earlier_members, self._cluster_name))
             self.data = kept["data"] if is_own else self.run
         self._is_upgraded = kept.get("is_upgraded", store.is_restored)
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
@@ -397,6 +401,7 @@ class Identity:
         if self.run and founders and (not self.founders or sorted(founders) < sorted(self.founders)):
             self.founders = founders
             self.keep()
+            self.roster.members.keep()
             self.roster.log("cluster.identified", cluster=f"{self.cluster:016x}")
 
     def news(self, link: Link) -> list[Any] | None:

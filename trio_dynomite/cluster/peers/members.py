@@ -268,12 +268,13 @@ class Members:
         """Read the members from the open store. Without seeds, the configuration replaces them."""
         is_first, self._has_begun = not self._has_begun, True
         store = self.roster.store
+        data = store.members or store.earlier_members
         has_run = store.is_restored or (store.capabilities.can_list and bool(self.roster.identity.founders))
-        self._lacks_members = self.is_open and has_run and not store.members
+        self._lacks_members = self.is_open and has_run and not data
         self._had_others = self._lacks_members and (
             bool(self.roster.identity.founders) or has_other_authors(store, self.roster.node.id)
         )
-        if self.is_open and (data := store.members or store.earlier_members):
+        if self.is_open and data:
             owner, stored, plan = decode_members(data, self.roster.settings.cluster)
             if had_no_seeds and self.roster.settings.accepts_loss:
                 # Nobody has noted the deleted ones as forgotten, so they would return to the ring.
@@ -370,8 +371,9 @@ class Members:
         if self._lacks_members and len(self.known) == 1:
             return  # or the next start would be sure that there are no others
         if self._has_begun and roster.store.capabilities.can_list:
-            members, plan = self.known.values(), self.plans.stored()
-            roster.store.keep_members(encode_members(roster.settings.cluster, self.own.name, members, plan))
+            cluster, plan, founders = roster.settings.cluster, self.plans.stored(), roster.identity.founders
+            members = encode_members(cluster, self.own.name, self.known.values(), plan, founders)
+            roster.store.keep_members(members)
 
     @property
     def may_lack_others(self) -> bool:
