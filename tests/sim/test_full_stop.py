@@ -385,6 +385,37 @@ def test_backup_from_before_racks_were_added_is_no_quorum_alone() -> None:
     assert_whole(simulation)
 
 
+def test_backup_from_before_the_first_plan_accepts_a_node_that_has_joined_its_rack() -> None:
+    simulation = on_disks(seeds="a", names="a")
+    fill(simulation, "a")
+    disk = simulation.nodes["a"].disk
+    backup = disk.back_up()
+    simulation.add(a_node("x", "rack-a"), seeds=["a"])
+    simulation.give_disks()
+    start(simulation, "x", 8.0)
+    for name in "ax":
+        simulation.crash(name)
+    disk.restore(backup)
+
+    start(simulation, "ax", 8.0)
+
+    assert values(simulation, "x") == {VALUE}
+
+
+def test_node_that_was_killed_before_its_first_snapshot_remembers_its_cluster_id() -> None:
+    simulation = on_disks()
+    simulation.run_for(5.0)
+    node = simulation.nodes["a"]
+    cluster = node.engine.roster.identity.cluster
+    for name in "abc":
+        simulation.crash(name)
+    node.engine.store.identity = b""  # only the members have a file of their own
+
+    start(simulation, "a", 1.0)
+
+    assert node.engine.roster.identity.cluster == cluster != 0
+
+
 def two_in_a_plan() -> Simulation:
     simulation = on_disks(seeds="a", names="a")
     simulation.add(evolve(a_node("x", "rack-a"), joins=True), seeds=["a"])

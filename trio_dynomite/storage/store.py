@@ -228,6 +228,13 @@ class Store(Listing):
     def keep_partitioner(self) -> None:
         """Note that the owner serves the data with its partitioner, if the store does not know its own."""
 
+    @property
+    def last_members(self) -> bytes:
+        """`members`, unless a storage server has lost them or gone back to older ones."""
+        if self.has_gone_back and self.earlier_members:
+            return self.earlier_members
+        return self.members or self.earlier_members
+
     def keep_members(self, members: bytes) -> None:
         """Store the members of the owner's cluster."""
         self.members = members

@@ -188,6 +188,14 @@ def test_store_gets_the_last_witness_and_members_if_its_server_should_have_them(
     assert (store.earlier_witness, store.earlier_members) == (witness, b"members" if witness else b"")
 
 
+@pytest.mark.parametrize("has_gone_back", [False, True])
+def test_copy_of_the_members_counts_if_the_server_has_gone_back(tmp_path: Path, has_gone_back: bool) -> None:
+    store = store_maker(with_storage(3, Storage(engine="redis", path=str(tmp_path))), NODE)(SLOTS)
+    store.members, store.earlier_members, store.has_gone_back = b"server", b"copy", has_gone_back
+
+    assert store.last_members == (b"copy" if has_gone_back else b"server")
+
+
 @pytest.mark.parametrize(("append_only", "may_lack_writes"), [("everysec", True), ("always", False)])
 def test_a_redis_that_is_killed_with_its_node_may_have_lost_writes(
     tmp_path: Path, append_only: str, may_lack_writes: bool

@@ -85,9 +85,9 @@ class Identity:
         is_own = kept.get("node") == roster.node.name
         if self.run:
             self.founders = frozenset(() if is_copy else kept["founders"])
-            if roster.members.is_open and store.earlier_members and not store.members:
-                # Without their id, the members of an emptied server could be brought into another cluster.
-                self.founders |= set(founders_of(store.earlier_members, self._cluster_name))
+            if roster.members.is_open and store.last_members and not self.founders:
+                # The members can outlive the data. Without their id, they could get into another cluster.
+                self.founders = frozenset(founders_of(store.last_members, self._cluster_name))
             self.data = kept["data"] if is_own else self.run
         self._is_upgraded = kept.get("is_upgraded", store.is_restored)
         roster.latecomers.recall(kept.get("unknown_until", {}).items())

@@ -268,7 +268,7 @@ class Members:
         """Read the members from the open store. Without seeds, the configuration replaces them."""
         is_first, self._has_begun = not self._has_begun, True
         store = self.roster.store
-        data = store.members or store.earlier_members
+        data = store.last_members
         has_run = store.is_restored or (store.capabilities.can_list and bool(self.roster.identity.founders))
         self._lacks_members = self.is_open and has_run and not data
         self._had_others = self._lacks_members and (
@@ -761,11 +761,12 @@ class Members:
         return not self.seeds.may_know_more(silent, self.known)
 
     def give_way(self, refusal: str) -> None:
-        """Give up the token that this new node has for lack of a configured one, if its rack has an owner."""
+        """Give up the token that this node has for lack of a configured one, if its rack has an owner."""
         roster, own = self.roster, self.own
         if not (self.is_open and own.tokens and is_token_taken(refusal)) or roster.settings.has_tokens:
             return
-        if not (roster.has_served or roster.holdings.ring) or self._is_unused:  # its seeds may be late
+        is_new = not (roster.has_served or roster.holdings.ring) or self._is_unused  # its seeds may be late
+        if is_new or self.plans.plan is not None:  # a node that has missed the plan still compares tokens
             self._announce(())
             self._update_ring()
             self._spread([self.own])
