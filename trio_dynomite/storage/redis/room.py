@@ -136,6 +136,11 @@ class Room:
         fills_up = not self.evicts or (self.is_stuck and self.managed is None)
         return self.used / self.limit if self.limit and fills_up else 0.0
 
+    @property
+    def is_spent(self) -> bool:
+        """Whether no more writes with data are forced."""
+        return self._forced >= self.limit // _KEPT
+
     def forcing_request(self) -> bytes:
         """Return the request that shows whether writes can be forced."""
         return script_of([])
@@ -150,7 +155,7 @@ class Room:
             return request, count
         reads, writes = split(request)
         if any(map(adds_data, writes)):
-            if self._forced >= self.limit // _KEPT:
+            if self.is_spent:
                 return request, count
             self._forced += len(request)
         return b"".join([*map(bulk_array, reads), script_of(writes)]), len(reads) + 1

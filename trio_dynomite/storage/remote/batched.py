@@ -177,9 +177,7 @@ class BatchedStore(RemoteStore):
         parcel, self._parcel = self._parcel, None
         if parcel is not None:
             self.sent += len(parcel.entries) + len(parcel.changes)
-            request, count = parcel.bundle.request()
-            if self.room is not None:
-                request, count = self.room.forced(request, count)
+            request, count = self._forced(*parcel.bundle.request())
             self._unanswered += len(request)
             self.is_congested |= self._unanswered > self._unanswered_max or self._is_newly_full
             # Each argument has two line ends, and at least six bytes.

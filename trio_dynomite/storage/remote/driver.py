@@ -180,6 +180,10 @@ class Room(Protocol):
     def fullness(self) -> float:
         """The used part of the memory limit; 0 without one, or while evictions keep the server below it."""
 
+    @property
+    def is_spent(self) -> bool:
+        """Whether no more writes with data are forced on a full server."""
+
     def forcing_request(self) -> bytes:
         """Return the request that shows whether writes can be forced on a full server."""
 

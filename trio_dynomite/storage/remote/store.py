@@ -415,10 +415,15 @@ class RemoteStore(Store):
             self.unwritten.subjects[about] = None
             self._not_taken([], commits, why)
 
-        request = self._requests[about]
-        if self.room is not None:
-            request, _ = self.room.forced(request, 1)
+        request, _ = self._forced(self._requests[about], 1)
         self.ask(request, self.driver.done, lambda _: self._written(about, commits), refused)
+
+    def _forced(self, request: bytes, count: int) -> tuple[bytes, int]:
+        """As `Room.forced`. But a trial must not succeed if the server would refuse all the rest."""
+        room, unwritten = self.room, self.unwritten
+        if room is None or (unwritten.trial is not None and room.is_spent and not unwritten.frees_memory):
+            return request, count
+        return room.forced(request, count)
 
     def _written(self, about: bytes, commits: list[Commit]) -> None:
         for commit in commits:

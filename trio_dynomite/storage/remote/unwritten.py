@@ -10,11 +10,14 @@ from collections.abc import Iterable
 
 from attrs import define, field
 
+from trio_dynomite.data.record import VALUE
 from trio_dynomite.storage.remote.cache import Entry
 
 _PAUSE_FIRST_S, _PAUSE_MAX_S = 0.5, 4.0
 _CALM_S = 30.0
 """A server that accepted writes for this long is tried again soon after a refusal."""
+_DELETIONS = 2000
+"""So many deletions in a row fill a bundle, wherever it begins."""
 
 
 @define(eq=False)
@@ -43,6 +46,16 @@ class Unwritten:
     def keeps(self) -> bool:
         """Whether changes are kept here instead of being sent."""
         return self.why is not None and not self.is_news
+
+    @property
+    def frees_memory(self) -> bool:
+        """Whether there are only deletions, or enough for a whole bundle. A full server takes those."""
+        run = 0
+        for entry in self.entries.values():
+            run = run + 1 if entry.record is None or entry.record[VALUE] is None else 0
+            if run == _DELETIONS:
+                return True
+        return run == len(self.entries)
 
     def refused(self, changed: Iterable[tuple[bytes, Entry]], why: str) -> None:
         """Add writes that the server has refused."""

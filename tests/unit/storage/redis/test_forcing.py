@@ -78,3 +78,32 @@ def test_without_permission_for_scripts_the_write_is_kept(wire: SyncConnection, 
         with full(wire, node, LIMIT):
             node.run(b"SET", b"k", b"x")
             assert "OOM" in (node.store.failure or "")
+
+
+def test_a_forced_note_does_not_end_the_refusal(wire: SyncConnection) -> None:
+    node = begun(wire)
+
+    with full(wire, node, 1):
+        node.run(b"SET", b"k", b"x")
+        node.turn(lambda: node.store.keep_members(b"members"), set())
+        commits = node.store.gate.made
+        node.turn(lambda: node.store.recover(10.0), set())
+        assert node.store.gate.made == commits, "replies would wait for a commit that is refused"
+        wire.ask("CONFIG", "SET", "maxmemory", 0)
+        node.turn(lambda: node.store.recover(20.0), set())
+        assert not node.store.has_unstored
+
+
+@pytest.mark.parametrize("is_value_left", [False, True])
+def test_deletions_behind_a_refused_write_are_stored(wire: SyncConnection, *, is_value_left: bool) -> None:
+    node = begun(wire)
+    keys = [b"k%d" % number for number in range(2000 if is_value_left else 1)]
+    node.run(b"MSET", *[word for key in keys for word in (key, b"x")])
+
+    with full(wire, node, 1):
+        node.run(b"SET", b"refused", b"x")
+        node.turn(lambda: node.store.keep_members(b"members"), set())
+        node.run(b"DEL", *keys, b"other" if is_value_left else b"refused")
+        node.turn(lambda: node.store.recover(10.0), set())
+        assert not wire.ask("EXISTS", keys[-1])
+        assert node.store.has_unstored == is_value_left
