@@ -11,6 +11,7 @@ from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.replication.invalidation import Invalidation
 from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.requests.lanes import Lanes
+from trio_dynomite.server.server import Server
 from trio_dynomite.storage.undo import Undo
 
 Plant = Callable[[pytest.MonkeyPatch], None]
@@ -67,3 +68,8 @@ def overtake(patch: pytest.MonkeyPatch) -> None:
 def test_a_false_reply_is_found(plant: Plant, known: int, monkeypatch: pytest.MonkeyPatch) -> None:
     plant(monkeypatch)
     find(plant.__name__, "calling", known)
+
+
+def test_an_acknowledged_write_that_storage_has_refused_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Server, "withhold", lambda self: None)
+    find("withhold nothing", "refusing", 64)

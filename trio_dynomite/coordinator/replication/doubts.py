@@ -13,6 +13,9 @@ replicas for their verdicts (`verdicts.py`):
 Meanwhile it is not ready as the primary of these keys. A key that it also wrote at `DC_ONE` is never
 withdrawn: that write was acknowledged. `tests/properties/test_failover_model.py` checks these rules.
 
+A node whose storage refuses writes could lose them after keeping them. So it withdraws them if all replicas
+answer, and keeps them only when it has waited for that in vain.
+
 After a change of the ring, the keys may have several routes and other replicas. The doubt is still decided
 once, by the former and the present replicas together. If all of them answer, the writes are withdrawn: that
 is safe with any primaries, and a replica that has the writes gives all of them back. While one is silent,
