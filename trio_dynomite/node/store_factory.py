@@ -39,7 +39,7 @@ from trio_dynomite.node.leftovers import (
 )
 from trio_dynomite.storage import last_run
 from trio_dynomite.storage.files import free_bytes
-from trio_dynomite.storage.folder import EXTERNAL, read_damage, write_damage
+from trio_dynomite.storage.folder import EXTERNAL, drop_stray_members, read_damage, write_damage
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
 
@@ -96,6 +96,8 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool, witness: int =
     if engine == EXTERNAL:  # only the note tells another engine that the node has data
         with suppress(OSError):
             path.mkdir(parents=True, exist_ok=True)
+    if is_cache(settings) or not uses_files(settings):  # a full stop now begins another cluster
+        drop_stray_members(path)
     if has_stopped and uses_files(settings):
         state = last_run.COMPLETE
     elif engine == kinds.ROCKSDB:

@@ -27,11 +27,10 @@ from attrs import define
 from trio_dynomite.errors import ConfigError, ConfigProblem, ForeignSnapshotError, SnapshotError
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.files import WholeFile, free_bytes, write_whole
-from trio_dynomite.storage.folder import SNAPSHOT
+from trio_dynomite.storage.folder import MEMBERS, SNAPSHOT
 from trio_dynomite.storage.saving import Saver
 from trio_dynomite.storage.store import Store
 
-MEMBERS = "members"
 DAMAGED = "snapshot.damaged"
 _SLICE_S, _SLICE_BYTES = 0.002, 4 << 20
 _ROOM_MIN = 1 << 20

@@ -188,6 +188,18 @@ def test_store_gets_the_last_witness_and_members_if_its_server_should_have_them(
     assert (store.earlier_witness, store.earlier_members) == (witness, b"members" if witness else b"")
 
 
+@pytest.mark.parametrize("has_snapshot", [False, True])
+def test_members_are_outdated_by_a_run_that_keeps_no_data(tmp_path: Path, has_snapshot: bool) -> None:
+    before = with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))
+    store_maker(before, NODE)(SLOTS).keep_members(b"members")
+    if has_snapshot:
+        (tmp_path / NODE / "snapshot").touch()
+
+    note_run(with_storage(3, Storage(path=str(tmp_path), snapshot_every=0)), NODE, has_stopped=False)
+
+    assert store_maker(before, NODE)(SLOTS).members == (b"members" if has_snapshot else b"")
+
+
 @pytest.mark.parametrize("has_gone_back", [False, True])
 def test_copy_of_the_members_counts_if_the_server_has_gone_back(tmp_path: Path, has_gone_back: bool) -> None:
     store = store_maker(with_storage(3, Storage(engine="redis", path=str(tmp_path))), NODE)(SLOTS)
