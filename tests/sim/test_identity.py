@@ -344,6 +344,20 @@ def test_node_with_data_of_another_cluster_is_refused() -> None:
     assert any(f"{C} peer.refuses" in note and "they are two" in note for note in simulation.notes)
 
 
+def test_node_with_data_says_that_its_peers_in_memory_are_another_cluster() -> None:
+    simulation = Simulation(layout([1, 1, 1]), seed=1)
+    simulation.start()
+    simulation.run_for(2.0)
+    simulation.crash(C)
+    simulation.restart(C)
+    identity = simulation.nodes[C].engine.roster.identity
+    identity.durable_nodes, identity.founders = (C,), frozenset([2**64 - 1])
+    simulation.run_for(5.0)
+
+    assert identity.is_refused
+    assert [name for name, reason in identity.refusals().items() if "they are two" in reason] == [A, B]
+
+
 def second_run(simulation: Simulation, name: str) -> tuple[SimNode, list[str]]:
     """Start a second node of that name, at another address; what it is told before it ends."""
     second = SimNode(simulation, name, elsewhere(simulation.settings, "another machine"))

@@ -295,8 +295,7 @@ class Identity:
             return None
         if is_familiar and not self.durable_nodes:
             return None
-        name, theirs = self._cluster_name, min(claim.founders)
-        return f"your cluster {name!r} is {theirs:016x}, this node's is {self.cluster:016x}: they are two"
+        return _two(self._cluster_name, min(claim.founders), self.cluster)
 
     def _why_second(self, name: str, peer: Peer | None, run: int, *, is_expected: bool) -> Refuse | None:
         """Why another process is the node `name`; None if this one can be."""
@@ -350,6 +349,10 @@ class Identity:
         if refusal.code == TAKEN and not is_welcome and not self.is_taken:
             self.is_taken = True
             self.on_taken(reason)
+
+    def met_foreign(self, peer: Peer, claim: Claim) -> None:
+        """Note a peer of another cluster that has accepted this node, as nodes without data do."""
+        self.refused(peer, Refuse(_two(self._cluster_name, self.cluster, min(claim.founders))))
 
     def has_met(self, peer: Peer) -> bool:
         """Whether a peer has accepted this node's data at some time. Older versions tell no runs."""
@@ -450,6 +453,10 @@ class Identity:
         electors = set(self.durable_nodes or members.known)
         voices = [data for name, data in here.items() if name in electors]
         return voices if 2 * len(voices) > len(electors) else []
+
+
+def _two(name: str, yours: int, own: int) -> str:
+    return f"your cluster {name!r} is {yours:016x}, this node's is {own:016x}: they are two"
 
 
 def _taken(name: str, host: str, port: int, *, is_sure: bool) -> Refuse:

@@ -407,7 +407,8 @@ class Link:
             self.close(f"expected {self.peer.name} there, found {welcome.name}")
             return
         roster, claim = self.roster, Claim.read(welcome.identity)
-        reason = roster.identity.why_foreign(claim)
+        if reason := roster.identity.why_foreign(claim):
+            roster.identity.met_foreign(self.peer, claim)
         reason = reason or roster.members.why_outdated(welcome.abilities)
         if reason := reason or roster.loan_gate.why_wait(self.peer, welcome.abilities):
             self.close(reason)
