@@ -134,8 +134,7 @@ def run(options: Namespace) -> int:
 def _note_alone(folder: Path) -> None:
     """Store that a new node has no other members, or it would wait for them as after a loss of its data."""
     from trio_dynomite.membership.stored import encode_members
-    from trio_dynomite.storage.folder import MEMBERS
-    from trio_dynomite.storage.snapshotter import write_members
+    from trio_dynomite.storage.members_file import MEMBERS, write_members
 
     if not folder.exists():
         folder.mkdir(parents=True)

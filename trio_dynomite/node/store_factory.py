@@ -39,7 +39,8 @@ from trio_dynomite.node.leftovers import (
 )
 from trio_dynomite.storage import last_run
 from trio_dynomite.storage.files import free_bytes
-from trio_dynomite.storage.folder import EXTERNAL, drop_stray_members, read_damage, write_damage
+from trio_dynomite.storage.folder import EXTERNAL, read_damage, write_damage
+from trio_dynomite.storage.members_file import copy_members, drop_stray_members
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
 
@@ -78,8 +79,6 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
             store.damage, store.keep_damage = read_damage(path), partial(write_damage, path)
         members = b""
         if settings.storage.engine == kinds.REDIS and settings.records_outlive_node:
-            from trio_dynomite.storage.snapshotter import copy_members
-
             members = copy_members(path, store)
         if last is not None and not is_cache(settings):
             store.may_lack_writes |= last.may_lack_writes(engine, last_run.boot_id())

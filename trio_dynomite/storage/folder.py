@@ -6,7 +6,7 @@ from types import MappingProxyType
 
 from trio_dynomite.storage.files import is_being_written
 
-SNAPSHOT, MEMBERS = "snapshot", "members"
+SNAPSHOT = "snapshot"
 EXTERNAL = "external-redis"
 """Stands for the engine of a node whose Redis runs already. It does not read the files of a managed one."""
 _DAMAGED = "damaged"
@@ -43,11 +43,9 @@ def has_data(folder: Path, engine: str) -> bool:
     return engine in _MARKS and (folder / _MARKS[engine][0]).exists()
 
 
-def drop_stray_members(folder: Path) -> None:
-    """Delete the file of the members, unless the directory has data that it may belong to."""
-    with suppress(OSError):
-        if not any([has_data(folder, engine) for engine in _MARKS]):
-            (folder / MEMBERS).unlink()
+def has_any_data(folder: Path) -> bool:
+    """Whether a node's directory has the data of any engine."""
+    return any([has_data(folder, engine) for engine in _MARKS])
 
 
 def other_data(folder: Path, engine: str, *, uses_files: bool) -> str:

@@ -19,15 +19,15 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, ClassVar
-from zlib import crc32
 
 import trio
 from attrs import define
 
 from trio_dynomite.errors import ConfigError, ConfigProblem, ForeignSnapshotError, SnapshotError
 from trio_dynomite.storage import snapshot
-from trio_dynomite.storage.files import WholeFile, free_bytes, write_whole
-from trio_dynomite.storage.folder import MEMBERS, SNAPSHOT
+from trio_dynomite.storage.files import WholeFile, free_bytes
+from trio_dynomite.storage.folder import SNAPSHOT
+from trio_dynomite.storage.members_file import keep_members_in
 from trio_dynomite.storage.saving import Saver
 from trio_dynomite.storage.store import Store
 
@@ -155,54 +155,8 @@ def restored(
     Raises ConfigError if the snapshot was made with other settings, or the node may not read it."""
     store = _loaded(folder, make_store, partitioner, log)
     store.was_damaged = (folder / DAMAGED).exists()
-
-    def failed(reason: str) -> None:
-        store.members_failure = reason
-        log("members.file_failed", reason=reason)
-
-    def keep(members: bytes) -> None:
-        store.members_failure = ""
-        _keep_members(folder / MEMBERS, failed, members)
-
-    store.members = _read_members(folder / MEMBERS, failed) or store.members
-    store.on_members = keep
+    keep_members_in(folder, store, log)
     return store
-
-
-def copy_members(folder: Path, store: Store) -> bytes:
-    """Keep a copy of the members of a store on a server in `folder`. Return the last one.
-
-    Failures are not reported, since the server has the members, too."""
-    store.on_members = lambda members: _keep_members(folder / MEMBERS, lambda reason: None, members)
-    return _read_members(folder / MEMBERS, lambda reason: None)
-
-
-def _read_members(path: Path, failed: Callable[[str], None]) -> bytes:
-    try:
-        data = path.read_bytes()
-    except FileNotFoundError:
-        return b""
-    except OSError as why:
-        failed(str(why))
-        return b""
-    if data[:4] != crc32(data[4:]).to_bytes(4):
-        failed(f"{path} is damaged: its checksum is wrong")
-        return b""
-    return data[4:]
-
-
-def write_members(path: Path, members: bytes) -> None:
-    """Write the file of the members. Raises OSError."""
-    write_whole(path, [crc32(members).to_bytes(4), members])
-
-
-def _keep_members(path: Path, failed: Callable[[str], None], members: bytes) -> None:
-    try:
-        write_members(path, members)
-    except OSError as why:
-        failed(str(why))
-        with suppress(OSError):  # the next snapshot has newer members than this file
-            path.unlink()
 
 
 def _loaded(

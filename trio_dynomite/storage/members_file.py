@@ -1,0 +1,70 @@
+"""The members in a file of a node's directory. Snapshots are older, and a Redis can lose them."""
+
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from zlib import crc32
+
+from trio_dynomite.storage.files import write_whole
+from trio_dynomite.storage.folder import has_any_data
+from trio_dynomite.storage.store import Store
+
+MEMBERS = "members"
+
+
+def keep_members_in(folder: Path, store: Store, log: Callable[..., None]) -> None:
+    """Give a store in memory the members of the file, and write them there whenever they change."""
+
+    def failed(reason: str) -> None:
+        store.members_failure = reason
+        log("members.file_failed", reason=reason)
+
+    def keep(members: bytes) -> None:
+        store.members_failure = ""
+        _keep_members(folder / MEMBERS, failed, members)
+
+    store.members = _read_members(folder / MEMBERS, failed) or store.members
+    store.on_members = keep
+
+
+def copy_members(folder: Path, store: Store) -> bytes:
+    """Keep a copy of the members of a store on a server in `folder`. Return the last one.
+
+    Failures are not reported, since the server has the members, too."""
+    store.on_members = lambda members: _keep_members(folder / MEMBERS, lambda reason: None, members)
+    return _read_members(folder / MEMBERS, lambda reason: None)
+
+
+def _read_members(path: Path, failed: Callable[[str], None]) -> bytes:
+    try:
+        data = path.read_bytes()
+    except FileNotFoundError:
+        return b""
+    except OSError as why:
+        failed(str(why))
+        return b""
+    if data[:4] != crc32(data[4:]).to_bytes(4):
+        failed(f"{path} is damaged: its checksum is wrong")
+        return b""
+    return data[4:]
+
+
+def write_members(path: Path, members: bytes) -> None:
+    """Write the file of the members. Raises OSError."""
+    write_whole(path, [crc32(members).to_bytes(4), members])
+
+
+def _keep_members(path: Path, failed: Callable[[str], None], members: bytes) -> None:
+    try:
+        write_members(path, members)
+    except OSError as why:
+        failed(str(why))
+        with suppress(OSError):  # the next snapshot has newer members than this file
+            path.unlink()
+
+
+def drop_stray_members(folder: Path) -> None:
+    """Delete the file, unless the directory has data that it may belong to."""
+    with suppress(OSError):
+        if not has_any_data(folder):
+            (folder / MEMBERS).unlink()
