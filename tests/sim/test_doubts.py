@@ -14,6 +14,7 @@ from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.commands.memcached.rows import INCR, MA, STORING
 from trio_dynomite.commands.row import Row
 from trio_dynomite.config.settings import Limits, Repair, Storage
+from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.replication.doubts import Doubts
 from trio_dynomite.coordinator.replication.terms import Terms
 from trio_dynomite.model import Level
@@ -220,6 +221,53 @@ def test_a_doubt_and_its_verdict_survive_a_crash_of_all_nodes(
     cluster.heal()
     cluster.simulation.run_for(2.0)
     assert cluster.held() == WITHDRAWN
+
+
+@pytest.mark.parametrize("is_urgent", [False, True], ids=["at the end of the turn", "within the turn"])
+@pytest.mark.parametrize("storage", ["server", "disk"])
+def test_a_write_that_its_primary_has_not_stored_reaches_no_replica(storage: str, is_urgent: bool) -> None:
+    cluster = started(prepare=Simulation.give_servers if storage == "server" else Simulation.give_slow_disks)
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    node = simulation.nodes[first]
+    space = (node.server or node.disk).space
+    simulation.run_for(1.0)
+    cluster.write(first, "MSET {t}a 100 {t}b 100")  # so that the keys are in the cache
+    simulation.network.cut(first, third)
+    space.fill()
+
+    with pytest.MonkeyPatch.context() as patch:
+        if is_urgent:
+            end = Engine.end
+            patch.setattr(Engine, "end", lambda engine: (engine.send_batches(), end(engine)))
+        cluster.send(first, "MSET {t}a 90 {t}b 110")
+    simulation.run_for(0.02)
+    simulation.crash(first)
+    simulation.crash(second)
+    space.free()
+    simulation.network.heal()
+    simulation.restart(first)
+    simulation.run_for(3.0)
+    cluster.write(first, "SET {t}a 95; SET {t}c 105")
+    simulation.restart(second)
+    cluster.heal()
+
+    assert cluster.held() == WITHDRAWN
+
+
+def test_a_replica_that_agrees_late_counts_for_the_earlier_writes() -> None:
+    cluster = started()
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    engine = simulation.nodes[first].engine
+    peer, route = engine.roster.peers[third], engine.table.of_key(b"{t}")
+    simulation.nodes[second].pause()
+    peer.agreed -= {route.number}
+    earlier = cluster.send(first, "SET {t}a 1")
+    peer.agreed |= {route.number}
+
+    later = cluster.send(first, "SET {t}b 1")
+    simulation.run_for(0.3)
+
+    assert earlier == later == [b"+OK\r\n"]
 
 
 @pytest.mark.parametrize("racks", [1, 3])

@@ -20,6 +20,7 @@ from msgspec.structs import asdict
 from trio_dynomite.cluster.peers.clocks import Offset
 from trio_dynomite.cluster.peers.frame_queue import FrameQueue
 from trio_dynomite.cluster.peers.long_frames import reader_in_steps
+from trio_dynomite.cluster.peers.outbox import Outbox
 from trio_dynomite.cluster.peers.packed import entries_reader, raw
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.errors import UnreadableError
@@ -162,9 +163,11 @@ class Link:
     """This turn's questions for digests: keys, callback, and this node's digest if known."""
     _digests: deque[Questions] = field(factory=deque)
     _line: FrameQueue = field(init=False)
+    outbox: Outbox = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         store = self.roster.store
+        self.outbox = Outbox(self.pipe, store.gate)
         self._line = FrameQueue(store, self.roster.turn, self.pipe, read_answer, self._handle, self._broke)
         self._reader = FrameReader(read_entries=entries_reader(), read_in_steps=reader_in_steps(store))
 
@@ -184,7 +187,7 @@ class Link:
             identity=roster.identity.claim(callee=self.peer.name),
             **asdict(roster.report(self.peer)),
         )
-        self.pipe.write(hello.encoded())
+        self.outbox.write(hello.encoded())
 
     # Requests
 
@@ -194,13 +197,23 @@ class Link:
         """Send an encoded [origin, effects]; `batch` is notified of its acknowledgement or loss."""
         head = effects_head(Kind.RELAY if relay else Kind.EFFECTS, token, len(body))
         if len(body) > _LONG_BYTES:  # without copying the body
-            self.pipe.write(head)
-            self.pipe.write(body)
+            self.outbox.write(head)
+            self.outbox.write(body)
         else:
-            self.pipe.write(head + body)
+            self.outbox.write(head + body)
         self._unacked.append((batch, effects, origin, len(body), self.roster.turn.mono_s, token))
         self.unacked_bytes += len(body)
         batch.outstanding += 1
+
+    def wait_for_storage(self) -> None:
+        """Send the next frames only when this node has stored all its writes so far."""
+        self.outbox.hold()
+        self.roster.unflushed_links.append(self)
+
+    def withhold(self) -> None:
+        """End the link if it has frames whose writes storage may have refused."""
+        if self.outbox.is_holding:
+            self.close("a write could not be stored")
 
     @property
     def has_unacknowledged(self) -> bool:
@@ -257,7 +270,7 @@ class Link:
 
     def ask_ahead(self, call: Call, answer: Answer) -> None:
         """Like `ask`, before the requests and the other calls of this turn."""
-        self.pipe.write(Run([call.entry(self._ask(Asked(answer, call=type(call))))]).encoded())
+        self.outbox.write(Run([call.entry(self._ask(Asked(answer, call=type(call))))]).encoded())
 
     def ask_digest(
         self, keys: bytes | list[bytes] | Raw, answer: DigestAnswer, ours: int | None = None
@@ -276,7 +289,7 @@ class Link:
         number = self._ask(Asked(answer))
         if lacks:
             self._page_id = number
-        self.pipe.write(Fetch(number, keys, lacks).encoded())
+        self.outbox.write(Fetch(number, keys, lacks).encoded())
 
     def sync(
         self,
@@ -291,29 +304,30 @@ class Link:
     ) -> None:
         """Ask for the peer's records in the slots whose digests differ."""
         number = self._page_id = self._ask(Asked(answer))
-        self.pipe.write(SyncSlots(number, slots, digests, is_mixed, known, is_part, wants_cutoffs).encoded())
+        self.outbox.write(SyncSlots(number, slots, digests, is_mixed, known, is_part, wants_cutoffs).encoded())
 
     def ping(self) -> None:
         """Send a heartbeat with this node's report."""
         self._asked_s.append((self.roster.turn.mono_s, self.roster.busy_s))
         news, stamp_ms = self.roster.identity.news(self), self.roster.stamp_ms_for(self.peer)
-        self.pipe.write(Ping.of(self.roster.report(self.peer), news, stamp_ms).encoded())
+        self.outbox.write(Ping.of(self.roster.report(self.peer), news, stamp_ms).encoded())
 
     def flush(self) -> None:
         """Send what the turn collected."""
         if self._groups:
-            self.pipe.write(Groups(self._groups).encoded())
+            self.outbox.write(Groups(self._groups).encoded())
             self._groups = []
         if self._runs:
-            self.pipe.write(Run(self._runs).encoded())
+            self.outbox.write(Run(self._runs).encoded())
             self._runs = []
         if self._questions:
             self._send_questions()
+        self.outbox.end_turn()
 
     def _send_questions(self) -> None:
         questions, self._questions = self._questions, []
         is_mixed = self.peer.mixes_digests
-        self.pipe.write(Digest([keys for keys, _, _ in questions], is_mixed).encoded())
+        self.outbox.write(Digest([keys for keys, _, _ in questions], is_mixed).encoded())
         # This turn's effects were sent before, so the peer's digests will include them, too.
         digest_of = self.roster.replica.digest_of
         ours = [digest_of(keys) if known is None else known for keys, _, known in questions]
@@ -455,6 +469,7 @@ class Link:
             return
         self.is_closed, self.is_open = True, False
         self._line.stop()
+        self.outbox.clear()
         self.roster.link_lost(self.peer, self, reason)
         lost = list(self._unacked)
         self._unacked.clear()

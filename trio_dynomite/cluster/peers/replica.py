@@ -187,7 +187,7 @@ class Replica:
                 relay = peer.node.datacenter != self.node.datacenter
                 link.send_effects(body, Batch(effects), origin, effects, relay=relay)
             if deltas:
-                link.pipe.write(deltas)
+                link.outbox.write(deltas)
             self.gaps_filled += len(gap.keys) + len(gap.lacks)
             if peer.is_delivering:  # hints of large records are offers, so this is their real size
                 link.roster.delivery.count(peer, len(body) + len(deltas))

@@ -88,7 +88,10 @@ class FullDisk:
             self._withhold()
 
     def _withhold(self) -> None:
-        """Close the connections whose replies may acknowledge a refused write."""
+        """Close the connections that may acknowledge a refused write, or pass it on as stored."""
+        for peer in list(self.roster.peers.values()):
+            if peer.link is not None:
+                peer.link.withhold()
         for acceptor in list(self.roster.acceptors):
             acceptor.withhold()
         self.on_unstored()

@@ -1,8 +1,8 @@
 """Unsettled writes: a quorum write leaves its primary only as a whole, until a majority has it.
 
-A batch with quorum writes is **guarded**. At first it goes only to the replicas that accept this node as
-primary, and a replica that follows another primary by then drops it. It is **settled** when a majority has
-acknowledged it. Only then it goes to the other replicas and datacenters.
+A batch with quorum writes is **guarded**. When this node has stored it, it goes only to the replicas that
+accept this node as primary, and a replica that follows another primary by then drops it. It is **settled**
+when a majority has acknowledged it. Only then it goes to the other replicas and datacenters.
 
 Hints, syncs and repairs send single records, which could be half a transaction. So what they have read while
 a batch was unsettled waits here, too. If the batch does not settle, its writes are in doubt (`doubts.py`).
@@ -147,7 +147,7 @@ class Unsettled:
         if not (route.is_in_doubt or self.roster.store.has_unstored):
             for peer in route.copies:
                 if _agrees(peer, route):
-                    self._send_missing(route, peer, pending)
+                    self._send_missing(route, peer)
         if batch.guarded:
             batch.waiting.insert(0, (route.others_needed, pending, b""))
             if batch.outstanding < route.others_needed:
@@ -157,17 +157,18 @@ class Unsettled:
     def _since(self, route: Route) -> int:
         return max(route.ready_clock, self.doubts.terms.last_settled(route))
 
-    def _send_missing(self, route: Route, peer: Peer, new: Pending | None = None) -> None:
+    def _send_missing(self, route: Route, peer: Peer) -> None:
         """Send a replica the batches that it may lack. So it has all earlier ones if it acknowledges one."""
         assert peer.link is not None
         way = peer.link, peer.token
         for pending in self._pending.get(route, ()):
             if pending.sent.get(peer) != way:
+                batch = Batch() if peer in pending.sent else pending.batch  # a replica counts once
                 pending.sent[peer] = way
                 token = peer.token | GUARDED | (JOINT if pending.batch.is_joint else 0)
-                batch = pending.batch if pending is new else Batch()
+                peer.link.wait_for_storage()
                 if pending.guard:
-                    peer.link.pipe.write(pending.guard)
+                    peer.link.outbox.write(pending.guard)
                 peer.link.send_effects(pending.body, batch, self.roster.node.id, pending.effects, token=token)
 
     def settled(self, last: Pending) -> None:

@@ -1,0 +1,74 @@
+"""The output of a link. A guarded frame leaves only when this node has stored its writes.
+
+A replica takes itself and the primary for a majority. If the primary lost the writes in a crash, it would
+not doubt them, and could go on with the third replica. They would then come back key by key.
+
+Later frames wait behind a guarded one, as on a slow network.
+"""
+
+from collections import deque
+
+from attrs import define, field
+
+from trio_dynomite.protocol.pipe import Pipe
+from trio_dynomite.storage.gate import Gate
+
+
+@define(eq=False)
+class Outbox:
+    """Passes frames to a pipe, in order."""
+
+    pipe: Pipe
+    gate: Gate | None
+    _staged: list[bytes] | None = None
+    """The frames of this turn from a guarded one on. Their commit has no number yet."""
+    _kept: deque[tuple[int, list[bytes]]] = field(factory=deque)
+    """(commit, frames that may leave when it is safe)."""
+
+    @property
+    def is_holding(self) -> bool:
+        """Whether a guarded frame waits."""
+        return self._staged is not None or bool(self._kept)
+
+    def hold(self) -> None:
+        """Let the next frames wait for the commit of this turn."""
+        if self._staged is None:
+            self._staged = []
+
+    def write(self, data: bytes) -> None:
+        """Send `data` after all that waits."""
+        if self._staged is not None:
+            self._staged.append(data)
+        elif self._kept:
+            self._kept[-1][1].append(data)
+        else:
+            self.pipe.write(data)
+
+    def end_turn(self) -> None:
+        """Pass on what need not wait. Called after the commit."""
+        staged, self._staged, gate = self._staged, None, self.gate
+        if staged is None:
+            return
+        if gate is None or not gate.is_shut:
+            for data in staged:
+                self.write(data)
+            return
+        if not self._kept:
+            gate.held.append(self)
+        self._kept.append((gate.made, staged))
+
+    def release(self, safe: int) -> None:
+        """As in `Held`."""
+        while self._kept and self._kept[0][0] <= safe:
+            for data in self._kept.popleft()[1]:
+                self.pipe.write(data)
+        if self._kept and self.gate is not None:
+            self.gate.held.append(self)
+
+    def refuse(self, number: int) -> None:
+        """Do nothing: `Link.withhold` ends the link."""
+
+    def clear(self) -> None:
+        """Drop what waits."""
+        self._staged = None
+        self._kept.clear()
