@@ -16,6 +16,7 @@ from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.connection import LOST, Connection
 from trio_dynomite.testing.contents import contents, record_on
 from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.server import BUNDLE_MAX
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.testing.space import Space
 
@@ -434,3 +435,22 @@ def test_crash_leaves_no_part_of_a_command_on_the_server() -> None:
 
         lists = [contents(record_on(simulation.nodes[A].engine)(key), 0) or () for key in (b"todo", b"done")]
         assert sum(lists, ()).count(b"first") == 1
+
+
+@pytest.mark.parametrize("is_connected", [False, True], ids=["Python", "core"])
+@pytest.mark.parametrize("racks", [1, 3])
+def test_servers_never_have_a_part_of_a_large_command(racks: int, is_connected: bool) -> None:
+    simulation = with_storage([1] * racks, has_servers=True)
+    keys, counts = {b"{t}%d" % at for at in range(4 * BUNDLE_MAX)}, set()
+    request = [b"MSET", *[word for key in sorted(keys) for word in (key, b"v")]]
+    primary = simulation.nodes[A].engine.table.of_key(b"{t}").local_names[0]
+
+    if is_connected:
+        Connection.open(simulation.nodes[primary], Level.DC_QUORUM).send([request], [lambda reply: None])
+    else:
+        simulation.call(primary, Level.DC_QUORUM, request, lambda reply: None)
+    for _ in range(1000):
+        simulation.run_for(0.0001)
+        counts |= {len(keys & node.server.held.keys()) for node in simulation.nodes.values()}
+
+    assert counts == {0, len(keys)}

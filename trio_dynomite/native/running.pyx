@@ -123,12 +123,14 @@ cdef class Runner:
             _run_on_disk(self, route, command, request, out, resp)
         elif not self._run_natively(route, command, request, out, resp):
             self._call(route, command, request, out, resp)
-        if command.writes and route.effects is not None:
-            if request.last >= request.first + request.step or command.form == TRANSACTION:
+        if command.writes and (request.last >= request.first + request.step or command.form == TRANSACTION):
+            if route.effects is not None:
                 route.owner.batch.is_joint = True
-            if not route.is_dirty and route.effects.count:
-                route.is_dirty = self.has_news = True
-                self.sender.dirty.append(route.owner)
+            if self.cache is not None:
+                self.cache.store.has_joint_writes = True
+        if command.writes and route.effects is not None and not route.is_dirty and route.effects.count:
+            route.is_dirty = self.has_news = True
+            self.sender.dirty.append(route.owner)
         return 0
 
     cdef int wake(self) except -1:

@@ -7,6 +7,7 @@ require one.
 from __future__ import annotations
 
 import random
+import sys
 from collections import deque
 from collections.abc import Callable
 from operator import itemgetter
@@ -161,9 +162,9 @@ class SimListingDriver(SimDriver):
         """The heads in a reply."""
         return {key: head_of(unpack_record(packed)) for key, packed in _decode(reply)}
 
-    def bundle(self) -> SimBundle:
+    def bundle(self, *, is_whole: bool) -> SimBundle:
         """An empty bundle."""
-        return SimBundle(self.bundle_max)
+        return SimBundle(sys.maxsize if is_whole else self.bundle_max)
 
     def command(self, args: list[bytes]) -> bytes:
         """A client's command, unchanged."""

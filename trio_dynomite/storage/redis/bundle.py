@@ -36,7 +36,7 @@ from trio_dynomite.storage.redis.library import NAME
 from trio_dynomite.storage.redis.shelf import NATIVE_CELLS
 from trio_dynomite.storage.redis.writes import Command, Held, changes_of, flat, is_simple, keys_of, replace
 from trio_dynomite.storage.remote.cache import Entry
-from trio_dynomite.storage.remote.driver import Change, FullError, Outcome, Was
+from trio_dynomite.storage.remote.driver import BUNDLE_KEYS, Change, FullError, Outcome, Was
 from trio_dynomite.storage.servers.handshake import failed, packed, takes_no_writes
 
 
@@ -48,9 +48,9 @@ def mistake_in(reply: bytes, what: str) -> ProtocolError:
     return ProtocolError(f"the server cannot {what}: {error or repr(reply[:100])}")
 
 
-_KEYS_MAX = 1000
-"""The most keys in one transaction, since it blocks the server."""
 _BYTES_MAX = 16 << 20
+_WHOLE_KEYS_MAX, _WHOLE_BYTES_MAX = 1_000_000, 256 << 20
+"""A server disconnects a client whose transaction takes a gigabyte."""
 _KEYS_EACH = 4
 _NOWHERE, _KEY, _KEY_OR_BESIDE = b"0", b"1", b"2"
 """Where the server must have the value that is changed."""
@@ -69,6 +69,7 @@ class Bundle:
     """Implements `remote.driver.Bundle` for Redis."""
 
     slot_of: Callable[[bytes], int]
+    is_whole: bool
     entries: list[Entry] = field(factory=list)
     _keys: int = 0
     _size: int = 0
@@ -94,12 +95,17 @@ class Bundle:
     def room(self) -> int:
         """How many more keys it takes."""
         size = self._size if self._core is None else self._size + self._core.size
-        return _KEYS_MAX - self._keys if size < _BYTES_MAX else 0
+        keys_max = _WHOLE_KEYS_MAX if self.is_whole else BUNDLE_KEYS
+        return keys_max - self._keys if size < self._bytes_max else 0
+
+    @property
+    def _bytes_max(self) -> int:
+        return _WHOLE_BYTES_MAX if self.is_whole else _BYTES_MAX
 
     def add_changes(self, changes: list[Change]) -> int:
         """Add keys from the core's table, until it has enough bytes. Return how many."""
         count: int
-        count, others = self._core.add_usual(changes, _BYTES_MAX)
+        count, others = self._core.add_usual(changes, self._bytes_max)
         self._keys += count
         for key, slot, record, _, has_cells in others:
             add = self._add_whole if has_cells else self._add_string

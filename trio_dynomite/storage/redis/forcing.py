@@ -14,14 +14,24 @@ from trio_dynomite.storage.redis.library import FORCING, NAME, SOURCE
 _FUNCTIONS = SOURCE[SOURCE.index(b"\n") : SOURCE.index(b"redis.register_function")]
 _SCRIPT = b"#!lua flags=allow-oom" + _FUNCTIONS + FORCING
 _REPLACE = NAME + b"_replace"
+_WORDS_MAX = 4000
+"""Lua passes at most 8000 arguments to a command."""
 _DELETING_WORDS = 8
 """The length of a call of that function with a head and no commands."""
 
 
 def script_of(commands: list[list[bytes]]) -> bytes:
     """Return the request that runs these commands. Its reply is like that of EXEC."""
-    words = [word for command in commands for word in (b"%d" % len(command), *command)]
+    parts = [part for command in commands for part in _parts_of(command)]
+    words = [word for part in parts for word in (b"%d" % len(part), *part)]
     return bulk_array((b"EVAL", _SCRIPT, b"0", *words))
+
+
+def _parts_of(command: list[bytes]) -> list[list[bytes]]:
+    name, *words = command
+    if name not in (b"MSET", b"DEL"):
+        return [command]
+    return [[name, *words[at : at + _WORDS_MAX]] for at in range(0, len(words), _WORDS_MAX)]
 
 
 def split(request: bytes) -> tuple[list[list[bytes]], list[list[bytes]]]:

@@ -47,7 +47,7 @@ class BatchedStore(RemoteStore):
     _unanswered: int = 0
     """Bytes of the parcels that are on their way."""
     _is_paused: bool = False
-    _joint: Commit | None = None
+    _delayed: Commit | None = None
     """The one commit of all turns whose changes wait to be sent together."""
     _long_work: int = 0
     """The elements of the long requests that are on their way."""
@@ -136,26 +136,27 @@ class BatchedStore(RemoteStore):
     # Sending
 
     def commit(self) -> None:
-        """Send the changes in one transaction, so that a crash leaves no part of a command on the server.
+        """Send the keys of each command in one transaction, so that a crash leaves no part of it.
 
         A key can be sent only after the reply to its last change. Until then, the other keys wait, too."""
         if self.unwritten.why is None and any([entry.is_sent for entry in self.cache.dirty.values()]):
-            self._joint = self._joint or self._new_commit(1)
+            self._delayed = self._delayed or self._new_commit(1)
             self.cache.end_turn()
             return
         self._begin_sending()
         super().commit()
         self._send_parcel()
-        joint, self._joint = self._joint, None
-        if joint is not None:
-            joint.left -= 1
+        self.has_joint_writes = False
+        delayed, self._delayed = self._delayed, None
+        if delayed is not None:
+            delayed.left -= 1
             self._confirm_commits()
 
     def _new_commit(self, left: int) -> Commit:
-        if self._joint is None:
+        if self._delayed is None:
             return super()._new_commit(left)
-        self._joint.left += left
-        return self._joint
+        self._delayed.left += left
+        return self._delayed
 
     def _send_all(self, changed: list[tuple[bytes, Entry]]) -> None:
         """Send the changes in a few requests."""
@@ -164,7 +165,7 @@ class BatchedStore(RemoteStore):
             parcel = self._parcel
             if parcel is None or not parcel.bundle.room:
                 self._send_parcel()
-                parcel = self._parcel = Parcel(self.driver.bundle())
+                parcel = self._parcel = Parcel(self._new_bundle())
             parcel.bundle.add(key, entry)
             entry.is_dirty, entry.is_blind, entry.is_sent = False, False, True
             entry.is_partial = False
@@ -172,6 +173,10 @@ class BatchedStore(RemoteStore):
             parcel.commits += entry.commits
             entry.commits.clear()
         self._send_parcel()
+
+    def _new_bundle(self) -> Bundle:
+        """Make a bundle. What a full server has refused goes in small ones, so that deletes get through."""
+        return self.driver.bundle(is_whole=self.has_joint_writes and not self.has_unstored)
 
     def _send_parcel(self) -> None:
         parcel, self._parcel = self._parcel, None

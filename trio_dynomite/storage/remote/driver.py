@@ -222,6 +222,10 @@ class Room(Protocol):
         """Return the fields for INFO."""
 
 
+BUNDLE_KEYS = 1000
+"""The most keys in an ordinary bundle, since it blocks the server."""
+
+
 class Bundle(Protocol):
     """Entries that are written with one request."""
 
@@ -290,8 +294,8 @@ class ListingDriver(CalendarDriver, Protocol):
     def listed(self, reply: Reply) -> dict[bytes, Head]:
         """Return the heads in a reply. Raises ProtocolError."""
 
-    def bundle(self) -> "Bundle":
-        """Make a bundle."""
+    def bundle(self, *, is_whole: bool) -> "Bundle":
+        """Make a bundle. One that `is_whole` takes all keys of a commit."""
 
     def command(self, args: list[bytes]) -> bytes:
         """Return a client's command as it is."""

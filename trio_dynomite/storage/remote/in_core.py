@@ -205,7 +205,7 @@ class NativeListedStore(BodiesInCore, ListedStore):
         commit, at = self._new_commit(0), 0
         while at < len(changes):
             self._send_parcel()
-            parcel = self._parcel = Parcel(self.driver.bundle(), commits=[commit])
+            parcel = self._parcel = Parcel(self._new_bundle(), commits=[commit])
             offered = changes[at : at + parcel.bundle.room]
             parcel.changes = offered[: parcel.bundle.add_changes(offered)]
             at += len(parcel.changes)

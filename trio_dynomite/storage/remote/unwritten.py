@@ -12,11 +12,12 @@ from attrs import define, field
 
 from trio_dynomite.data.record import VALUE
 from trio_dynomite.storage.remote.cache import Entry
+from trio_dynomite.storage.remote.driver import BUNDLE_KEYS
 
 _PAUSE_FIRST_S, _PAUSE_MAX_S = 0.5, 4.0
 _CALM_S = 30.0
 """A server that accepted writes for this long is tried again soon after a refusal."""
-_DELETIONS = 2000
+_DELETIONS = 2 * BUNDLE_KEYS
 """So many deletions in a row fill a bundle, wherever it begins."""
 
 

@@ -9,6 +9,7 @@ from attrs import define
 
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.model import Level
+from trio_dynomite.storage.remote.driver import BUNDLE_KEYS
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.space import Space
 from trio_dynomite.testing.storms.pipelining import Pipeliner
@@ -17,7 +18,6 @@ from trio_dynomite.testing.storms.storm import Storm
 from trio_dynomite.testing.storms.transacting import CHECKERS
 
 _WRITES_LEFT = (0, 1, 2, 3, 5, 8, 13, 21)
-_BUNDLE_MAX = 1000
 _FULL_S = (0.02, 0.1, 0.5, 1.5, 3.5)
 
 
@@ -39,7 +39,7 @@ class RefusingStorm(Storm):
         storage = self.rng.choice(("server", "disk", "synced disk"))
         self._note(f"each node has a {storage}")
         if storage == "server":
-            self.simulation.give_servers(bundle_max=_BUNDLE_MAX)
+            self.simulation.give_servers(bundle_max=BUNDLE_KEYS)
         else:
             self.simulation.give_slow_disks(is_synced=storage == "synced disk")
         self.simulation.start()

@@ -112,7 +112,7 @@ def test_lost_key_does_not_hold_up_others_in_its_bundle(wire: SyncConnection) ->
 
 
 def test_a_refused_transaction_is_reported_in_the_servers_words(wire: SyncConnection) -> None:
-    bundle = Bundle(SLOT_OF)
+    bundle = Bundle(SLOT_OF, is_whole=False)
     bundle.add(b"k", Entry((1, b"v", 0, 0, None), is_blind=True))
     refused = [b"$-1\r\n", b"+OK\r\n", b"-OOM no room\r\n", b"+QUEUED\r\n", b"-EXECABORT aborted\r\n"]
     with pytest.raises(ProtocolError, match="OOM no room"):

@@ -68,6 +68,20 @@ def test_a_sixteenth_of_other_writes_is_stored(wire: SyncConnection, kind: str) 
         assert "OOM" in (node.store.failure or "")
 
 
+def test_a_command_on_many_keys_is_one_script(wire: SyncConnection) -> None:
+    node, keys = begun(wire), [b"{t}%d" % at for at in range(9000)]
+    node.run(b"MSET", *[word for key in keys for word in (key, b"v")])
+
+    with full(wire, node, 1):
+        node.run(b"DEL", *keys, is_told=False)
+        node.store.has_joint_writes = True
+        wire.ask("CONFIG", "RESETSTAT")
+        node.end_turn()
+        assert b"cmdstat_eval:calls=1," in wire.ask("INFO", "commandstats")
+
+    assert (node.store.has_unstored, wire.ask("KEYS", "{t}*")) == (False, [])
+
+
 def test_without_permission_for_scripts_the_write_is_kept(wire: SyncConnection, socket_path: str) -> None:
     wire.ask("ACL", "SETUSER", "no-eval", "on", "nopass", "~*", "+@all", "-eval")
     with connected(socket_path) as opened:
