@@ -304,7 +304,9 @@ class Link:
     ) -> None:
         """Ask for the peer's records in the slots whose digests differ."""
         number = self._page_id = self._ask(Asked(answer))
-        self.outbox.write(SyncSlots(number, slots, digests, is_mixed, known, is_part, wants_cutoffs).encoded())
+        self.outbox.write(
+            SyncSlots(number, slots, digests, is_mixed, known, is_part, wants_cutoffs).encoded()
+        )
 
     def ping(self) -> None:
         """Send a heartbeat with this node's report."""
