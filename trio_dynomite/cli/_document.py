@@ -62,6 +62,12 @@ def available_ratio(datacenter: Document) -> float:
     return float(min(datacenter["readable_ratio"], datacenter["writable_ratio"]))
 
 
+def knows_no_peers(document: Document) -> bool:
+    """Whether it is from a node that has not opened its storage, and so has called no other node."""
+    nodes = document.get("nodes", ())
+    return any([node["name"] == document["answered_by"] and node["state"] == "INIT" for node in nodes])
+
+
 def sentence(document: Document, age: float | None = None) -> str:
     """Whether every key can be read and written; given the age of an old document, whether it could."""
     can, cannot = ("can", "cannot") if age is None else ("could", "could not")
@@ -76,6 +82,8 @@ def sentence(document: Document, age: float | None = None) -> str:
             how = "read"
         where = f" in {worst['name']}" if len(document["datacenters"]) > 1 else ""
         what = f"no key {can}" if part == 0 else f"{words.share(1 - part)} of the keys {cannot}"
+        if knows_no_peers(document):
+            where = f" through {document['answered_by']}"
         said = f"{what} be {how}{where}."
     return said if age is None else f"{words.span(age)} ago {said}"
 

@@ -10,7 +10,7 @@ from queue import Empty, SimpleQueue
 from typing import Any
 
 from trio_dynomite.admin import words
-from trio_dynomite.cli._document import Document, address
+from trio_dynomite.cli._document import Document, address, knows_no_peers
 from trio_dynomite.cli._nodes import AdminPort, Targets, targets
 from trio_dynomite.cli._program import suggested
 from trio_dynomite.cli._running import FAILED, MISUSE, NO_ANSWER, RefusedError
@@ -80,7 +80,7 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
             continue
         if not why and path == "/api/cluster":
             _suggest_commands(answer, asked.options)
-            if _knows_no_peers(answer):
+            if knows_no_peers(answer):
                 last_resort, failures[place] = (place, answer), "starting"
                 continue
         if not why:
@@ -105,12 +105,6 @@ def _suggest_commands(document: Document, options: Namespace) -> None:
     for problem in document.get("problems", ()):
         if arguments := problem.get("arguments"):  # older nodes have none
             problem["command"] = suggested(options, *arguments)
-
-
-def _knows_no_peers(document: Document) -> bool:
-    """Whether it is from a node that has not opened its storage, and so has called no other node."""
-    nodes = document.get("nodes", ())
-    return any([node["name"] == document["answered_by"] and node["state"] == "INIT" for node in nodes])
 
 
 def fetch(

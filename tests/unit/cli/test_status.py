@@ -47,6 +47,14 @@ Any one node may fail, and every key stays available.
     )
 
 
+def test_a_node_without_storage_speaks_only_of_itself() -> None:
+    told = document()
+    told["nodes"][0]["state"] = "INIT"
+    told["datacenters"][0] |= {"readable_ratio": 0.0, "writable_ratio": 0.0}
+
+    assert shown(told).startswith("shop: no key can be read or written through node1.\n")
+
+
 def test_trouble_comes_first_with_what_to_type() -> None:
     nodes = [
         node("n1", rack="a"),

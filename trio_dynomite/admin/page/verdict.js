@@ -89,7 +89,10 @@ function answer() {
   }
   const how =
     worst.readable_ratio === 1 ? "written" : worst.writable_ratio === 1 ? "read" : "read or written";
-  const what = `be ${how}${all.length > 1 ? ` in ${worst.name}` : ""}.`;
+  // A node that has not opened its storage has called no other node.
+  const own = page.doc.nodes.find(node => node.name === page.doc.answered_by);
+  const where = own?.state === "INIT" ? ` through ${own.name}` : all.length > 1 ? ` in ${worst.name}` : "";
+  const what = `be ${how}${where}.`;
   if (ratio === 0) return say(`no key can ${what}`, `no key could ${what}`);
   return say(
     `${share(1 - ratio)} of the keys cannot ${what}`,
