@@ -22,6 +22,7 @@ from trio_dynomite.node.store_factory import make_snapshotter
 from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.folder import SNAPSHOT
+from trio_dynomite.storage.remote.batched import BatchedStore
 from trio_dynomite.storage.store import Store
 from trio_dynomite.testing import slow_disk
 from trio_dynomite.testing.connection import Connection
@@ -249,6 +250,26 @@ def test_a_write_that_its_primary_has_not_stored_reaches_no_replica(storage: str
     simulation.run_for(3.0)
     cluster.write(first, "SET {t}a 95; SET {t}c 105")
     simulation.restart(second)
+    cluster.heal()
+
+    assert cluster.held() == WITHDRAWN
+
+
+def test_a_stored_doubt_ends_only_with_the_withdrawal_of_its_writes(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = started(prepare=Simulation.give_servers)
+    simulation, first = cluster.simulation, cluster.names[0]
+    overruled(cluster)
+    store = simulation.nodes[first].engine.store
+    must_wait = property(lambda one: one is store and cluster.logged("doubt.withdrawn") == 1)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(BatchedStore, "_must_wait", must_wait)  # as behind a busy key
+        simulation.network.heal()
+        while not cluster.logged("doubt.withdrawn"):
+            simulation.run_for(0.005)
+        simulation.crash(first)
+    simulation.run_for(0.1)
+    simulation.restart(first)
     cluster.heal()
 
     assert cluster.held() == WITHDRAWN

@@ -139,7 +139,7 @@ class BatchedStore(RemoteStore):
         """Send the keys of each command in one transaction, so that a crash leaves no part of it.
 
         A key can be sent only after the reply to its last change. Until then, the other keys wait, too."""
-        if self.unwritten.why is None and any([entry.is_sent for entry in self.cache.dirty.values()]):
+        if self._must_wait:
             self._delayed = self._delayed or self._new_commit(1)
             self.cache.end_turn()
             return
@@ -151,6 +151,10 @@ class BatchedStore(RemoteStore):
         if delayed is not None:
             delayed.left -= 1
             self._confirm_commits()
+
+    @property
+    def _must_wait(self) -> bool:
+        return self.unwritten.why is None and any(entry.is_sent for entry in self.cache.dirty.values())
 
     def _new_commit(self, left: int) -> Commit:
         if self._delayed is None:

@@ -412,7 +412,7 @@ class ListedStore(BatchedStore):
         self.libraries = self._notes[_LIBRARIES] = libraries
 
     def keep_unsettled(self) -> None:
-        """As in `Store`. The server gets them before the records."""
+        """As in `Store`. The server gets them just before the records."""
         self._notes[_UNSETTLED] = self.unsettled()
 
     def flush(self, first: int, last: int, stamp: int) -> None:
@@ -434,8 +434,10 @@ class ListedStore(BatchedStore):
     def commit(self) -> None:
         """Send the changes of the turn."""
         self._note_unsent()
-        if self._notes:
-            notes, self._notes = self._notes, {}
+        notes, self._notes = self._notes, {}
+        if _UNSETTLED in notes and self._must_wait:  # or a doubt would end before its writes are withdrawn
+            self._notes[_UNSETTLED] = notes.pop(_UNSETTLED)
+        if notes:
             if _IDENTITY in notes:  # so every session has a witness, even one without writes
                 self._advance_witness()
             self._requests |= {name: self.driver.note(name, value) for name, value in notes.items()}
