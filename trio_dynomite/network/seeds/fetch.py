@@ -22,7 +22,9 @@ class FetchError(DynomiteError):
 
 
 async def fetch(url: str, length_max: int) -> tuple[int, bytes]:
-    """Return status and body of a page. Raises FetchError, or OSError if the server cannot be reached."""
+    """Return status and body of a page.
+
+    Raises FetchError, OSError if the server cannot be reached, or ValueError if the address is malformed."""
     import h11
 
     parts = urlsplit(url)
@@ -33,7 +35,10 @@ async def fetch(url: str, length_max: int) -> tuple[int, bytes]:
     if parts.username is not None:
         user = f"{unquote(parts.username)}:{unquote(parts.password or '')}".encode()
         headers.append(("Authorization", f"Basic {b64encode(user).decode()}"))
-    request = connection.send(h11.Request(method="GET", target=path, headers=headers))
+    try:
+        request = connection.send(h11.Request(method="GET", target=path, headers=headers))
+    except h11.LocalProtocolError as error:
+        raise ValueError(f"it is not a valid address: {error}") from None
     request += connection.send(h11.EndOfMessage())
     try:
         stream = await _connect(host, parts.port or (443 if is_secure else 80), is_secure=is_secure)

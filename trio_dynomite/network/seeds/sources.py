@@ -97,7 +97,10 @@ class Dns:
         import dns.nameserver
         import dns.resolver
 
-        resolver = dns.asyncresolver.Resolver(configure=not self.settings.servers)
+        try:
+            resolver = dns.asyncresolver.Resolver(configure=not self.settings.servers)
+        except (dns.exception.DNSException, ValueError) as error:  # resolv.conf may be being rewritten
+            raise SeedsError(f"DNS, the name servers of this machine: {error}") from None
         if self.settings.servers:
             resolver.nameservers = [
                 dns.nameserver.Do53Nameserver(*one.address) for one in self.settings.servers
@@ -136,7 +139,7 @@ class Http:
                 status, page = await fetch(self.settings.url, PAGE_MAX)
         except trio.TooSlowError:
             raise SeedsError(f"{self.settings.url} did not answer in time") from None
-        except (FetchError, OSError, UnicodeError) as error:  # the last for a malformed host name
+        except (FetchError, OSError, ValueError) as error:  # the last for a malformed address
             raise SeedsError(f"{self.settings.url}: {error}") from None
         if status != 200:
             raise SeedsError(f"{self.settings.url} answered {status}")

@@ -126,6 +126,18 @@ async def test_a_name_is_looked_up_with_the_search_list(
     assert sorted(seed.host for seed in seeds) == RECORDS["A"]
 
 
+@pytest.mark.parametrize("text", ["", "nameserver nonsense\n"])
+async def test_a_machine_without_name_servers_is_reported(
+    text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path, resolver = tmp_path / "resolv.conf", dns.asyncresolver.Resolver
+    path.write_text(text)
+    monkeypatch.setattr(dns.asyncresolver, "Resolver", lambda configure: resolver(str(path)))
+
+    with pytest.raises(SeedsError, match="name servers of this machine"):
+        await source_of(DnsSeeds(name="cluster.example.com")).read()
+
+
 async def test_a_name_that_is_not_there_is_reported() -> None:
     async with name_server() as server:
         with pytest.raises(SeedsError, match=r"A of nobody\.example\.com: .*does not exist"):
@@ -211,4 +223,10 @@ async def test_a_server_that_is_not_there_is_reported() -> None:
     async with web_server(b"") as url:
         pass
     with pytest.raises(SeedsError, match=url):
+        await source_of(HttpSeeds(url)).read()
+
+
+@pytest.mark.parametrize("url", [f"http://{HOST}:80x/", f"http://{HOST}/a b", "http://[::1/"])
+async def test_a_malformed_address_is_reported(url: str) -> None:
+    with pytest.raises(SeedsError):
         await source_of(HttpSeeds(url)).read()
