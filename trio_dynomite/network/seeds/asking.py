@@ -33,6 +33,11 @@ ANSWER_S = 5.0
 log = get_logger()
 
 
+async def _addresses_of(host: str) -> set[str]:
+    found = await trio.socket.getaddrinfo(host, 0, type=trio.socket.SOCK_STREAM)
+    return {str(address[0]) for _, _, _, _, address in found}
+
+
 @define(eq=False)
 class Asking:
     """Asks the seeds of one node."""
@@ -50,6 +55,8 @@ class Asking:
     """For each seed that was reached, the other machines that its name stands for, if also for this one."""
     _resolving: set[Address] = field(factory=set)
     """The seeds whose other machines are being looked up."""
+    _led_here: dict[Address, set[str]] = field(factory=dict)
+    """For each seed that turned out to be this node, the addresses that its name had then."""
     _read_s: float = -inf
     """When the list was last read."""
     _retry_s: float = 0.0
@@ -140,6 +147,10 @@ class Asking:
         self._resolving.add(seed)
         with suppress(OSError):
             self._behind[seed] = [(one, port) for one in await other_machines(host)]
+            # A stale name can lead here if this node has the former address of another.
+            if seed in self._led_here and self._led_here[seed] != await _addresses_of(host):
+                del self._led_here[seed]
+                self.members.seeds.ourselves.discard(seed)
         self._resolving.discard(seed)
         if self._behind.get(seed, []) != before:
             self._check()
@@ -164,6 +175,10 @@ class Asking:
 
     async def _ask(self, address: Address) -> None:
         await self._question(address)
+        if address in self.members.seeds.ourselves:
+            self._led_here[address] = set()  # if the name fails now, it is asked again later
+            with suppress(OSError):
+                self._led_here[address] = await _addresses_of(address[0])
         self._open.discard(address)
 
     async def _question(self, address: Address) -> None:

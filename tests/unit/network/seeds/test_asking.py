@@ -155,6 +155,32 @@ async def test_slow_resolver_shows_the_later_machines_of_a_name(autojump_clock, 
     assert members.asked[-1] == [("service", 1), ("192.0.2.7", 1)]
 
 
+async def test_name_that_led_to_this_node_is_asked_again_when_it_changes(autojump_clock, monkeypatch) -> None:
+    here, now, asked = "127.0.0.1", ["127.0.0.1"], []
+
+    async def resolve(host, port, **_):
+        return [(socket.AF_INET, 0, 0, "", (now[0], port))]
+
+    async def question(self, address):
+        asked.append(now[0])
+        if now == [here]:
+            members.seeds.ourselves.add(address)
+
+    monkeypatch.setattr(trio.socket, "getaddrinfo", resolve)
+    monkeypatch.setattr(Asking, "_question", question)
+    monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: self.seeds.check(seeds, ("me", 1), {}, ()))
+    task, _, members = asking([Seed("other", 1)])
+
+    with trio.move_on_after(10.0):
+        await task.run()
+    assert asked == [here]
+    now[0] = "127.0.0.2"
+    with trio.move_on_after(10.0):
+        await task.run()
+
+    assert "127.0.0.2" in asked
+
+
 async def test_seed_is_reached_although_the_resolver_takes_longer_than_a_call_may(monkeypatch) -> None:
     async def resolve(host, port, **_):
         await trio.sleep(0.3)
