@@ -279,6 +279,22 @@ def test_running_nodes_remember_the_members_when_their_servers_are_emptied() -> 
     assert values(simulation, "a") == values(simulation, "c") == {VALUE}
 
 
+def test_wiped_node_without_a_list_does_not_confirm_the_wiped_one_that_calls_it() -> None:
+    simulation = on_disks(seeds="abcde", names="abcde")
+    fill(simulation, "a")
+    for name in "abcde":
+        simulation.crash(name)
+    wipe(simulation, "ab")
+    simulation.nodes["b"].is_list_empty = True
+
+    start(simulation, "ab", 10.0)
+    for name in "ab":
+        assert b"cluster.seeds" in simulation.ask(name, Level.DC_QUORUM, b"GET", b"k")
+
+    start(simulation, "cde", 10.0)
+    assert values(simulation, "b") == {VALUE}
+
+
 @pytest.mark.parametrize("is_list_empty", [False, True])
 def test_wiped_rack_is_no_quorum_while_its_other_seed_is_stopped(is_list_empty: bool) -> None:
     simulation = nobody_yet()

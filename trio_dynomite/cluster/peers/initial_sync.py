@@ -119,12 +119,14 @@ def _may_lack_owners(roster: Roster) -> bool:
 def _may_lack_most(roster: Roster) -> bool:
     """Whether most seeds are unmet, and the peers are as unsure. Wiped nodes would confirm each other.
 
-    If this node knows only its own rack, which is one replica, half of the seeds are enough, or no list."""
+    If this node knows only its own rack, which is one replica, half of the seeds are enough, or no list. So
+    is no list if it knows nodes that only have called it: their list may name many more."""
     members, peers = roster.members, roster.peers.values()
     place = members.own.datacenter, members.own.rack
     is_one_rack = {(peer.node.datacenter, peer.node.rack) for peer in peers} == {place}
-    has_met_none = members.lacks_list and is_one_rack and members.known.keys() <= members.suggested.keys()
-    if not (has_met_none or members.seeds.are_most_unmet(members.known, or_half=is_one_rack)):
+    has_met_none = members.known.keys() <= members.suggested.keys()
+    cannot_count = members.lacks_list and (is_one_rack or not has_met_none)
+    if not (cannot_count or members.seeds.are_most_unmet(members.known, or_half=is_one_rack)):
         return False
     return not any([peer.is_serving and peer.counts_for_quorums for peer in peers])
 
