@@ -11,6 +11,7 @@ from attrs import evolve
 from tests.sim.joining import a_node, nobody_yet, wait_serving
 from tests.sim.test_missing_data import ABSENT, VALUE, accept_loss, fill, reason, start_damaged, values
 from tests.sim.test_pending_tokens import processes
+from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.model import Level, NodeState
@@ -199,6 +200,33 @@ def test_two_wiped_nodes_name_their_stopped_seeds_and_wait_for_most(seeds: str, 
     wait_serving(simulation)
     assert values(simulation, "a", Level.DC_QUORUM) == {VALUE}
     assert "seeds_unmet" not in troubles(simulation, "a")
+
+
+def test_wiped_node_names_the_seeds_for_which_it_waits() -> None:
+    simulation = on_disks()
+    simulation.crash("a")
+    wipe(simulation, "a")
+    for name in "bc":
+        simulation.nodes[name].pause()
+
+    start(simulation, "a", 15.0)
+
+    why = troubles(simulation, "a")["seeds_silent"].reason
+    assert [word.split(":")[0] for word in why.split() if ":" in word] == ["b", "c"]
+    assert why_not_ready(simulation.nodes["a"].engine) == f"joining: {why}"
+
+
+def test_node_that_reaches_itself_at_the_address_of_a_peer_does_not_blame_that_peer() -> None:
+    simulation = on_disks()
+    for name in "ab":
+        simulation.crash(name)
+    simulation.hosts["b"] = "a"  # a stale name
+
+    start(simulation, "a", 5.0)
+
+    peer = simulation.nodes["a"].engine.roster.peers["b"]
+    assert (peer.is_up, peer.refusal) == (False, "")
+    assert "leads to a itself" in peer.reason
 
 
 @pytest.mark.parametrize("way", ["it starts", "the loss is accepted", "all are damaged"])

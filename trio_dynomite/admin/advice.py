@@ -74,6 +74,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Its seeds are missing or silent, or refuse it. It may have the only copy of its writes.",
             "Start the other nodes, or correct cluster.seeds.",
         ),
+        "seeds_silent": Advice(
+            WARNING,
+            "{name} waits for its seeds",
+            "{reason} A running cluster may be there, so it begins no new one.",
+            "Let them answer, or correct cluster.seeds. Its log has the details.",
+        ),
         "seeds_unmet": Advice(
             WARNING,
             "{name} has never met some of its seeds",

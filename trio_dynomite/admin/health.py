@@ -45,7 +45,7 @@ def why_not_ready(engine: Engine) -> str:
     if state is NodeState.JOINING and members.begins_no_cluster:
         return f"joining: no seed has answered; {_NO_CLUSTER}"
     if state is NodeState.JOINING:
-        return "joining: the node is waiting for its peers"
+        return f"joining: {members.waits_for or 'the node is waiting for its peers'}"
     if state is NodeState.STANDBY:
         return "drained or stopping: other nodes serve"
     if engine.roster.clocks.is_off:

@@ -271,7 +271,7 @@ def _not_serving(document: Document, troubles: Mapping[str, Sequence[Trouble]]) 
     for node in document["nodes"]:
         name, state, since = node["name"], node["state"], node["since"]
         is_explained = node["clock_is_off"] or any(
-            one.kind == "data_missing" for one in troubles.get(name, ())
+            one.kind in ("data_missing", "seeds_silent") for one in troubles.get(name, ())
         )
         if node["liveness"] != "up" or is_explained:
             continue

@@ -403,6 +403,9 @@ class Acceptor:
     def _on_hello(self, hello: Hello) -> None:
         roster, name, datacenter, rack = self.roster, hello.name, hello.datacenter, hello.rack
         members, claim = [] if hello.member is None else [hello.member], Claim.read(hello.identity)
+        if claim.run and claim.run == roster.identity.run:  # it has the former address of a peer
+            self._end(Goodbye(f"its address leads to {name} itself"))
+            return
         refusal = self._why_stranger(hello, members, claim)
         if refusal is None and (lie := self._why_not_it(name, (datacenter, rack), members)) is not None:
             refusal = Refuse(lie)

@@ -416,10 +416,13 @@ class Link:
     def _on_end(self, end: Refuse | Goodbye) -> None:
         if isinstance(end, Refuse):
             self.roster.identity.refused(self.peer, end)
+        elif not self.was_welcome:
+            self.peer.reason = end.reason
         self.close(f"{self.peer.name} said: {end.reason}")
 
     def _on_welcome(self, welcome: Welcome) -> None:
         if welcome.name != self.peer.name:
+            self.peer.reason = f"its address leads to {welcome.name}"
             self.close(f"expected {self.peer.name} there, found {welcome.name}")
             return
         roster, claim = self.roster, Claim.read(welcome.identity)

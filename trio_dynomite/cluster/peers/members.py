@@ -393,6 +393,11 @@ class Members:
         return self.roster.holdings.ring is not None and not self.roster.holdings.is_guess
 
     @property
+    def may_need_seeds(self) -> bool:
+        """Whether this node has yet to find out if it has the members of its cluster."""
+        return not self.is_introduced or self.roster.holdings.is_guess
+
+    @property
     def needs_no_seeds(self) -> bool:
         """Whether its data names the cluster. A backup, or data of an older version, may name too few."""
         knows_others = len(self.known) > 1 and not self.roster.holdings.may_predate_moves
@@ -790,6 +795,11 @@ class Members:
     @property
     def _waited_s(self) -> float:
         return 0.0 if self._since_s is None else self.roster.turn.mono_s - self._since_s
+
+    @property
+    def waits_for(self) -> str:
+        """The silent seeds that keep this node from serving, after they have had their time."""
+        return "" if self.is_introduced or self._waited_s <= self.wait_s else self.seeds.why_silent
 
     def _wait_for_seeds(self) -> None:
         if self.begins_no_cluster:

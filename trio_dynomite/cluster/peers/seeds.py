@@ -6,6 +6,7 @@ from attrs import define, field
 
 from trio_dynomite.membership.member import Member
 from trio_dynomite.membership.ring import is_token_taken
+from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import Node
 
 Address = tuple[str, int]
@@ -104,6 +105,14 @@ class Seeds:
     def name_no_other(self) -> bool:
         """Whether no seed can show this node its cluster, not even one of a list that is yet to be read."""
         return not (self.others or self.silent)
+
+    @property
+    def why_silent(self) -> str:
+        """Who has not answered; "" if all have."""
+        names = sorted([joined(*one) for one in self.silent if not isinstance(one, str)])
+        if names:
+            return f"no answer has come from {', '.join(names)}"
+        return "the list of seeds cannot be read" if self.silent else ""
 
     def name_only(self, peers: Mapping[str, Address]) -> bool:
         """Whether there is a list, and it names no other nodes than this one and these."""

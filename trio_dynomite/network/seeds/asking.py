@@ -6,6 +6,7 @@ each other through a seed. Each error is logged once, and the task tries again w
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -57,6 +58,8 @@ class Asking:
     """The seeds whose other machines are being looked up."""
     _led_here: dict[Address, set[str]] = field(factory=dict)
     """For each seed that turned out to be this node, the addresses that its name had then."""
+    _hanging: set[Address] = field(factory=set)
+    """The seeds that accepted the last connection, and have not answered on it."""
     _read_s: float = -inf
     """When the list was last read."""
     _retry_s: float = 0.0
@@ -101,6 +104,8 @@ class Asking:
     def _check(self) -> list[Address]:
         """Tell the members the seeds, and return the addresses to ask."""
         listed = self.seeds and [one for seed in self.seeds for one in (seed, *self._behind.get(seed, ()))]
+        if listed and self._hanging and self.members.may_need_seeds:
+            listed += sorted(self._hanging)  # a registry drops them, but they may have the keys
         to_ask = self._in_turn(lambda: self.members.to_ask(listed))
         self.silent.intersection_update([SOURCE, *to_ask])
         self.silent.update([address for address in to_ask if address not in self._asked_s])
@@ -175,15 +180,28 @@ class Asking:
 
     async def _ask(self, address: Address) -> None:
         await self._question(address)
+        if address not in self.silent:
+            self._hanging.discard(address)
         if address in self.members.seeds.ourselves:
             self._led_here[address] = set()  # if the name fails now, it is asked again later
             with suppress(OSError):
                 self._led_here[address] = await _addresses_of(address[0])
         self._open.discard(address)
 
+    async def _connect(self, host: str, port: int, timeout_s: float) -> socket.socket:
+        address = host, port
+        try:
+            sock = await connect(host, port, timeout_s)
+        except (OSError, trio.TooSlowError):
+            self._hanging.discard(address)
+            raise
+        if address in self.members.seeds.all:
+            self._hanging.add(address)
+        return sock
+
     async def _question(self, address: Address) -> None:
         try:
-            line = await self.caller.call(partial(connect, *address))
+            line = await self.caller.call(partial(self._connect, *address))
             if address in (self.seeds or ()) and address not in self._behind:
                 await self._resolve(address)  # before its answer can count as that of all seeds
         except trio.TooSlowError:

@@ -144,7 +144,9 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("replicas_deleted", reason=", ".join(roster.holdings.unread))
     if awaited := sorted({name for doubt in engine.doubts.open for name in doubt.waits_for}):
         yield Trouble("writes_in_doubt", reason=f"it needs {', '.join(awaited)} to keep or withdraw them")
-    if roster.has_served and roster.members.may_lack_others:
+    if roster.members.waits_for:
+        yield Trouble("seeds_silent", reason=roster.members.waits_for)
+    elif roster.has_served and roster.members.may_lack_others:
         yield Trouble("members_unknown")
     elif roster.has_served and roster.identity.may_be_wiped and (unmet := roster.members.unmet_seeds):
         yield Trouble("seeds_unmet", reason=", ".join([joined(*address) for address in unmet]))

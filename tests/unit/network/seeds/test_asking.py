@@ -47,6 +47,7 @@ class Everybody:
     seeds: Seeds = field(factory=Seeds)
     is_introduced: bool = False
     needs_no_seeds: bool = False
+    may_need_seeds: bool = True
     roster: Any = None
     engine: Any = None
 
@@ -179,6 +180,33 @@ async def test_name_that_led_to_this_node_is_asked_again_when_it_changes(autojum
         await task.run()
 
     assert "127.0.0.2" in asked
+
+
+@pytest.mark.parametrize("end", ["it stops", "this node finds its cluster"])
+async def test_seed_that_hangs_stays_although_the_list_drops_it(end: str, monkeypatch) -> None:
+    async def call(self, connect):
+        (await connect(inf)).close()
+        raise trio.TooSlowError
+
+    monkeypatch.setattr(Calls, "call", call)
+    monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: self.seeds.check(seeds, own, {}, ()))
+    listener = (await trio.open_tcp_listeners(0, host="127.0.0.1"))[0]
+    own, other = ("me", 1), listener.socket.getsockname()
+    task, _, members = asking([Seed(*own), Seed(*other)], [Seed(*own)])
+
+    async def others() -> list[tuple[str, int]]:
+        for _ in range(2):
+            task._read_s = -inf
+            task.wake_up()
+            await a_round(task)
+        return [*members.seeds.others]
+
+    async with listener:
+        assert await others() == [other]
+        if end != "it stops":
+            members.may_need_seeds = False
+            assert await others() == []
+    assert await others() == []
 
 
 async def test_seed_is_reached_although_the_resolver_takes_longer_than_a_call_may(monkeypatch) -> None:
