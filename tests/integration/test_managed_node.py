@@ -15,7 +15,8 @@ from tests.clusters import PatientCluster, wait_logged
 from tests.integration.admin_port import get, request
 from tests.integration.certificates import certify
 from tests.integration.storage_servers import facts, kill_server, server_of, wait_replaced
-from trio_dynomite.storage.last_run import BEHIND, LastRun, read_last_run
+from trio_dynomite.storage.last_run import read_last_run
+from trio_dynomite.storage.start import BEHIND, LastRun
 from trio_dynomite.testing.local import PATIENCE_S, LocalNode, Sections, wait_until
 from trio_dynomite.testing.processes import freeze, is_alive
 

@@ -234,7 +234,7 @@ async def test_a_restart_of_an_external_server_is_noticed(cluster: Cluster, tmp_
         storage = f'[storage]\nengine = "redis"\npath = "{tmp_path}"\n[redis]\naddress = "unix:{path}"'
         async with running(cluster("a", storage)) as (node,):
             assert await ask(node, "APPEND", "key", "x") == len(found) + 1
-            return node.engine.store.may_lack_writes
+            return node.engine.store.start.may_lack_writes
 
     found: list[bool] = []
     for _ in range(2):

@@ -3,7 +3,6 @@
 from collections.abc import Iterable
 from functools import partial
 from itertools import permutations
-from unittest.mock import Mock
 
 import pytest
 from attrs import evolve
@@ -15,7 +14,6 @@ from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.model import Level, NodeState
-from trio_dynomite.node.carrying import carry_over
 from trio_dynomite.server.report.troubles import Trouble, Troubles
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -262,13 +260,7 @@ def on_servers(names: str, seeds: str, started: str) -> Simulation:
 
 def empty_servers(simulation: Simulation, names: str) -> None:
     for name in names:
-        node = simulation.nodes[name]
-        before = Mock(engine=node.engine, server=node.front)
-        node.server.is_lost_with_node = True
-        simulation.crash(name)
-        simulation.restart(name)
-        carry_over(before, Mock(engine=node.engine, server=node.front))
-        node.engine.store.has_gone_back = True
+        simulation.nodes[name].replace_server(None)
     simulation.run_for(8.0)
 
 

@@ -16,6 +16,7 @@ from trio_dynomite.coordinator.routing.edits import Edits, awaited_formers
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.storage.saving import OnSaved
 from trio_dynomite.testing.connection import Connection
+from trio_dynomite.testing.disk import SimDirectory
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -1097,22 +1098,22 @@ def test_empty_node_waits_for_the_replicas_of_its_own_ranges() -> None:
 def start_damaged(simulation: Simulation, *names: str) -> None:
     for name in names:
         simulation.nodes[name].disk.restore(None)
+        simulation.nodes[name].directory = SimDirectory(has_damaged=True)
         start(simulation, name)
-        simulation.nodes[name].engine.store.was_damaged = True
 
 
 def test_two_nodes_with_emptied_servers_wait_for_the_third_also_after_a_restart() -> None:
     simulation = Simulation(layout([1, 1, 1]), 1)
     simulation.give_servers()
+    for node in simulation.nodes.values():
+        node.directory = SimDirectory()
     simulation.start()
     simulation.ask(A, Level.DC_QUORUM, b"SET", b"k", b"v")
     simulation.run_for(2.0)
     stop_all(simulation)
     for name in (A, SECOND):
-        node = simulation.nodes[name]
-        node.server.is_lost_with_node = True
+        simulation.nodes[name].server.restore(None)
         simulation.restart(name)
-        node.server.is_lost_with_node, node.engine.store.has_gone_back = False, True
     simulation.run_for(1.0)
     for name in (A, SECOND):
         simulation.crash(name)

@@ -90,7 +90,6 @@ async def _live_on(
         began_s = trio.current_time()
         process = begin(before)
         if before is not None:
-            process.engine.store.may_lack_writes = True  # the server may have restarted from older files
             carry_over(before, process)
         before = process
         await process.run(stop, status)

@@ -41,6 +41,7 @@ from trio_dynomite.storage import last_run
 from trio_dynomite.storage.files import free_bytes
 from trio_dynomite.storage.folder import EXTERNAL, read_damage, write_damage
 from trio_dynomite.storage.members_file import copy_members, drop_stray_members
+from trio_dynomite.storage.start import BEHIND, COMPLETE, WRITTEN
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
 
@@ -80,10 +81,9 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
         members = b""
         if settings.storage.engine == kinds.REDIS and settings.records_outlive_node:
             members = copy_members(path, store)
-        if last is not None and not is_cache(settings):
-            store.may_lack_writes |= last.may_lack_writes(engine, last_run.boot_id())
-            if (last.engine, last.place) == (engine, place_of(settings)):
-                store.earlier_witness, store.earlier_members = last.witness, members
+        if not is_cache(settings):
+            boot = last_run.boot_id()
+            store.start = store.start.after(last, members, engine=engine, place=place_of(settings), boot=boot)
         return store
 
     return make_store
@@ -91,22 +91,22 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
 
 def note_run(settings: Settings, name: str, *, has_stopped: bool, witness: int = 0) -> None:
     """Note in the directory of node `name`, if it has one, what its files lack if the process ends now."""
-    path, engine, state = folder_of(settings, name), directory_engine(settings), last_run.BEHIND
+    path, engine, state = folder_of(settings, name), directory_engine(settings), BEHIND
     if engine == EXTERNAL:  # only the note tells another engine that the node has data
         with suppress(OSError):
             path.mkdir(parents=True, exist_ok=True)
     if is_cache(settings) or not uses_files(settings):  # a full stop now begins another cluster
         drop_stray_members(path)
     if has_stopped and uses_files(settings):
-        state = last_run.COMPLETE
+        state = COMPLETE
     elif engine == kinds.ROCKSDB:
         from trio_dynomite.storage.rocksdb.opening import ALWAYS
 
-        state = last_run.COMPLETE if settings.rocksdb.durability == ALWAYS else last_run.WRITTEN
+        state = COMPLETE if settings.rocksdb.durability == ALWAYS else WRITTEN
     elif engine == EXTERNAL or (engine == kinds.REDIS and settings.redis.append_only == "always"):
         # Otherwise it is killed with its node, and while the disk syncs, it replies before it writes.
         # The store notices the restart of an external server by itself.
-        state = last_run.COMPLETE
+        state = COMPLETE
     last_run.update_last_run(path, engine, state, place_of(settings), witness if uses_files(settings) else 0)
 
 

@@ -10,36 +10,11 @@ from __future__ import annotations
 from contextlib import suppress
 from pathlib import Path
 
-from attrs import field, frozen
-
 from trio_dynomite.storage.files import write_whole
+from trio_dynomite.storage.start import BEHIND, WRITTEN, LastRun
 
 LAST_RUN = "last-run"
-COMPLETE = "complete"
-"""The files have every write."""
-WRITTEN = "written"
-"""The operating system has every write, so they are lost only with the machine."""
-BEHIND = "behind"
-"""The files may lack writes: they are a snapshot of a running node, or a backup."""
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
-
-
-@frozen
-class LastRun:
-    """The content of the note."""
-
-    engine: str
-    state: str
-    boot: str = ""
-    place: str = field(default="", kw_only=True)
-    """Where the data is, if not in the directory."""
-    witness: int = field(default=0, kw_only=True)
-    """`Store.witness` when the note was written; 0 if it is unknown."""
-
-    def may_lack_writes(self, engine: str, boot: str) -> bool:
-        """Whether the files of `engine` may lack writes of this run, now that the machine is in `boot`."""
-        is_whole = self.state == COMPLETE or (self.state == WRITTEN and self.boot == boot)
-        return engine != self.engine or not is_whole
 
 
 def boot_id() -> str:

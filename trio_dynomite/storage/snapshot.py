@@ -238,7 +238,7 @@ def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[s
             if body["records"] != count or read(1):
                 raise SnapshotError("it has more or fewer records than it says")
             facts |= {name: value for name, value in body.items() if name != "records"}
-            store.is_restored, store.may_lack_writes = True, not facts.get("is_last", True)
+            store.is_restored, store.start = True, store.start.behind_if(not facts.get("is_last", True))
             store.identity, store.members = facts.get("identity", b""), facts.get("members", b"")
             store.libraries = facts.get("libraries", b"")
             store.unsettled = partial(bytes, facts.get("unsettled", b""))

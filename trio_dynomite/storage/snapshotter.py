@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 import trio
-from attrs import define
+from attrs import define, evolve
 
 from trio_dynomite.errors import ConfigError, ConfigProblem, ForeignSnapshotError, SnapshotError
 from trio_dynomite.storage import snapshot
@@ -154,7 +154,7 @@ def restored(
 
     Raises ConfigError if the snapshot was made with other settings, or the node may not read it."""
     store = _loaded(folder, make_store, partitioner, log)
-    store.was_damaged = (folder / DAMAGED).exists()
+    store.start = evolve(store.start, has_lost_data=(folder / DAMAGED).exists())
     keep_members_in(folder, store, log)
     return store
 

@@ -72,6 +72,7 @@ from trio_dynomite.storage.expiry_index import Calendar, ExpiryIndex
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.listing import Listing
 from trio_dynomite.storage.patches import Patches
+from trio_dynomite.storage.start import Start
 from trio_dynomite.storage.usage import Usage
 from trio_dynomite.storage.watched import Recounting, Watched
 
@@ -135,16 +136,8 @@ class Store(Listing):
     """Called with a key, its record, and that of another replica, before their merge."""
     is_restored: bool = False
     """Whether it was opened with records of an earlier run."""
-    may_lack_writes: bool = False
-    """Whether these records may be older than the last write that the node acknowledged."""
-    earlier_witness: int = 0
-    """`witness` at the end of an earlier run in this process, or as the last process noted it."""
-    earlier_members: bytes = b""
-    """`members` at that time. An emptied storage server has lost them."""
-    has_gone_back: bool = False
-    """Whether the storage server has lost data since that witness."""
-    was_damaged: bool = False
-    """Whether this run or an earlier one has set aside a snapshot that it could not read."""
+    start: Start = field(factory=Start)
+    """Whether it lacks data of earlier runs."""
     damage: str = ""
     """Why it could not read a part of its data, in this run or an earlier one."""
     keep_damage: Callable[[str], None] = lambda reason: None
@@ -234,9 +227,7 @@ class Store(Listing):
     @property
     def last_members(self) -> bytes:
         """`members`, unless a storage server has lost them or gone back to older ones."""
-        if self.has_gone_back and self.earlier_members:
-            return self.earlier_members
-        return self.members or self.earlier_members
+        return self.start.newer_members(self.members)
 
     def keep_members(self, members: bytes) -> None:
         """Store the members of the owner's cluster."""

@@ -11,12 +11,13 @@ import random
 from collections.abc import Callable, Iterable
 from functools import partial
 
-from attrs import define, field
+from attrs import define, evolve, field
 
 from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.data.record import newest
 from trio_dynomite.storage import snapshot
+from trio_dynomite.storage.start import BEHIND, COMPLETE, LastRun, Start
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.watched import Watched
 from trio_dynomite.testing.space import Space
@@ -64,6 +65,34 @@ class SimFolder:
 
 
 @define(eq=False)
+class SimDirectory:
+    """The files beside a node's snapshot or storage server. They stay when the data is lost or replaced."""
+
+    state: str = BEHIND
+    """What a running node notes."""
+    has_damaged: bool = False
+    """A snapshot was set aside."""
+    last: LastRun | None = None
+    members: bytes = b""
+
+    def open_store(self, make: Callable[[Partitioner], Store], partitioner: Partitioner) -> Store:
+        """Make a store, and tell it what the files say."""
+        store = make(partitioner)
+        store.on_members = partial(setattr, self, "members")
+        if store.capabilities.is_remote:
+            copy = self.members
+        else:
+            copy, store.members = b"", self.members or store.members
+        start = evolve(store.start, has_lost_data=self.has_damaged)
+        store.start = start.after(self.last, copy, engine="", place="", boot="")
+        return store
+
+    def note_run(self, witness: int, *, has_stopped: bool = False) -> None:
+        """Write the note on the run."""
+        self.last = LastRun("", COMPLETE if has_stopped else self.state, witness=witness)
+
+
+@define(eq=False)
 class SimDisk:
     """The disk of one node."""
 
@@ -89,7 +118,7 @@ class SimDisk:
             self._store = store = make(partitioner)
         else:
             store.unsettled = partial(bytes, self._unsettled)
-        store.may_lack_writes = False
+        store.start = Start()
         if self._backup is not None:
             snapshot.load(io.BytesIO(self._backup).read, store, "")
             self._backup = None

@@ -22,7 +22,7 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, bulk, error
 from trio_dynomite.storage.redis.writes import is_simple
 from trio_dynomite.storage.remote.cache import Entry
-from trio_dynomite.storage.remote.driver import Change, FullError, Head, Outcome, head_of
+from trio_dynomite.storage.remote.driver import WITNESS, Change, FullError, Head, Outcome, head_of
 from trio_dynomite.storage.remote.in_core import SplitCache, listed_store_class
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.servers.pipe import LOST
@@ -244,10 +244,7 @@ class SimServer:
         """Start a new run of the node."""
         self._run_number += 1
         if self.is_lost_with_node:
-            self.held.clear()
-            self.notes.clear()
-            self.calendar.clear()
-            self._keys.clear()
+            self.restore(None)
         self._waiting.clear()
         self._slot_of = partitioner.slot
         driver = SimListingDriver(partitioner.slot, self.bundle_max)
@@ -256,6 +253,24 @@ class SimServer:
         )
         store.connection = self
         return store
+
+    @property
+    def witness(self) -> int:
+        """The note that rises with the writes. Here the server advances it, not the node."""
+        return int(self.notes.get(WITNESS, 0))
+
+    def back_up(self) -> bytes:
+        """Return a dump of the data."""
+        return _encode([self.held, self.notes])
+
+    def restore(self, dump: bytes | None) -> None:
+        """Replace the data by a dump, or by nothing."""
+        held, self.notes = ({}, {}) if dump is None else _decode(dump)
+        self.held = {key: tuple(pair) for key, pair in held.items()}
+        self.calendar.clear()
+        self._keys.clear()
+        for key in held:
+            self._keys.setdefault(self._slot_of(key), {})[key] = None
 
     def send(self, data: bytes, on_reply: Callable[[Any], None]) -> None:
         """Send a request. Request and reply are delayed, and stay in order."""
@@ -328,6 +343,8 @@ class SimServer:
         if what == b"command":
             assert words[0].upper() == b"GET", "only GET is supported"
             return self._own_reply(words[1])
+        if what in (b"bundle", b"note", b"wipe"):
+            self.notes[WITNESS] = b"%d" % (self.witness + 1)
         if what == b"bundle":
             fits = self.space.take()
             return _encode([self._put(key, version, packed, fits) for key, version, packed in words[0]])

@@ -29,7 +29,7 @@ from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.alarm import SimAlarm
 from trio_dynomite.testing.connection import Connection
-from trio_dynomite.testing.disk import SimDisk
+from trio_dynomite.testing.disk import SimDirectory, SimDisk
 from trio_dynomite.testing.network import Nobody
 from trio_dynomite.testing.server import SimServer
 from trio_dynomite.topology.partitioner import Partitioner
@@ -148,6 +148,8 @@ class SimNode:
     """Its disk, which survives the process; None for none."""
     server: SimServer | None = None
     """Its storage server, if the records are not in the node."""
+    directory: SimDirectory | None = None
+    """Its notes on that disk or server; None if it starts as from the directory of an older version."""
     reply_gate: ReplyGate = field(factory=ReplyGate)
     """Sends replies to clients."""
     lanes: Lanes = field(factory=Lanes)
@@ -220,6 +222,7 @@ class SimNode:
         """Join the cluster, after the storage was read."""
         simulation, members = self.simulation, self.engine.roster.members
         self.is_open = True
+        self._note_run()
         self.engine.keyspace.clock.observe(self.engine.store.newest)
         self.engine.set_state(NodeState.JOINING)
         self.raw.gossip.send = self._send_datagram
@@ -232,10 +235,39 @@ class SimNode:
             simulation.timeline.after(simulation.rng.uniform(0, 0.02), lambda: self._ask_seeds(run_number))
 
     def _store_maker(self) -> Callable[[Partitioner], Store]:
+        make: Callable[[Partitioner], Store] = in_memory if self.has_core else _without_core
         if self.server is not None:
-            return partial(self.server.open_store, has_core=self.has_core)
-        make = in_memory if self.has_core else _without_core
-        return make if self.disk is None else partial(self.disk.open_store, make)
+            make = partial(self.server.open_store, has_core=self.has_core)
+        elif self.disk is not None:
+            make = partial(self.disk.open_store, make)
+        return make if self.directory is None else partial(self.directory.open_store, make)
+
+    @property
+    def _witness(self) -> int:
+        return 0 if self.server is None else self.server.witness
+
+    def _note_run(self) -> None:
+        """Note the run in the directory, and again when an empty server has got a witness."""
+        if self.directory is not None:
+            self.directory.note_run(self._witness)
+            if self.server is not None and not self._witness:
+                self.simulation.timeline.after(0.25, partial(self.run_turn(), self._note_run))
+
+    def stop(self) -> None:
+        """End the process with the note of an orderly stop. It does not drain."""
+        if self.directory is not None and self.engine.roster.has_served:
+            self.directory.note_run(self._witness, has_stopped=True)
+        self.crash()
+
+    def replace_server(self, dump: bytes | None) -> None:
+        """Give the server of a running node other data. The node begins a new run in the same process."""
+        assert self.server is not None
+        old, witness = self.engine.store, self._witness if self.is_open else 0
+        has_caught_up = self.engine.roster.holdings.has_caught_up
+        self.crash()
+        self.server.restore(dump)
+        self.start()
+        self.engine.store.start = old.start.next_run(witness, old.members, has_caught_up=has_caught_up)
 
     def crash(self, *, power: bool = False) -> None:
         """Stop immediately. Memory is lost, and peers see their connections end when the network allows it.

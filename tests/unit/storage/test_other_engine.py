@@ -81,7 +81,7 @@ def test_an_external_redis_does_not_replace_the_files_of_a_managed_one(tmp_path:
 def test_a_node_remembers_that_its_data_is_in_an_external_redis(tmp_path: Path, engine: str) -> None:
     alone, replicated = (with_storage(racks, Storage(engine=engine, path=str(tmp_path))) for racks in (1, 3))
     note_run(external(alone), NODE, has_stopped=False)
-    assert not store_maker(external(alone), NODE)(SLOTS).may_lack_writes
+    assert not store_maker(external(alone), NODE)(SLOTS).start.may_lack_writes
 
     with pytest.raises(ConfigError, match="in an external Redis"):
         store_maker(alone, NODE)
@@ -113,7 +113,7 @@ def test_snapshot_is_behind_after_a_run_without_snapshots(tmp_path: Path) -> Non
     (tmp_path / NODE).mkdir()
     note_run(with_storage(3, Storage(path=str(tmp_path))), NODE, has_stopped=True)
 
-    assert store_maker(settings, NODE)(SLOTS).may_lack_writes
+    assert store_maker(settings, NODE)(SLOTS).start.may_lack_writes
 
 
 def test_switch_back_to_an_engine_with_older_files_is_noticed(tmp_path: Path) -> None:
@@ -127,7 +127,7 @@ def test_switch_back_to_an_engine_with_older_files_is_noticed(tmp_path: Path) ->
     store = store_maker(with_storage(3, on_disk), NODE)(SLOTS)
     store.close()
     assert store.is_superseded
-    assert store.may_lack_writes
+    assert store.start.may_lack_writes
 
 
 @pytest.mark.parametrize(
@@ -162,7 +162,7 @@ def test_store_knows_whether_the_last_run_may_have_lost_writes(
     second = store_maker(settings, NODE)(SLOTS)
     second.close()
 
-    assert (first.may_lack_writes, second.may_lack_writes) == (False, may_lack_writes)
+    assert (first.start.may_lack_writes, second.start.may_lack_writes) == (False, may_lack_writes)
 
 
 @pytest.mark.parametrize(
@@ -185,7 +185,7 @@ def test_store_gets_the_last_witness_and_members_if_its_server_should_have_them(
 
     store = store_maker(evolve(settings, redis=evolve(settings.redis, **after)), NODE)(SLOTS)
 
-    assert (store.earlier_witness, store.earlier_members) == (witness, b"members" if witness else b"")
+    assert (store.start.witness, store.start.members) == (witness, b"members" if witness else b"")
 
 
 @pytest.mark.parametrize("has_snapshot", [False, True])
@@ -200,14 +200,6 @@ def test_members_are_outdated_by_a_run_that_keeps_no_data(tmp_path: Path, has_sn
     assert store_maker(before, NODE)(SLOTS).members == (b"members" if has_snapshot else b"")
 
 
-@pytest.mark.parametrize("has_gone_back", [False, True])
-def test_copy_of_the_members_counts_if_the_server_has_gone_back(tmp_path: Path, has_gone_back: bool) -> None:
-    store = store_maker(with_storage(3, Storage(engine="redis", path=str(tmp_path))), NODE)(SLOTS)
-    store.members, store.earlier_members, store.has_gone_back = b"server", b"copy", has_gone_back
-
-    assert store.last_members == (b"copy" if has_gone_back else b"server")
-
-
 @pytest.mark.parametrize(("append_only", "may_lack_writes"), [("everysec", True), ("always", False)])
 def test_a_redis_that_is_killed_with_its_node_may_have_lost_writes(
     tmp_path: Path, append_only: str, may_lack_writes: bool
@@ -217,7 +209,7 @@ def test_a_redis_that_is_killed_with_its_node_may_have_lost_writes(
     (tmp_path / NODE).mkdir()
     note_run(settings, NODE, has_stopped=False)
 
-    assert store_maker(settings, NODE)(SLOTS).may_lack_writes is may_lack_writes
+    assert store_maker(settings, NODE)(SLOTS).start.may_lack_writes is may_lack_writes
 
 
 def test_damage_of_a_rocksdb_is_remembered_after_a_restart(tmp_path: Path) -> None:

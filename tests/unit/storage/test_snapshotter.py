@@ -68,7 +68,7 @@ async def test_saved_data_is_loaded_again(tmp_path: Path) -> None:
 
 async def test_without_a_file_a_node_starts_empty_and_says_nothing(tmp_path: Path) -> None:
     store, events = again(tmp_path)
-    assert (known(store), events, store.was_damaged) == ({}, [], False)
+    assert (known(store), events, store.start.has_lost_data) == ({}, [], False)
 
 
 async def test_a_damaged_one_is_set_aside(tmp_path: Path) -> None:
@@ -81,7 +81,7 @@ async def test_a_damaged_one_is_set_aside(tmp_path: Path) -> None:
     assert (known(store), events) == ({}, ["snapshot.refused"])
     assert (tmp_path / DAMAGED).read_bytes() == bytes(data)
     later, events = again(tmp_path)
-    assert (store.was_damaged, later.was_damaged, events) == (True, True, [])
+    assert (store.start.has_lost_data, later.start.has_lost_data, events) == (True, True, [])
 
 
 async def test_one_of_another_partitioner_stays_and_stops_the_start(tmp_path: Path) -> None:

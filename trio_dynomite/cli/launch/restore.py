@@ -14,7 +14,8 @@ from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.node import store_factory
 from trio_dynomite.storage.backup_names import backups_in, why_no_newest
 from trio_dynomite.storage.files import sync_folder
-from trio_dynomite.storage.last_run import BEHIND, write_last_run
+from trio_dynomite.storage.last_run import write_last_run
+from trio_dynomite.storage.start import BEHIND
 
 _TABLE = ".sst"
 

@@ -6,7 +6,7 @@ stopped while it copied. It does not serve them before it has read a node that h
 that starts empty learns the former ring from its peers.
 
 Data can also have all ranges and be **behind**: a snapshot of a killed node, a backup, an old copy of a disk.
-The store knows some of these cases (`storage/last_run.py`). Peers see the others, and a node that has lost
+The store knows some of these cases (`storage/start.py`). Peers see the others, and a node that has lost
 all its data, because they remember when its last run began (`runs.py`).
 
 A node that is behind counts for no quorum until the replicas that it has not read are too few to have made a
@@ -76,8 +76,8 @@ class Holdings:
     """`unread` at the start."""
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
-    has_lost_data: bool = False
-    """The node had data, so this is no cold start, even if its peers are empty. Used without a `ring`."""
+    is_emptied: bool = False
+    """There is no `ring` because data was lost. So this is no cold start, even if the peers are empty."""
     is_guess: bool = False
     """The node may be wiped or restored: it has begun `ring` without seeds that it still lacks."""
     may_predate_moves: bool = False
@@ -103,9 +103,9 @@ class Holdings:
         """Read the stored holdings. Data without any is of an older version.
 
         That is taken to be complete, unless records of other nodes show that `[[nodes]]` was edited."""
-        self.is_behind |= store.may_lack_writes or bool(stored and stored.get("is_behind"))
+        self.is_behind |= store.start.may_lack_writes or bool(stored and stored.get("is_behind"))
         self.elders.update(stored.get("elders", ()) if stored else ())
-        self.has_lost_data = store.has_gone_back or bool(stored and stored.get("has_lost_data"))
+        self.is_emptied = store.start.has_lost_data or bool(stored and stored.get("has_lost_data"))
         if stored:
             self.former_ranges |= msgspec.convert(stored.get("former_ranges", ()), set[FormerRange])
             self.unread = list(stored.get("unread", ()))
@@ -115,8 +115,8 @@ class Holdings:
         if stored and "ring" in stored:
             nodes = [decode_member(packed).node for packed in stored["ring"]]
             self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
-            self.former_ring, self.is_guess = self.ring, stored.get("is_guess", False)
-            self.may_predate_moves = store.may_lack_writes or stored.get("may_predate_moves", False)
+            self.former_ring, self.is_guess, self.is_emptied = self.ring, stored.get("is_guess", False), False
+            self.may_predate_moves = store.start.may_lack_writes or stored.get("may_predate_moves", False)
             self.former_ranges.update(self.ranges_before(view.ring))
         elif stored is None and store.is_restored:
             own = {slot for part in self.missing(view) for slot in part.slots}
@@ -136,7 +136,7 @@ class Holdings:
             "unread": self.unread,
         }
         if self.ring is None:
-            return both | {"elders": sorted(self.elders), "has_lost_data": self.has_lost_data}
+            return both | {"elders": sorted(self.elders), "has_lost_data": self.is_emptied}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         doubts = {"is_guess": self.is_guess, "may_predate_moves": self.may_predate_moves}
         return both | doubts | {"owner": self.owner, "ring": ring}
@@ -192,7 +192,7 @@ class Holdings:
 
     def complete(self, view: View) -> None:
         """Note that the data has all of this node's ranges in `view`."""
-        self.owner, self.ring, self._missing = self.me, view, None
+        self.owner, self.ring, self._missing, self.is_emptied = self.me, view, None, False
 
     def missing(self, view: View) -> list[Missing]:
         """The parts of this node's ranges in `view` that the data lacks."""

@@ -97,6 +97,7 @@ class Identity:
             now_ms = roster.turn.now_ms
             roster.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
+        roster.holdings.is_emptied &= self.is_durable
         if not (is_copy or roster.members.is_open):
             roster.unlisted.recall(kept, roster.own.view.nodes, roster.turn.mono_s)
             if self._awaits_deleted:
@@ -164,13 +165,6 @@ class Identity:
     def is_durable(self) -> bool:
         """Whether this node's records are there when it starts again."""
         return self.roster.node.name in self.durable_nodes
-
-    @property
-    def had_data(self) -> bool:
-        """Whether this node is empty because its snapshot is damaged, or its storage server has lost all."""
-        holdings = self.roster.holdings
-        is_emptied = self.is_durable and holdings.has_lost_data and holdings.ring is None
-        return self.roster.store.was_damaged or is_emptied
 
     @property
     def _awaits_deleted(self) -> bool:
@@ -442,7 +436,7 @@ class Identity:
         """The data ids of the nodes that can found the cluster now; empty without a majority."""
         roster = self.roster
         members = roster.members
-        if (roster.store.other_data or self.had_data) and not roster.has_served:
+        if (roster.store.other_data or roster.holdings.is_emptied) and not roster.has_served:
             return []  # its former data may name founders, whose nodes would be refused
         here = {peer.name: peer.data for peer in roster.peers.values() if peer.is_up and peer.data}
         if not here or any(peer.refusal for peer in roster.peers.values()):

@@ -232,10 +232,10 @@ def _why_missing(roster: Roster, part: Missing) -> str:
     if reason := _why_unread(roster, part, read):
         return reason
     # Lost data shows that this is no cold start: any one replica may have the last copy.
-    may_lack_members = roster.identity.had_data and not roster.store.earlier_members
-    if may_lack_members and (unmet := roster.members.unmet_seeds):
+    is_emptied = roster.holdings.is_emptied
+    if is_emptied and not roster.store.start.members and (unmet := roster.members.unmet_seeds):
         return f"seeds that may have them do not answer ({', '.join([joined(*seed) for seed in unmet])})"
-    is_awaited, spared = (_may_have_data, 0) if roster.identity.had_data else (_is_silent, len(replicas) // 2)
+    is_awaited, spared = (_may_have_data, 0) if is_emptied else (_is_silent, len(replicas) // 2)
     silent = [peer.name for peer in replicas if peer.name not in read and is_awaited(roster, peer)]
     return f"their replicas do not answer ({', '.join(silent)})" if len(silent) > spared else ""
 

@@ -324,7 +324,7 @@ class Members:
             if member.name != self.own.name and not is_renamed and is_on_ring(member, self._ring_size):
                 self._put(member)
         self._settle_tokens(stored)
-        if owner == self.own.name and not self.roster.store.may_lack_writes:
+        if owner == self.own.name and not self.roster.store.start.may_lack_writes:
             self._recalled = [one.name for one in stored if one.status is not Status.FORGOTTEN]
         self._update_ring()
 
@@ -568,7 +568,7 @@ class Members:
         They cannot know that if it was wiped. A backup or data of an older version may just be outdated."""
         roster = self.roster
         was_alone = self.known.keys() <= {self.own.name, *newcomers}
-        if was_alone and not (self._is_empty or self._lacks_members or roster.store.may_lack_writes):
+        if was_alone and not (self._is_empty or self._lacks_members or roster.store.start.may_lack_writes):
             roster.latecomers.note([self.own.name], cutoff_at(roster.turn.now_ms))
 
     def _spread_latecomers(self) -> None:

@@ -103,12 +103,13 @@ class Troubles:
 def incident_totals(server: Server) -> dict[str, int]:
     """Return how often each kind of incident has happened."""
     engine, statistics = server.engine, server.statistics
+    has_gone_back = engine.store.start.has_lost_data and engine.store.capabilities.is_remote
     return {
         "writes_discarded": engine.roster.conflicts.count,
         "out_of_memory": engine.counters.out_of_memory,
         "server_refuses": engine.store.server_refusals,
         "eviction_refused": engine.store.eviction_refusals,
-        "server_lost_data": int(engine.store.has_gone_back and engine.roster.holdings.were_most_behind),
+        "server_lost_data": int(has_gone_back and engine.roster.holdings.were_most_behind),
         "name_conflicts": engine.roster.gossip_view.name_conflicts,
         "flush_failed": statistics.failed_flushes,
         "clients_refused": statistics.rejected,

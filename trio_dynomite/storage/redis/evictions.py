@@ -110,7 +110,7 @@ class Clearing:
     def _remove(self, key: bytes) -> None:
         """The head goes last, so that an interrupted removal is found again. A full server takes both."""
         store = self.store
-        store.may_lack_writes = True
+        store.start = store.start.behind_if(True)
         value = packed("UNLINK", key, cells_at(key), groups_at(key))
         head = packed("HDEL", heads_at(store.slot_of(key)), key)
         for request in (value, head):

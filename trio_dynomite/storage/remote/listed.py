@@ -104,14 +104,13 @@ class ListedStore(BatchedStore):
     def _begin(self, then: Callable[[], None], notes: dict[bytes, bytes]) -> None:
         self.identity, self.members = notes.get(_IDENTITY, b""), notes.get(_MEMBERS, b"")
         self.libraries = notes.get(_LIBRARIES, b"")
-        self.may_lack_writes |= notes.get(_SERVER_RUN, self.server_run) != self.server_run
+        has_restarted = notes.get(_SERVER_RUN, self.server_run) != self.server_run
+        self.start = self.start.on_server(int(notes.get(WITNESS, 0)), has_restarted=has_restarted)
         self.unsettled = partial(bytes, notes.get(_UNSETTLED, b""))
         if self.room is not None:
             self.room.witness.value = int(notes.get(WITNESS, 0))
-            self.has_gone_back |= self.witness < self.earlier_witness
-            self.may_lack_writes |= self.has_gone_back
         # Cutoffs that were written after another program's flush would make the lost keys look deleted.
-        was_flushed = self.may_lack_writes and not self.identity
+        was_flushed = self.start.may_lack_writes and not self.identity
         for name, value in notes.items():
             if name[:1] == _CUTOFF and not was_flushed:
                 Store.set_cutoff(self, int.from_bytes(name[1:]), unpack(value))

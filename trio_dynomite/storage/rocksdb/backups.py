@@ -31,11 +31,12 @@ from rocksdict import Checkpoint
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.backup_names import backups_in, next_backup, series_in, time_in, write_ids
 from trio_dynomite.storage.files import sync_folder
-from trio_dynomite.storage.last_run import BEHIND, write_last_run
+from trio_dynomite.storage.last_run import write_last_run
 from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.opening import Tuning, open_database
 from trio_dynomite.storage.rocksdb.store import FORMAT, ORIGIN, RocksStore
 from trio_dynomite.storage.saving import Saver
+from trio_dynomite.storage.start import BEHIND
 from trio_dynomite.topology import partitioner
 
 _UNFINISHED = ".tmp"

@@ -114,7 +114,7 @@ def test_half_evicted_keys_are_removed(wire: SyncConnection, monkeypatch: pytest
     store, ended = store_of(RemoteNode(wire)), list[bool]()
     Clearing(store, Room(managed=(1 << 30, "allkeys-lru")), lambda: ended.append(True)).begin()
     wire.pump()
-    assert (ended, store.may_lack_writes) == ([True], True)
+    assert (ended, store.start.may_lack_writes) == ([True], True)
     heads = heads_at(SLOT_OF(TAG))
     assert [name for name in kept + lost if wire.ask("HEXISTS", heads, TAG + name)] == kept
     assert not any([wire.ask("EXISTS", TAG + name, cells_at(TAG + name)) for name in lost])

@@ -7,6 +7,7 @@ from tests.unit.storage.redis.sync_connection import SyncConnection
 from trio_dynomite.storage.redis.layout import NOTES
 from trio_dynomite.storage.redis.room import Room
 from trio_dynomite.storage.remote.listed import ListedStore
+from trio_dynomite.storage.start import Start
 
 pytestmark = pytest.mark.usefixtures("few_slots")
 
@@ -14,8 +15,7 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 def begun(wire: SyncConnection, *, may_lack_writes: bool = False, earlier_witness: int = 0) -> ListedStore:
     store = RemoteNode(wire).store
     assert isinstance(store, ListedStore)
-    store.room, store.may_lack_writes = Room(), may_lack_writes
-    store.earlier_witness = earlier_witness
+    store.room, store.start = Room(), Start(may_lack_writes, witness=earlier_witness)
     store.begin(lambda: None)
     wire.pump()
     return store
@@ -83,9 +83,9 @@ def test_an_older_copy_ends_the_session(wire: SyncConnection, is_idle: bool) -> 
         wire.pump()
     wire.ask_anew("PING")
     after = begun(wire, earlier_witness=store.witness)
-    assert after.has_gone_back
-    assert after.may_lack_writes
-    assert not begun(wire, earlier_witness=after.witness).has_gone_back
+    assert after.start.has_lost_data
+    assert after.start.may_lack_writes
+    assert not begun(wire, earlier_witness=after.witness).start.has_lost_data
 
 
 def test_a_new_identity_does_not_hide_a_flush(wire: SyncConnection) -> None:

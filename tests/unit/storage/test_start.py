@@ -1,0 +1,33 @@
+"""What a node concludes from its directory and its storage server."""
+
+import pytest
+
+from trio_dynomite.storage.start import COMPLETE, LastRun, Start
+
+NOTED = Start().after(LastRun("redis", COMPLETE, witness=7), b"copy", engine="redis", place="", boot="")
+
+
+@pytest.mark.parametrize(
+    ("witness", "stored", "has_lost_data", "members"),
+    [(7, b"server", False, b"server"), (6, b"server", True, b"copy"), (0, b"", True, b"copy")],
+)
+def test_copy_of_the_members_counts_if_the_server_has_gone_back(
+    witness: int, stored: bytes, has_lost_data: bool, members: bytes
+) -> None:
+    start = NOTED.on_server(witness, has_restarted=False)
+
+    assert start.has_lost_data is start.may_lack_writes is has_lost_data
+    assert start.newer_members(stored) == members
+
+
+def test_restarted_server_may_lack_writes_although_no_loss_is_known() -> None:
+    start = NOTED.on_server(7, has_restarted=True)
+
+    assert (start.may_lack_writes, start.has_lost_data) == (True, False)
+
+
+@pytest.mark.parametrize("has_caught_up", [False, True])
+def test_loss_lasts_into_the_next_run_until_the_node_has_caught_up(has_caught_up: bool) -> None:
+    start = NOTED.on_server(0, has_restarted=False).next_run(1, b"new", has_caught_up=has_caught_up)
+
+    assert start.on_server(1, has_restarted=False).has_lost_data is not has_caught_up

@@ -1,0 +1,70 @@
+"""What a node concludes about its data when it starts.
+
+It compares what its directory has noted (`last_run.py`, `members_file.py`), or what its last run in the same
+process knew, with what its storage has. Processes and the simulator only supply these values.
+"""
+
+from __future__ import annotations
+
+from attrs import evolve, field, frozen
+
+COMPLETE = "complete"
+"""The files have every write."""
+WRITTEN = "written"
+"""The operating system has every write, so they are lost only with the machine."""
+BEHIND = "behind"
+"""The files may lack writes: they are a snapshot of a running node, or a backup."""
+
+
+@frozen
+class LastRun:
+    """What a node's directory says about its last run."""
+
+    engine: str
+    state: str
+    boot: str = ""
+    place: str = field(default="", kw_only=True)
+    """Where the data is, if not in the directory."""
+    witness: int = field(default=0, kw_only=True)
+    """`Store.witness` when the note was written; 0 if it is unknown."""
+
+
+@frozen
+class Start:
+    """The conclusions so far. Each method returns them with more evidence."""
+
+    may_lack_writes: bool = False
+    """The records may be older than the last write that the node acknowledged."""
+    has_lost_data: bool = False
+    """A snapshot was damaged, or the storage server has gone back before `witness`."""
+    witness: int = 0
+    """The storage server had at least this `Store.witness`."""
+    members: bytes = b""
+    """The last members that were sent to that server."""
+
+    def behind_if(self, is_behind: bool) -> Start:
+        """Add a sign that the storage lacks writes."""
+        return evolve(self, may_lack_writes=self.may_lack_writes or is_behind)
+
+    def after(self, last: LastRun | None, members: bytes, *, engine: str, place: str, boot: str) -> Start:
+        """Add the directory's note and its copy of the members. The other arguments describe this run."""
+        if last is None:
+            return self
+        is_whole = last.state == COMPLETE or (last.state == WRITTEN and last.boot == boot)
+        start = self.behind_if(last.engine != engine or not is_whole)
+        is_same_storage = (last.engine, last.place) == (engine, place)
+        return evolve(start, witness=last.witness, members=members) if is_same_storage else start
+
+    def on_server(self, witness: int, *, has_restarted: bool) -> Start:
+        """Add what the storage server has. After a restart, its files may have lacked the last writes."""
+        has_lost_data = self.has_lost_data or witness < self.witness
+        return evolve(self, has_lost_data=has_lost_data).behind_if(has_lost_data or has_restarted)
+
+    def next_run(self, witness: int, members: bytes, *, has_caught_up: bool) -> Start:
+        """Begin anew, from the end of a run that has lost its storage server, which may have restarted."""
+        has_lost_data = self.has_lost_data and not has_caught_up
+        return Start(True, has_lost_data, witness or self.witness, members or self.members)
+
+    def newer_members(self, stored: bytes) -> bytes:
+        """Choose between the storage's members and the copy."""
+        return (self.members or stored) if self.has_lost_data else (stored or self.members)
