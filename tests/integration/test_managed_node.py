@@ -136,6 +136,9 @@ def test_a_reload_at_the_end_of_a_stop_is_no_crash(node: LocalNode) -> None:
 @pytest.mark.parametrize("engine", ["redis"])
 def test_a_redis_that_is_killed_at_a_stop_may_lack_writes(node: LocalNode, tmp_path: Path) -> None:
     wait_until(lambda: (last := read_last_run(tmp_path / node.name)) and last.witness, "the witness is noted")
+    first = read_last_run(tmp_path / node.name)
+    assert node.command("SET", "key", "value") == b"OK"
+    wait_until(lambda: read_last_run(tmp_path / node.name) != first, "a later witness is noted")
     freeze(server_of(node))
     node.send_signal(signal.SIGTERM)
     assert node.process is not None

@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from functools import partial
 from itertools import permutations
+from random import Random
 
 import pytest
 from attrs import evolve
@@ -15,6 +16,8 @@ from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.server.report.troubles import Trouble, Troubles
+from trio_dynomite.storage.start import COMPLETE, NOTE_S
+from trio_dynomite.testing.disk import SimDirectory, SimDisk
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.topology import changes
@@ -250,7 +253,7 @@ def test_nodes_with_damaged_snapshots_wait_for_a_stopped_seed(way: str) -> None:
 def on_servers(names: str, seeds: str, started: str) -> Simulation:
     simulation = nobody_yet()
     for name in names:
-        simulation.add(a_node(name, f"rack-{name}"), seeds=list(seeds))
+        simulation.add(a_node(name, f"rack-{name}"), seeds=list(seeds)).directory = SimDirectory(COMPLETE)
     simulation.give_servers()
     start(simulation, started, 15.0)
     fill(simulation, started[0])
@@ -313,6 +316,44 @@ def test_wiped_node_without_a_list_does_not_confirm_the_wiped_one_that_calls_it(
 
     start(simulation, "cde", 10.0)
     assert values(simulation, "b") == {VALUE}
+
+
+def test_killed_node_notices_a_dump_from_before_writes_of_its_last_run() -> None:
+    simulation = on_servers("abc", seeds="ab", started="abc")
+    server = simulation.nodes["a"].server
+    dump = server.back_up()
+    simulation.crash("b")
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"key", b"paid") == OK
+    simulation.run_for(NOTE_S)
+    for name in "ac":
+        simulation.crash(name)
+    server.restore(dump)
+
+    start(simulation, "ab", 5.0)
+
+    assert simulation.ask("a", Level.DC_QUORUM, b"GET", b"key").startswith(b"-NOREPLICAS")
+    start(simulation, "c", 2.0)
+    assert simulation.ask("a", Level.DC_QUORUM, b"GET", b"key") == PAID
+
+
+def test_killed_node_serves_no_moved_slots_from_a_dump_of_its_last_run() -> None:
+    simulation = on_servers("a", seeds="a", started="a")
+    old = simulation.nodes["a"]
+    dump = old.server.back_up()
+    new = simulation.add(evolve(a_node("b", "rack-a"), joins=True), seeds=["a"])
+    new.disk = SimDisk(Random(1))
+    start(simulation, "b", 8.0)
+    moved = [key for key in KEYS if not old.engine.table.of_key(key).is_primary]
+    assert simulation.ask("a", Level.DC_ONE, b"SET", moved[0], b"paid") == OK
+    for name in "ab":
+        simulation.crash(name)
+    old.server.restore(dump)
+
+    start(simulation, "a", 5.0)
+
+    assert simulation.ask("a", Level.DC_ONE, b"GET", moved[0]).startswith(b"-")
+    start(simulation, "b", 3.0)
+    assert simulation.ask("a", Level.DC_ONE, b"GET", moved[0]) == PAID
 
 
 @pytest.mark.parametrize("is_list_empty", [False, True])

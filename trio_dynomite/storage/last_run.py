@@ -1,8 +1,8 @@
 """A note in a node's directory on how its last run ended, so that the next knows whether writes are missing.
 
 The first line has the engine, the state, and for a running node the id of the machine's boot. With an
-external Redis, a second line has its address and database. A third line has the witness of a Redis at the
-start or at an orderly stop, so that the next run notices if the server has lost data meanwhile.
+external Redis, a second line has its address and database. A third line has a recent witness of a Redis, so
+that the next run notices if the server has lost data.
 """
 
 from __future__ import annotations
@@ -52,3 +52,10 @@ def update_last_run(folder: Path, engine: str, state: str, place: str, witness: 
     except OSError:
         with suppress(OSError):
             (folder / LAST_RUN).write_bytes(b"")
+
+
+def update_witness(folder: Path, witness: int) -> None:
+    """Replace the witness in the note, if that has one. On a full disk, the note stays as it is."""
+    if (last := read_last_run(folder)) is not None and 0 < last.witness < witness:
+        with suppress(OSError):
+            write_last_run(folder, last.engine, last.state, last.place, witness)

@@ -14,6 +14,8 @@ WRITTEN = "written"
 """The operating system has every write, so they are lost only with the machine."""
 BEHIND = "behind"
 """The files may lack writes: they are a snapshot of a running node, or a backup."""
+NOTE_S = 1.0
+"""Between two notes of the witness. After a kill, only a copy from before the last one is noticed."""
 
 
 @frozen

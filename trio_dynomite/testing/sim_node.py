@@ -26,6 +26,7 @@ from trio_dynomite.server.session import Session
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.remote.store import RemoteStore
+from trio_dynomite.storage.start import NOTE_S
 from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.alarm import SimAlarm
 from trio_dynomite.testing.connection import Connection
@@ -222,7 +223,7 @@ class SimNode:
         """Join the cluster, after the storage was read."""
         simulation, members = self.simulation, self.engine.roster.members
         self.is_open = True
-        self._note_run()
+        self._note_run(is_first=True)
         self.engine.keyspace.clock.observe(self.engine.store.newest)
         self.engine.set_state(NodeState.JOINING)
         self.raw.gossip.send = self._send_datagram
@@ -246,12 +247,14 @@ class SimNode:
     def _witness(self) -> int:
         return 0 if self.server is None else self.server.witness
 
-    def _note_run(self) -> None:
-        """Note the run in the directory, and again when an empty server has got a witness."""
-        if self.directory is not None:
+    def _note_run(self, *, is_first: bool = False) -> None:
+        """Note the run in the directory. The witness is kept recent while the node serves."""
+        if self.directory is None:
+            return
+        if is_first or self.is_serving or not (self.directory.last and self.directory.last.witness):
             self.directory.note_run(self._witness)
-            if self.server is not None and not self._witness:
-                self.simulation.timeline.after(0.25, partial(self.run_turn(), self._note_run))
+        if self.server is not None:
+            self.simulation.timeline.after(NOTE_S, partial(self.run_turn(), self._note_run))
 
     def stop(self) -> None:
         """End the process with the note of an orderly stop. It does not drain."""
