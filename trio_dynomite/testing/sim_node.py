@@ -473,7 +473,7 @@ def ask_seeds(node: SimNode, turn: Turn) -> None:
         other = simulation.nodes.get(callee)
         if network.is_apart(node.name, callee):
             node.silent.add(address)
-        elif other is None or not other.is_up:
+        elif other is None or not other.is_open:
             node.silent.discard(address)
         else:
             _ask(node, turn, address, other)
