@@ -7,7 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import trio
-from attrs import define, field
+from attrs import define
 
 from trio_dynomite.config import Settings, kinds
 from trio_dynomite.errors import UnsentError
@@ -18,8 +18,6 @@ from trio_dynomite.node.carrying import carry_over
 from trio_dynomite.node.leftovers import check_leftovers
 from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.node.services import unless_set
-from trio_dynomite.storage.last_run import update_witness
-from trio_dynomite.storage.start import NOTE_S
 
 if TYPE_CHECKING:
     from trio_dynomite.node.reload import Reload
@@ -75,7 +73,7 @@ async def run(
     async with trio.open_nursery() as nursery:
         if managed is not None:
             await unless_set(stop, partial(nursery.start, managed.run))  # it may load for long
-        last = await _live_on(partial(begin, managed), stop, _Readiness(task_status))
+        last = await _live_on(partial(begin, managed), stop, _FirstTime(task_status))
         nursery.cancel_scope.cancel()
     if managed is not None and managed.has_unwritten:
         raise UnsentError("the node has stopped with writes that its storage server could not put on disk")
@@ -84,7 +82,7 @@ async def run(
 
 
 async def _live_on(
-    begin: Callable[[NodeProcess | None], NodeProcess], stop: trio.Event, status: _Readiness
+    begin: Callable[[NodeProcess | None], NodeProcess], stop: trio.Event, status: trio.TaskStatus[None]
 ) -> NodeProcess | None:
     """Run the node again and again, until `stop` is set. Return the last run."""
     before: NodeProcess | None = None
@@ -93,7 +91,7 @@ async def _live_on(
         process = begin(before)
         if before is not None:
             carry_over(before, process)
-        before = status.process = process
+        before = process
         await process.run(stop, status)
         if process.storage is not None and process.storage.lost and not stop.is_set():
             log.warning("the storage server is lost; the node waits for it", why=process.storage.lost)
@@ -103,26 +101,15 @@ async def _live_on(
     return before
 
 
-async def _note_witness(process: NodeProcess) -> None:
-    """Keep the directory's witness recent, so that a killed node notices a copy from this run."""
-    folder, noted = store_factory.folder_of(process.settings, process.name), 0
-    while True:
-        await trio.sleep(NOTE_S)
-        if process.engine.store.witness > noted:
-            noted = process.engine.store.witness
-            await trio.to_thread.run_sync(update_witness, folder, noted)
-
-
 @define
-class _Readiness:
-    """The task status of every run. Only the first one that gets ready is reported."""
+class _FirstTime:
+    """A task status that ignores later calls."""
 
     status: trio.TaskStatus[None]
-    process: NodeProcess = field(init=False)
+    is_reported: bool = False
 
     def started(self, value: None = None) -> None:
-        """Handle a run that has begun to serve clients."""
-        if self.process.engine.store.capabilities.can_list:
-            self.process.services.start_soon("witness notes", partial(_note_witness, self.process))
-        status, self.status = self.status, trio.TASK_STATUS_IGNORED
-        status.started()
+        """Report the first start; ignore later calls."""
+        if not self.is_reported:
+            self.is_reported = True
+            self.status.started()

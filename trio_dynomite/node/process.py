@@ -57,6 +57,8 @@ from trio_dynomite.node.sockets import make_hub
 from trio_dynomite.server.listener import endpoint
 from trio_dynomite.server.native import core_of
 from trio_dynomite.server.server import Server
+from trio_dynomite.storage.last_run import update_witness
+from trio_dynomite.storage.start import NOTE_S
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
@@ -340,14 +342,20 @@ class NodeProcess:
             task_status.started()
             task_status = trio.TASK_STATUS_IGNORED
             await self.is_normal.wait()
-        store = self.engine.store
-        lacks_witness = store.capabilities.is_remote and store.capabilities.can_list and not store.witness
+        able, witness = self.engine.store.capabilities, self.engine.store.witness
         await self._note_run(has_stopped=False)
+        if able.is_remote and able.can_list and store_factory.uses_files(self.settings):
+            self.services.start_soon("witness notes", partial(self._note_witness, witness))
         task_status.started()
-        if lacks_witness:  # an empty server gets one with the node's identity
-            while not store.witness:
-                await trio.sleep(_WITNESS_S)
-            await self._note_run(has_stopped=False)
+
+    async def _note_witness(self, noted: int) -> None:
+        """Keep the directory's witness recent, so that a killed node notices a copy from this run."""
+        folder = store_factory.folder_of(self.settings, self.name)
+        while True:
+            await trio.sleep(NOTE_S if noted else _WITNESS_S)  # an empty server soon gets one
+            if self.engine.store.witness > noted:
+                noted = self.engine.store.witness
+                await trio.to_thread.run_sync(update_witness, folder, noted)
 
     async def _note_run(self, *, has_stopped: bool) -> None:
         note = partial(store_factory.note_run, self.settings, self.name, has_stopped=has_stopped)

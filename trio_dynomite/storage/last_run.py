@@ -55,7 +55,7 @@ def update_last_run(folder: Path, engine: str, state: str, place: str, witness: 
 
 
 def update_witness(folder: Path, witness: int) -> None:
-    """Replace the witness in the note, if that has one. On a full disk, the note stays as it is."""
-    if (last := read_last_run(folder)) is not None and 0 < last.witness < witness:
+    """Replace the witness in the note. On a full disk, the note stays as it is."""
+    if (last := read_last_run(folder)) is not None and last.witness < witness:
         with suppress(OSError):
             write_last_run(folder, last.engine, last.state, last.place, witness)

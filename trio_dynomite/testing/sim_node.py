@@ -223,7 +223,7 @@ class SimNode:
         """Join the cluster, after the storage was read."""
         simulation, members = self.simulation, self.engine.roster.members
         self.is_open = True
-        self._note_run(is_first=True)
+        self._note_run()
         self.engine.keyspace.clock.observe(self.engine.store.newest)
         self.engine.set_state(NodeState.JOINING)
         self.raw.gossip.send = self._send_datagram
@@ -247,12 +247,11 @@ class SimNode:
     def _witness(self) -> int:
         return 0 if self.server is None else self.server.witness
 
-    def _note_run(self, *, is_first: bool = False) -> None:
-        """Note the run in the directory. The witness is kept recent while the node serves."""
+    def _note_run(self) -> None:
+        """Note the run in the directory, and keep its witness recent."""
         if self.directory is None:
             return
-        if is_first or self.is_serving or not (self.directory.last and self.directory.last.witness):
-            self.directory.note_run(self._witness)
+        self.directory.note_run(self._witness)
         if self.server is not None:
             self.simulation.timeline.after(NOTE_S, partial(self.run_turn(), self._note_run))
 
