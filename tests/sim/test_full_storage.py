@@ -438,17 +438,19 @@ def test_crash_leaves_no_part_of_a_command_on_the_server() -> None:
 
 
 @pytest.mark.parametrize("is_connected", [False, True], ids=["Python", "core"])
-@pytest.mark.parametrize("racks", [1, 3])
-def test_servers_never_have_a_part_of_a_large_command(racks: int, is_connected: bool) -> None:
+@pytest.mark.parametrize(
+    ("racks", "level"), [(1, Level.DC_QUORUM), (2, Level.DC_QUORUM), (3, Level.DC_QUORUM), (3, Level.DC_ONE)]
+)
+def test_servers_never_have_a_part_of_a_large_command(racks: int, level: Level, is_connected: bool) -> None:
     simulation = with_storage([1] * racks, has_servers=True)
     keys, counts = {b"{t}%d" % at for at in range(4 * BUNDLE_MAX)}, set()
     request = [b"MSET", *[word for key in sorted(keys) for word in (key, b"v")]]
     primary = simulation.nodes[A].engine.table.of_key(b"{t}").local_names[0]
 
     if is_connected:
-        Connection.open(simulation.nodes[primary], Level.DC_QUORUM).send([request], [lambda reply: None])
+        Connection.open(simulation.nodes[primary], level).send([request], [lambda reply: None])
     else:
-        simulation.call(primary, Level.DC_QUORUM, request, lambda reply: None)
+        simulation.call(primary, level, request, lambda reply: None)
     for _ in range(1000):
         simulation.run_for(0.0001)
         counts |= {len(keys & node.server.held.keys()) for node in simulation.nodes.values()}

@@ -350,7 +350,6 @@ class Acceptor:
         roster, origin, effects, token = self.roster, sent.origin, sent.effects, sent.token
         is_guarded = GUARDED <= token < NOT_AGREED
         if is_guarded:
-            roster.store.has_joint_writes |= bool(token & JOINT)
             token &= JOINT - 1
         counts = token == roster.own.view_number or self._counts(token, sent)
         if not counts:
