@@ -50,6 +50,7 @@ from trio_dynomite.network.sealing import Seal
 from trio_dynomite.network.supervisor import Supervisors
 from trio_dynomite.node import collector, store_factory
 from trio_dynomite.node.events import log_event
+from trio_dynomite.node.leftovers import uses_files
 from trio_dynomite.node.listeners import Listeners
 from trio_dynomite.node.raw import RawNode, assemble
 from trio_dynomite.node.services import Services, unless_set
@@ -344,7 +345,7 @@ class NodeProcess:
             await self.is_normal.wait()
         able, witness = self.engine.store.capabilities, self.engine.store.witness
         await self._note_run(has_stopped=False)
-        if able.is_remote and able.can_list and store_factory.uses_files(self.settings):
+        if able.is_remote and able.can_list and uses_files(self.settings):
             self.services.start_soon("witness notes", partial(self._note_witness, witness))
         task_status.started()
 

@@ -324,7 +324,6 @@ class Link:
             self._runs = []
         if self._questions:
             self._send_questions()
-        self.outbox.end_turn()
 
     def _send_questions(self) -> None:
         questions, self._questions = self._questions, []

@@ -195,10 +195,11 @@ class Roster:
         )
 
     def flush(self) -> None:
-        """Send what the connections have collected in this turn."""
+        """Send what the connections have collected in this turn. Called after the commit."""
         links, self.unflushed_links = self.unflushed_links, []
         for link in links:
             link.flush()
+            link.outbox.end_turn()
         acceptors, self.unflushed_acceptors = self.unflushed_acceptors, []
         for acceptor in acceptors:
             acceptor.flush()
