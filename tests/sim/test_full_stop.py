@@ -203,6 +203,25 @@ def test_two_wiped_nodes_name_their_stopped_seeds_and_wait_for_most(seeds: str, 
     assert "seeds_unmet" not in troubles(simulation, "a")
 
 
+def test_wiped_node_needs_its_seeds_also_while_it_copies_from_another_wiped_one() -> None:
+    """Or the task that asks them would drop those that hang, and the two would have met all seeds."""
+    simulation = on_disks("acd", "abcd")
+    for name in "abcd":
+        simulation.crash(name)
+    wipe(simulation, "ab")
+    start(simulation, "a", 6.0)
+
+    start(simulation, "b")
+
+    roster = simulation.nodes["b"].engine.roster
+    for _ in range(20_000):
+        simulation.run_for(0.0005)
+        assert roster.members.may_need_seeds
+        if roster.has_served:
+            break
+    assert roster.holdings.is_guess
+
+
 def test_wiped_node_names_the_seeds_for_which_it_waits() -> None:
     simulation = on_disks()
     simulation.crash("a")

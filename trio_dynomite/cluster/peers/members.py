@@ -395,7 +395,7 @@ class Members:
     @property
     def may_need_seeds(self) -> bool:
         """Whether this node has yet to find out if it has the members of its cluster."""
-        return not self.is_introduced or self.roster.holdings.is_guess
+        return not (self.is_introduced and self._is_sure_of_ring)
 
     @property
     def needs_no_seeds(self) -> bool:
