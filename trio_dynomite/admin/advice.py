@@ -78,7 +78,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{name} waits for its seeds",
             "{reason} A running cluster may be there, so it begins no new one.",
-            "Let them answer, or correct cluster.seeds. Its log has the details.",
+            "Let them answer, or correct cluster.seeds and restart it. Its log has the details.",
         ),
         "seeds_unmet": Advice(
             WARNING,

@@ -59,7 +59,7 @@ class Asking:
     _led_here: dict[Address, set[str]] = field(factory=dict)
     """For each seed that turned out to be this node, the addresses that its name had then."""
     _hanging: set[Address] = field(factory=set)
-    """The seeds that accepted the last connection, and have not answered on it."""
+    """The seeds that accepted the last connection, and have neither answered on it nor closed it."""
     _read_s: float = -inf
     """When the list was last read."""
     _retry_s: float = 0.0
@@ -212,6 +212,7 @@ class Asking:
             self._note(address, str(error))
             return
         except OSError as error:
+            self._hanging.discard(address)
             is_nobody = isinstance(error, ConnectionRefusedError) or is_unknown_host(error)
             self._note(address, error.strerror or str(error), is_silent=not is_nobody)
             return
@@ -228,6 +229,7 @@ class Asking:
         try:
             with trio.move_on_after(ANSWER_S):
                 await ended.wait()
+                self._hanging.discard(address)  # a proxy in front of a stopped node closes at once
         finally:
             self.caller.hub.turn(lambda: line.pipe.close("it was asked"))
         self._note(address, question.failure or "", is_silent=not question.is_answered)

@@ -209,6 +209,28 @@ async def test_seed_that_hangs_stays_although_the_list_drops_it(end: str, monkey
     assert await others() == []
 
 
+@pytest.mark.parametrize("when", ["in the handshake", "after the question"])
+async def test_seed_that_closes_each_connection_goes_with_the_list(when: str, monkeypatch) -> None:
+    async def call(self, connect):
+        (await connect(inf)).close()
+        if when == "in the handshake":
+            raise ConnectionResetError
+        return Mock(open=lambda question: question.closed("it was reset"))
+
+    monkeypatch.setattr(Calls, "call", call)
+    monkeypatch.setattr("trio_dynomite.cluster.peers.question.Question.start", lambda self: None)
+    monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: self.seeds.check(seeds, own, {}, ()))
+    listener = (await trio.open_tcp_listeners(0, host="127.0.0.1"))[0]
+    own, other = ("me", 1), listener.socket.getsockname()
+    task, _, members = asking([Seed(*own), Seed(*other)], [Seed(*own)])
+    async with listener:
+        await a_round(task)
+        assert other in task.silent
+        task._read_s = -inf
+        await a_round(task)
+    assert not members.seeds.others
+
+
 async def test_seed_is_reached_although_the_resolver_takes_longer_than_a_call_may(monkeypatch) -> None:
     async def resolve(host, port, **_):
         await trio.sleep(0.3)
