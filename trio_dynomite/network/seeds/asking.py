@@ -179,8 +179,7 @@ class Asking:
             log.info(f"{what}: {'readable' if isinstance(who, str) else 'reachable'} again")
 
     async def _ask(self, address: Address) -> None:
-        await self._question(address)
-        if address not in self.silent:
+        if await self._question(address):  # a proxy in front of a stopped node closes at once
             self._hanging.discard(address)
         if address in self.members.seeds.ourselves:
             self._led_here[address] = set()  # if the name fails now, it is asked again later
@@ -192,30 +191,30 @@ class Asking:
         address = host, port
         try:
             sock = await connect(host, port, timeout_s)
-        except (OSError, trio.TooSlowError):
+        except trio.TooSlowError:
             self._hanging.discard(address)
             raise
         if address in self.members.seeds.all:
             self._hanging.add(address)
         return sock
 
-    async def _question(self, address: Address) -> None:
+    async def _question(self, address: Address) -> bool:
+        """Return whether it has ended in time, with an answer or without."""
         try:
             line = await self.caller.call(partial(self._connect, *address))
             if address in (self.seeds or ()) and address not in self._behind:
                 await self._resolve(address)  # before its answer can count as that of all seeds
         except trio.TooSlowError:
             self._note(address, "connecting timed out", is_silent=True)
-            return
+            return False
         except UnprovenError as error:
             self.caller.hub.turn(partial(self.members.seeds.refused, address, str(error)))
             self._note(address, str(error))
-            return
+            return True
         except OSError as error:
-            self._hanging.discard(address)
             is_nobody = isinstance(error, ConnectionRefusedError) or is_unknown_host(error)
             self._note(address, error.strerror or str(error), is_silent=not is_nobody)
-            return
+            return True
         ended = trio.Event()
         question = Question(
             self.members.roster, address, line.pipe, on_closed=ended.set, certificate=line.certificate
@@ -227,12 +226,12 @@ class Asking:
 
         self.caller.hub.turn(open_question)
         try:
-            with trio.move_on_after(ANSWER_S):
+            with trio.move_on_after(ANSWER_S) as waiting:
                 await ended.wait()
-                self._hanging.discard(address)  # a proxy in front of a stopped node closes at once
         finally:
             self.caller.hub.turn(lambda: line.pipe.close("it was asked"))
         self._note(address, question.failure or "", is_silent=not question.is_answered)
+        return not waiting.cancelled_caught
 
     def _in_turn(self, act: Callable[[], list[Address]]) -> list[Address]:
         found: list[Address] = []
