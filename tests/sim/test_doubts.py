@@ -275,6 +275,18 @@ def test_a_stored_doubt_ends_only_with_the_withdrawal_of_its_writes(monkeypatch:
     assert cluster.held() == WITHDRAWN
 
 
+def test_a_primary_whose_storage_is_slow_does_not_take_its_peers_for_silent() -> None:
+    cluster = started(prepare=Simulation.give_servers)
+    node = cluster.simulation.nodes[cluster.names[0]]
+    links = [peer.link for peer in node.engine.roster.peers.values()]
+    node.server.pause(4.0)
+
+    cluster.send(node.name, "MSET {t}a 90 {t}b 110")
+    cluster.simulation.run_for(3.5)
+
+    assert [(link.outbox.is_holding, link.is_open) for link in links] == [(True, True)] * 2
+
+
 def test_a_replica_that_agrees_late_counts_for_the_earlier_writes() -> None:
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names

@@ -20,7 +20,7 @@ from msgspec.structs import asdict
 from trio_dynomite.cluster.peers.clocks import Offset
 from trio_dynomite.cluster.peers.frame_queue import FrameQueue
 from trio_dynomite.cluster.peers.long_frames import reader_in_steps
-from trio_dynomite.cluster.peers.outbox import Outbox
+from trio_dynomite.cluster.peers.outbox import Heartbeat, Outbox
 from trio_dynomite.cluster.peers.packed import entries_reader, raw
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.errors import UnreadableError
@@ -310,9 +310,11 @@ class Link:
 
     def ping(self) -> None:
         """Send a heartbeat with this node's report."""
+        if self._asked_s and self.roster.turn.mono_s - self._asked_s[0][0] > LATE_S:
+            self.outbox.pass_heartbeats()  # or a node with slow storage would take its peers for silent
         self._asked_s.append((self.roster.turn.mono_s, self.roster.busy_s))
         news, stamp_ms = self.roster.identity.news(self), self.roster.stamp_ms_for(self.peer)
-        self.outbox.write(Ping.of(self.roster.report(self.peer), news, stamp_ms).encoded())
+        self.outbox.write(Heartbeat(Ping.of(self.roster.report(self.peer), news, stamp_ms).encoded()))
 
     def flush(self) -> None:
         """Send what the turn collected."""

@@ -3,7 +3,7 @@
 A replica takes itself and the primary for a majority. If the primary lost the writes in a crash, it would
 not doubt them, and could go on with the third replica. They would then come back key by key.
 
-Later frames wait behind a guarded one, as on a slow network.
+Later frames wait behind a guarded one, as on a slow network. Only heartbeats pass, if the wait is long.
 """
 
 from collections import deque
@@ -12,6 +12,10 @@ from attrs import define, field
 
 from trio_dynomite.protocol.pipe import Pipe
 from trio_dynomite.storage.gate import Gate
+
+
+class Heartbeat(bytes):
+    """A frame that may pass others."""
 
 
 @define(eq=False)
@@ -43,6 +47,14 @@ class Outbox:
             self._kept[-1][1].append(data)
         else:
             self.pipe.write(data)
+
+    def pass_heartbeats(self) -> None:
+        """Send the heartbeats that wait for an earlier commit."""
+        for _, frames in self._kept:
+            for data in frames:
+                if isinstance(data, Heartbeat):
+                    self.pipe.write(data)
+            frames[:] = [data for data in frames if not isinstance(data, Heartbeat)]
 
     def end_turn(self) -> None:
         """Pass on what need not wait. Called after the commit."""
