@@ -171,7 +171,7 @@ class Model:
             refusing.append(at)
             if node.copied > number or self.without == CATCH_UP:
                 yield self.withdrawn(state, author, [at])
-        if refusing == others:
+        if refusing and all(state.nodes[at].unsettled is None for at in others):
             yield self.withdrawn(state, author, others)
 
     def withdrawn(self, state: State, author: int, sources: list[int]) -> State:

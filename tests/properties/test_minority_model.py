@@ -197,7 +197,7 @@ class Model:
             kept = self.offered(self.offered(state, at, first, number), at, second, number)
             yield (kept.saw(at, number, len(state.writes) - 0.5) if is_own else kept).with_node(at, held=NONE)
         fetched = {state.copied_after(other, number) for other in state.sources} - {None}
-        if is_own and not willing:
+        if is_own and len(willing) < len(others):
             fetched.update(map(state.records_of, combinations(state.sources, RACKS - 1)))
         elif not is_own and len(willing) < len(others):
             needed = 1 if self.without == SOURCES else MAJORITY

@@ -17,6 +17,7 @@ from trio_dynomite.config.settings import Limits, Repair, Storage
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.replication.doubts import Doubts
 from trio_dynomite.coordinator.replication.terms import Terms
+from trio_dynomite.data.stamp import COUNTER_BITS
 from trio_dynomite.model import Level
 from trio_dynomite.node.store_factory import make_snapshotter
 from trio_dynomite.server.report.troubles import Troubles
@@ -285,6 +286,32 @@ def test_a_primary_whose_storage_is_slow_does_not_take_its_peers_for_silent() ->
     cluster.simulation.run_for(3.5)
 
     assert [(link.outbox.is_holding, link.is_open) for link in links] == [(True, True)] * 2
+
+
+@pytest.mark.parametrize(("overruling", "full"), [(3, 0), (2, 2)])
+def test_a_doubt_ends_if_too_few_replicas_can_keep_it_and_none_has_a_later_write(
+    overruling: int, full: int
+) -> None:
+    cluster = started([1] * 5)
+    simulation, (first, *others) = cluster.simulation, cluster.names
+    engines = [simulation.nodes[name].engine for name in others]
+    for engine in engines[4 - full :]:
+        engine.store.failure, engine.store.has_unstored = "No space left on device", True
+    simulation.run_for(1.0)
+    rival, clock = engines[0].node.id, simulation.nodes[first].wall_ms() - 1 << COUNTER_BITS
+    for engine in engines[:overruling]:  # they have accepted a frame of another primary
+        engine.doubts.terms._raise(
+            engine.doubts.terms._written, engine.table.of_key(b"{t}").spans, rival, clock
+        )
+
+    replies = cluster.send(first, "MSET {t}a 90 {t}b 110")
+    for name, engine in zip(others, engines, strict=True):
+        simulation.nodes[name].turn(partial(engine.doubts.fence, [engine.table.of_key(b"{t}")]))
+    simulation.run_for(6.0)
+
+    assert replies[0].startswith(b"-UNKNOWN")
+    cluster.write(first, "MSET {t}a 95 {t}c 105")
+    assert cluster.held() == WITHDRAWN
 
 
 def test_a_replica_that_agrees_late_counts_for_the_earlier_writes() -> None:

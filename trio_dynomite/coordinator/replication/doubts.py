@@ -8,7 +8,8 @@ replicas for their verdicts (`verdicts.py`):
   until a majority has them. A replica that accepts them refuses the frames of any primary that has not read
   them.
 * Otherwise it **withdraws** them. It forgets these records, without tombstones, and fetches them from a
-  replica that has copied the new primary, or from all replicas.
+  replica that has copied the new primary, or from all replicas. It does the latter, too, if the verdicts
+  differ and the writes could not be kept for a while.
 
 Meanwhile it is not ready as the primary of these keys. A key that it also wrote at `DC_ONE` is never
 withdrawn: that write was acknowledged. `tests/properties/test_failover_model.py` checks these rules.
@@ -253,7 +254,9 @@ class Doubts:
         is_unstored = self.roster.store.has_unstored
         # A peer in doubt sends no records, and may be waiting for those of this node.
         rivals = [peer for peer, verdict in verdicts.items() if verdict.is_in_doubt]
-        prefers_all = (is_moved or is_unstored or doubt.is_overruled) and not rivals
+        # No primary gets ready while the doubt is open, so no later write will end it.
+        is_stuck = doubt.attempts >= _ATTEMPTS and len(willing) < len(verdicts)
+        prefers_all = (is_moved or is_unstored or is_stuck or doubt.is_overruled) and not rivals
         keepers = willing
         if silent and len(doubt.witnesses) <= RACKS:
             # If two had to accept, one could do so while the other writes with the silent replica.

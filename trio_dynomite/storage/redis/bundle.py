@@ -49,7 +49,7 @@ def mistake_in(reply: bytes, what: str) -> ProtocolError:
 
 
 _BYTES_MAX = 16 << 20
-_WHOLE_KEYS_MAX, _WHOLE_BYTES_MAX = 1_000_000, 256 << 20
+_WHOLE_KEYS_MAX, _WHOLE_BYTES_MAX = 200_000, 256 << 20
 """A server disconnects a client whose transaction takes a gigabyte."""
 _KEYS_EACH = 4
 _NOWHERE, _KEY, _KEY_OR_BESIDE = b"0", b"1", b"2"
