@@ -207,8 +207,9 @@ class Link:
 
     def wait_for_storage(self) -> None:
         """Send the next frames only when this node has stored all its writes so far."""
-        self.outbox.hold()
-        self.roster.unflushed_links.append(self)
+        if not self.roster.store.capabilities.is_in_memory:
+            self.outbox.hold()
+            self.roster.unflushed_links.append(self)
 
     def withhold(self) -> None:
         """End the link if it has frames whose writes storage may have refused."""
