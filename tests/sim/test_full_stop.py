@@ -216,7 +216,7 @@ def test_wiped_node_needs_its_seeds_also_while_it_copies_from_another_wiped_one(
     roster = simulation.nodes["b"].engine.roster
     for _ in range(20_000):
         simulation.run_for(0.0005)
-        assert roster.members.may_need_seeds
+        assert roster.members.is_finding_members
         if roster.has_served:
             break
     assert roster.holdings.is_guess

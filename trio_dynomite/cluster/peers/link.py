@@ -207,8 +207,7 @@ class Link:
 
     def wait_for_storage(self) -> None:
         """Send the next frames only when this node has stored all its writes so far."""
-        if not self.roster.store.capabilities.is_in_memory:
-            self.outbox.hold()
+        if not self.roster.store.capabilities.is_in_memory and self.outbox.hold():
             self.roster.unflushed_links.append(self)
 
     def withhold(self) -> None:

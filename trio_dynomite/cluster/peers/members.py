@@ -393,7 +393,7 @@ class Members:
         return self.roster.holdings.ring is not None and not self.roster.holdings.is_guess
 
     @property
-    def may_need_seeds(self) -> bool:
+    def is_finding_members(self) -> bool:
         """Whether this node has yet to find out if it has the members of its cluster."""
         return not (self.is_introduced and self._is_sure_of_ring)
 

@@ -34,10 +34,12 @@ class Outbox:
         """Whether a guarded frame waits."""
         return self._staged is not None or bool(self._kept)
 
-    def hold(self) -> None:
-        """Let the next frames wait for the commit of this turn."""
-        if self._staged is None:
-            self._staged = []
+    def hold(self) -> bool:
+        """Let the next frames wait for the commit of this turn. Return whether they are its first to wait."""
+        if self._staged is not None:
+            return False
+        self._staged = []
+        return True
 
     def write(self, data: bytes) -> None:
         """Send `data` after all that waits."""

@@ -46,10 +46,14 @@ async def connect(host: str, port: int, timeout_s: float = inf) -> socket.socket
     raise mistake or OSError(f"{host} has no address")
 
 
+async def addresses_of(host: str) -> set[tuple[socket.AddressFamily, str]]:
+    """The addresses of `host`, with their families. Raises OSError."""
+    return {(family, str(address[0])) for family, _, _, _, address in await _resolve(host)}
+
+
 async def other_machines(host: str) -> list[str]:
     """The addresses of `host` that are not this machine's, in the families that have one of its own."""
-    found = await _resolve(host)
-    addresses = {(family, str(address[0])) for family, _, _, _, address in found}
+    addresses = await addresses_of(host)
     own = {one for one in addresses if _is_own(*one)}
     return sorted([address for family, address in addresses - own if family in dict(own)])
 

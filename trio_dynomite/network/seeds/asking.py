@@ -21,7 +21,7 @@ from trio_dynomite.cluster.peers.seeds import SOURCE, Address
 from trio_dynomite.logs import get_logger
 from trio_dynomite.membership.seeds import addresses, joined
 from trio_dynomite.network.calling import Caller, UnprovenError
-from trio_dynomite.network.hub.connecting import connect, is_unknown_host, other_machines
+from trio_dynomite.network.hub.connecting import addresses_of, connect, is_unknown_host, other_machines
 from trio_dynomite.network.seeds.sources import Listed, NoSeedsError, SeedsError, Source
 
 EAGER_S, HURRIED_S, PATIENT_S = 0.5, 1.0, 5.0
@@ -32,11 +32,6 @@ ANSWER_S = 5.0
 """The maximum time for a seed's answer."""
 
 log = get_logger()
-
-
-async def _addresses_of(host: str) -> set[str]:
-    found = await trio.socket.getaddrinfo(host, 0, type=trio.socket.SOCK_STREAM)
-    return {str(address[0]) for _, _, _, _, address in found}
 
 
 @define(eq=False)
@@ -56,7 +51,7 @@ class Asking:
     """For each seed that was reached, the other machines that its name stands for, if also for this one."""
     _resolving: set[Address] = field(factory=set)
     """The seeds whose other machines are being looked up."""
-    _led_here: dict[Address, set[str]] = field(factory=dict)
+    _led_here: dict[Address, set[tuple[socket.AddressFamily, str]]] = field(factory=dict)
     """For each seed that turned out to be this node, the addresses that its name had then."""
     _hanging: set[Address] = field(factory=set)
     """The seeds that accepted the last connection, and have neither answered on it nor closed it."""
@@ -104,7 +99,7 @@ class Asking:
     def _check(self) -> list[Address]:
         """Tell the members the seeds, and return the addresses to ask."""
         listed = self.seeds and [one for seed in self.seeds for one in (seed, *self._behind.get(seed, ()))]
-        if listed and self._hanging and self.members.may_need_seeds:
+        if listed and self._hanging and self.members.is_finding_members:
             listed += sorted(self._hanging)  # a registry drops them, but they may have the keys
         to_ask = self._in_turn(lambda: self.members.to_ask(listed))
         self.silent.intersection_update([SOURCE, *to_ask])
@@ -153,7 +148,7 @@ class Asking:
         with suppress(OSError):
             self._behind[seed] = [(one, port) for one in await other_machines(host)]
             # A stale name can lead here if this node has the former address of another.
-            if seed in self._led_here and self._led_here[seed] != await _addresses_of(host):
+            if seed in self._led_here and self._led_here[seed] != await addresses_of(host):
                 del self._led_here[seed]
                 self.members.seeds.ourselves.discard(seed)
         self._resolving.discard(seed)
@@ -184,7 +179,7 @@ class Asking:
         if address in self.members.seeds.ourselves:
             self._led_here[address] = set()  # if the name fails now, it is asked again later
             with suppress(OSError):
-                self._led_here[address] = await _addresses_of(address[0])
+                self._led_here[address] = await addresses_of(address[0])
         self._open.discard(address)
 
     async def _connect(self, host: str, port: int, timeout_s: float) -> socket.socket:

@@ -47,7 +47,7 @@ class Everybody:
     seeds: Seeds = field(factory=Seeds)
     is_introduced: bool = False
     needs_no_seeds: bool = False
-    may_need_seeds: bool = True
+    is_finding_members: bool = True
     roster: Any = None
     engine: Any = None
 
@@ -204,7 +204,7 @@ async def test_seed_that_hangs_stays_although_the_list_drops_it(end: str, monkey
     async with listener:
         assert await others() == [other]
         if end != "it stops":
-            members.may_need_seeds = False
+            members.is_finding_members = False
             assert await others() == []
     assert await others() == []
 
