@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from typing import Any
 
+import msgspec
 import pytest
 
 from tests.sim.joining import Writer, diverged
@@ -16,7 +17,6 @@ from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.connection import LOST, Connection
 from trio_dynomite.testing.contents import contents, record_on
 from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.server import BUNDLE_MAX
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.testing.space import Space
 
@@ -351,10 +351,15 @@ def test_only_journal_keeps_the_part_that_its_own_server_refuses(monkeypatch: py
     is_first = simulation.nodes[A].engine.table.of_key(journal_of("d1")).is_primary
     name, (own, foreign) = (A, keys[::-1]) if is_first else (other, keys)
     server, replies = simulation.nodes[name].server, list[bytes]()
-    put, apply = type(server)._put, Replica.merge_effects
+    answer, apply = type(server)._answer, Replica.merge_effects
 
-    def putting(self: Any, key: bytes, version: bytes | None, packed: Any, fits: bool) -> list[Any]:
-        return put(self, key, version, packed, key != own)
+    def answering(self: Any, data: bytes) -> Any:
+        what, *words = msgspec.msgpack.decode(data)
+        if what == b"bundle" and own in [key for key, *_ in words[0]]:
+            self.space.fill()
+        reply = answer(self, data)
+        self.space.free()
+        return reply
 
     def write(tag: bytes) -> None:
         request = [b"MSETNX", b"{%b}%b" % (own, tag), b"v", b"{%b}%b" % (foreign, tag), b"v"]
@@ -368,7 +373,7 @@ def test_only_journal_keeps_the_part_that_its_own_server_refuses(monkeypatch: py
 
     simulation.call(name, Level.DC_ONE, [b"SET", b"{%b}x" % own, b"v"], lambda _: None)
     simulation.run_for(0.1)
-    monkeypatch.setattr(type(server), "_put", putting)
+    monkeypatch.setattr(type(server), "_answer", answering)
     monkeypatch.setattr(Replica, "merge_effects", applying)
     script = b"redis.call('set', KEYS[3], 'v') return redis.call('set', KEYS[4], 'v')"
     request = [b"EVAL", script, b"4", b"{%b}x" % own, b"{%b}x" % foreign, own, foreign]
@@ -443,7 +448,7 @@ def test_crash_leaves_no_part_of_a_command_on_the_server() -> None:
 )
 def test_servers_never_have_a_part_of_a_large_command(racks: int, level: Level, is_connected: bool) -> None:
     simulation = with_storage([1] * racks, has_servers=True)
-    keys, counts = {b"{t}%d" % at for at in range(4 * BUNDLE_MAX)}, set()
+    keys, counts = {b"{t}%d" % at for at in range(12)}, set()
     request = [b"MSET", *[word for key in sorted(keys) for word in (key, b"v")]]
     primary = simulation.nodes[A].engine.table.of_key(b"{t}").local_names[0]
 

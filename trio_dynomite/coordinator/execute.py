@@ -76,8 +76,6 @@ class Executor:
         self.route = route
         if self.found and not self._is_nested:
             self.found = {}
-        if row.write and not row.has_one_key:
-            keyspace.store.has_joint_writes = True
         if route is None:
             if not self._is_nested:
                 keyspace.effects = None

@@ -126,8 +126,6 @@ cdef class Runner:
         if command.writes and (request.last >= request.first + request.step or command.form == TRANSACTION):
             if route.effects is not None:
                 route.owner.batch.is_joint = True
-            if self.cache is not None:
-                self.cache.store.has_joint_writes = True
         if command.writes and route.effects is not None and not route.is_dirty and route.effects.count:
             route.is_dirty = self.has_news = True
             self.sender.dirty.append(route.owner)

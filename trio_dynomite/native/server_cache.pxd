@@ -12,7 +12,7 @@ cdef enum Home:  # as in `storage/remote/in_core.py`
     AWAITED = 2
 
 cdef class ServerCache(Clocked):
-    cdef object store, cache, home_of, plan, refusal
+    cdef object cache, home_of, plan, refusal
     cdef list listed  # the store's slots
     cdef dict pins
     cdef frozenset passed

@@ -65,7 +65,7 @@ cdef class ServerCache(Clocked):
         `passed` itself, since they need only a part of a value."""
         super().__init__(table, store.cache_bytes)
         self.cache, self.pins, self.home_of, self.passed = store.cache, store.cache.pins, home_of, passed
-        self.store, self.plan, self.refusal = store, store.expiry_index.plan, store.driver.refusal
+        self.plan, self.refusal = store.expiry_index.plan, store.driver.refusal
         self.changed, self.outgrown = [], []
         self.is_split, self.body_max = True, store.cache_bytes // BODIES_MIN
 

@@ -183,9 +183,6 @@ class Store(Listing):
     """What waits for the end of a congestion."""
     has_unstored: bool = False
     """Whether some writes are only in memory, because storage refused them."""
-    has_joint_writes: bool = False
-    """Whether a command may have written several keys since the last commit. An engine that divides large
-    commits must not divide the next one."""
     on_refused: Callable[[], None] = lambda: None
     """Called when storage refuses writes that have run."""
     on_unsettled: Callable[[], None] = lambda: None

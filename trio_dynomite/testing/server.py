@@ -34,7 +34,6 @@ if TYPE_CHECKING:
     from trio_dynomite.testing.network import Timeline
 
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
-BUNDLE_MAX = 3
 _SMALL_BYTES = 1000
 _REFUSED = b"refused"
 _ANY = b"any"
@@ -81,6 +80,7 @@ class SimBundle:
     keys: list[tuple[bytes, Entry, bytes | None]] = field(factory=list)
     """Keys with the version to replace, or None for any."""
     blind: set[bytes] = field(factory=set)
+    notes: list[list[bytes]] = field(factory=list)
 
     @property
     def room(self) -> int:
@@ -93,6 +93,10 @@ class SimBundle:
             self.add(key, Entry(record, _ANY, is_blind=is_blind))
         return len(changes)
 
+    def add_note(self, request: bytes) -> None:
+        """Add a note."""
+        self.notes.append(_decode(request)[1:])
+
     def add(self, key: bytes, entry: Entry) -> None:
         """Add a key."""
         if entry.is_blind:
@@ -103,22 +107,21 @@ class SimBundle:
 
     def request(self) -> tuple[bytes, int]:
         """The request that writes all keys."""
-        return _encode([b"bundle", [(key, token, _packed(entry)) for key, entry, token in self.keys]]), 1
+        writes = [(key, token, _packed(entry)) for key, entry, token in self.keys]
+        return _encode([b"bundle", writes, self.notes]), 1
 
     def done(self, replies: Any) -> Outcome:
         """The result of the writes, with the new versions."""
-        outcome, is_refused = Outcome([], []), False
-        for (key, entry, _), (version, packed) in zip(self.keys, _decode(replies[0]), strict=True):
+        outcome, (fits, results) = Outcome([], []), _decode(replies[0])
+        for (key, entry, _), (version, packed) in zip(self.keys, results, strict=True):
             if key in self.blind and packed is not None:
                 was = head_of(unpack_record(packed))
                 outcome.was.append((key, was.newest, was.digest, was.kind is None, was.expires_ms))
             if not version:
                 outcome.refused.append(key)
-            elif version == _REFUSED:
-                is_refused = True
-            else:
+            elif fits:
                 entry.token = b"" if version == b"gone" else version
-        if is_refused:
+        if not fits:
             refusal = FullError("the server is full")
             refusal.was = outcome.was
             raise refusal
@@ -134,7 +137,7 @@ class SimListingDriver(SimDriver):
     """Implements `remote.driver.ListingDriver`."""
 
     slot_of: Callable[[bytes], int]
-    bundle_max: int = BUNDLE_MAX
+    bundle_max: int = sys.maxsize
 
     def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:
         """A request for several records."""
@@ -162,9 +165,9 @@ class SimListingDriver(SimDriver):
         """The heads in a reply."""
         return {key: head_of(unpack_record(packed)) for key, packed in _decode(reply)}
 
-    def bundle(self, *, is_whole: bool) -> SimBundle:
+    def bundle(self, refusal: str = "") -> SimBundle:
         """An empty bundle."""
-        return SimBundle(sys.maxsize if is_whole else self.bundle_max)
+        return SimBundle(self.bundle_max)
 
     def command(self, args: list[bytes]) -> bytes:
         """A client's command, unchanged."""
@@ -228,8 +231,6 @@ class SimServer:
     space: Space = field(factory=Space)
     is_lost_with_node: bool = False
     """The server ends with the node's process, and has no disk."""
-    bundle_max: int = BUNDLE_MAX
-    """By default few keys fit, so that a turn needs several bundles."""
     conflicts: int = 0
     _slot_of: Callable[[bytes], int] = field(init=False)
     _keys: dict[int, dict[bytes, None]] = field(factory=dict)
@@ -247,7 +248,7 @@ class SimServer:
             self.restore(None)
         self._waiting.clear()
         self._slot_of = partitioner.slot
-        driver = SimListingDriver(partitioner.slot, self.bundle_max)
+        driver = SimListingDriver(partitioner.slot)
         store = listed_store_class(has_core=has_core)(
             partitioner.slot, driver=driver, cache_bytes=_CACHE_BYTES, now_ms=lambda: self.now_ms()
         )
@@ -347,7 +348,9 @@ class SimServer:
             self.notes[WITNESS] = b"%d" % (self.witness + 1)
         if what == b"bundle":
             fits = self.space.take()
-            return _encode([self._put(key, version, packed, fits) for key, version, packed in words[0]])
+            self.notes.update(words[1] if fits else ())
+            results = [self._put(key, version, packed, fits) for key, version, packed in words[0]]
+            return _encode([fits, results])
         if what in (b"note", b"wipe") and not self.space.take():
             return _REFUSED
         if what == b"note":

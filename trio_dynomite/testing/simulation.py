@@ -26,7 +26,7 @@ from trio_dynomite.protocol.replies import error
 from trio_dynomite.testing.client import Client, OnReply
 from trio_dynomite.testing.disk import SimDisk
 from trio_dynomite.testing.network import VOID, Network, SimPipe, Timeline
-from trio_dynomite.testing.server import BUNDLE_MAX, SimServer
+from trio_dynomite.testing.server import SimServer
 from trio_dynomite.testing.sim_node import SimNode
 
 
@@ -77,11 +77,11 @@ class Simulation:
             rng = random.Random(f"disk of {node.name} {self.seed}")
             node.disk = SlowDisk(rng, node=node, timeline=self.timeline, is_synced=is_synced)
 
-    def give_servers(self, *, bundle_max: int = BUNDLE_MAX) -> None:
+    def give_servers(self) -> None:
         """Give each node a storage server that survives it. Call this before `start`."""
         for node in self.nodes.values():
             rng = random.Random(f"server of {node.name} {self.seed}")
-            node.server = SimServer(self.timeline, rng, bundle_max=bundle_max)
+            node.server = SimServer(self.timeline, rng)
 
     def start(self) -> None:
         """Start every node, and wait until all serve."""

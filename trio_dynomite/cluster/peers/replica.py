@@ -75,7 +75,6 @@ class Replica:
         keyspace = self.keyspace
         if effects:
             keyspace.clock.hear(newest_clock(effects) << NODE_BITS | origin)
-        keyspace.store.has_joint_writes |= len(effects) > FIELDS  # only guarded frames would tell
         try:
             if "x" in keyspace.event_classes and len(self.own.view.owning_datacenters) > 1:
                 self._expire_overwritten(effects)

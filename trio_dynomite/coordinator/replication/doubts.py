@@ -374,7 +374,6 @@ class Doubts:
         """Replace the records of these keys by the merge of other replicas' records."""
         self.terms.withdrew(doubt)
         store, keyspace = self.roster.store, self.roster.keyspace
-        store.has_joint_writes = True
         slots = {key: store.slot_of(key) for key in keys}
         for key, slot in slots.items():
             if key in store.records[slot]:

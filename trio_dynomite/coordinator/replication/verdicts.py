@@ -110,7 +110,6 @@ class Verdicts:
             return
         for doubt in earlier:  # that peer was a later primary or has copied one, so its records are complete
             doubts.overrule(doubt, keys, call.records)
-        store.has_joint_writes = True
         self.roster.replica.merge_records(call.records)
         if call.effects:
             self.roster.replica.merge_effects(author, call.effects)

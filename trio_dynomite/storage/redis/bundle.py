@@ -48,9 +48,9 @@ def mistake_in(reply: bytes, what: str) -> ProtocolError:
     return ProtocolError(f"the server cannot {what}: {error or repr(reply[:100])}")
 
 
-_BYTES_MAX = 16 << 20
-_WHOLE_KEYS_MAX, _WHOLE_BYTES_MAX = 200_000, 256 << 20
+_KEYS_MAX, _BYTES_MAX = 200_000, 256 << 20
 """A server disconnects a client whose transaction takes a gigabyte."""
+_SMALL_BYTES_MAX = 16 << 20
 _KEYS_EACH = 4
 _NOWHERE, _KEY, _KEY_OR_BESIDE = b"0", b"1", b"2"
 """Where the server must have the value that is changed."""
@@ -95,12 +95,12 @@ class Bundle:
     def room(self) -> int:
         """How many more keys it takes."""
         size = self._size if self._core is None else self._size + self._core.size
-        keys_max = _WHOLE_KEYS_MAX if self.is_whole else BUNDLE_KEYS
+        keys_max = _KEYS_MAX if self.is_whole else BUNDLE_KEYS
         return keys_max - self._keys if size < self._bytes_max else 0
 
     @property
     def _bytes_max(self) -> int:
-        return _WHOLE_BYTES_MAX if self.is_whole else _BYTES_MAX
+        return _BYTES_MAX if self.is_whole else _SMALL_BYTES_MAX
 
     def add_changes(self, changes: list[Change]) -> int:
         """Add keys from the core's table, until it has enough bytes. Return how many."""
@@ -111,6 +111,10 @@ class Bundle:
             add = self._add_whole if has_cells else self._add_string
             add(key, slot, record, b"" if record is None else encode_head(record))
         return count
+
+    def add_note(self, request: bytes) -> None:
+        """Add the request for a note."""
+        self._others.append(request)
 
     def add(self, key: bytes, entry: Entry) -> None:
         """Add an entry."""

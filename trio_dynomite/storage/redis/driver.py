@@ -103,9 +103,9 @@ class RedisDriver:
         head = b"" if record is None else encode_head(record)
         return Entry(record, head, held=Held(record, head, True))
 
-    def bundle(self, *, is_whole: bool) -> Bundle:
-        """Make a transaction."""
-        return Bundle(self.slot_of, is_whole)
+    def bundle(self, refusal: str = "") -> Bundle:
+        """Make a transaction. A server without memory gets small ones, so that deletes can free it."""
+        return Bundle(self.slot_of, is_whole=not refusal.startswith("OOM"))
 
     def command(self, args: list[bytes]) -> bytes:
         """Return a client's command as it is."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from functools import partial
 
 from attrs import define, field
@@ -12,8 +12,11 @@ from trio_dynomite.protocol.frames import MISTAKES
 from trio_dynomite.storage.remote.cache import Commit, Entry
 from trio_dynomite.storage.remote.driver import Bundle, Change, FullError, ListingDriver, Reply, Was
 from trio_dynomite.storage.remote.store import Read, RemoteStore, cut
+from trio_dynomite.storage.remote.unwritten import Unwritten
 from trio_dynomite.storage.servers.pipe import LOST
 
+UNSETTLED, _TRIAL = b"U", b"T"
+"""Names of notes."""
 UNANSWERED_MAX = 16 << 20
 """With more bytes of unanswered writes, writers wait: the node keeps several copies of them."""
 _LONG = 20_000
@@ -32,6 +35,7 @@ class Parcel:
     entries: list[tuple[bytes, Entry]] = field(factory=list)
     commits: list[Commit] = field(factory=list)
     changes: list[Change] = field(factory=list)
+    has_note: bool = False
     sending: int | None = None
     """The number of the sending that it ends (`in_core.py`)."""
 
@@ -42,6 +46,12 @@ class BatchedStore(RemoteStore):
 
     driver: ListingDriver = field(kw_only=True)
     has_peers: bool = False
+    unwritten: Unwritten = field(factory=Unwritten)
+    _notes: dict[bytes, bytes] = field(factory=dict)
+    """Notes that are written at the end of the turn."""
+    _requests: dict[bytes, bytes] = field(factory=dict)
+    """The last request for each note. An earlier one is never sent again."""
+    _is_unsettled_due: bool = False
     _parcel: Parcel | None = None
     """The one that is being filled."""
     _unanswered: int = 0
@@ -136,17 +146,27 @@ class BatchedStore(RemoteStore):
     # Sending
 
     def commit(self) -> None:
-        """Send the keys of each command in one transaction, so that a crash leaves no part of it.
+        """Send the changes in one transaction, so that a crash leaves no part of a command.
 
         A key can be sent only after the reply to its last change. Until then, the other keys wait, too."""
+        notes, self._notes = self._notes, {}
+        self._requests |= {name: self.driver.note(name, value) for name, value in notes.items()}
+        if self.unwritten.why is not None:
+            self._keep_back(notes)
+            return
+        if notes:
+            self._write_notes(notes, self._new_commit(0))
         if self._must_wait:
             self._delayed = self._delayed or self._new_commit(1)
             self.cache.end_turn()
             return
+        if self._is_unsettled_due:
+            self._is_unsettled_due, parcel = False, self._open_parcel()
+            parcel.bundle.add_note(self._requests[UNSETTLED])
+            parcel.has_note, parcel.commits = True, [self._new_commit(1)]
         self._begin_sending()
         super().commit()
         self._send_parcel()
-        self.has_joint_writes = False
         delayed, self._delayed = self._delayed, None
         if delayed is not None:
             delayed.left -= 1
@@ -154,7 +174,28 @@ class BatchedStore(RemoteStore):
 
     @property
     def _must_wait(self) -> bool:
-        return self.unwritten.why is None and any(entry.is_sent for entry in self.cache.dirty.values())
+        return any(entry.is_sent for entry in self.cache.dirty.values())
+
+    def keep_unsettled(self) -> None:
+        """As in `Store`. They go with the records, or a doubt could end before its writes are withdrawn."""
+        self._requests[UNSETTLED] = self.driver.note(UNSETTLED, self.unsettled())
+        self._is_unsettled_due = True
+
+    def _write_notes(self, names: Iterable[bytes], commit: Commit) -> None:
+        """Send the last value of these notes. Each must succeed eventually."""
+
+        def written(_: None) -> None:
+            commit.left -= 1
+            self._confirm_commits()
+
+        def refused(name: bytes, why: str) -> None:
+            self.unwritten.notes[name] = None
+            self._not_taken([], [commit], why)
+
+        for name in names:
+            commit.left += 1
+            request, _ = self._forced(self._requests[name], 1)
+            self.ask(request, self.driver.done, written, partial(refused, name))
 
     def _new_commit(self, left: int) -> Commit:
         if self._delayed is None:
@@ -166,10 +207,7 @@ class BatchedStore(RemoteStore):
         """Send the changes in a few requests."""
         for sent in changed:
             key, entry = sent
-            parcel = self._parcel
-            if parcel is None or not parcel.bundle.room:
-                self._send_parcel()
-                parcel = self._parcel = Parcel(self._new_bundle())
+            parcel = self._open_parcel()
             parcel.bundle.add(key, entry)
             entry.is_dirty, entry.is_blind, entry.is_sent = False, False, True
             entry.is_partial = False
@@ -178,9 +216,12 @@ class BatchedStore(RemoteStore):
             entry.commits.clear()
         self._send_parcel()
 
-    def _new_bundle(self) -> Bundle:
-        """Make a bundle. What a full server has refused goes in small ones, so that deletes get through."""
-        return self.driver.bundle(is_whole=self.has_joint_writes and not self.has_unstored)
+    def _open_parcel(self) -> Parcel:
+        """Return a parcel that has room."""
+        if self._parcel is None or not self._parcel.bundle.room:
+            self._send_parcel()
+            self._parcel = Parcel(self.driver.bundle(self.unwritten.last_why))
+        return self._parcel
 
     def _send_parcel(self) -> None:
         parcel, self._parcel = self._parcel, None
@@ -211,6 +252,8 @@ class BatchedStore(RemoteStore):
         """As in `RemoteStore`. Writers go on first: the node acts on a new shortage only after this call."""
         self._release_writers()
         super().recover(now_s)
+        if self.unwritten.begin_trial(now_s):
+            self._try(lambda _: self._accepted())
 
     def pause(self, *, is_paused: bool) -> None:
         """Let writers wait until keys are evicted, or go on."""
@@ -236,6 +279,7 @@ class BatchedStore(RemoteStore):
         try:
             outcome = parcel.bundle.done(replies)
         except FullError as why:
+            self._is_unsettled_due |= parcel.has_note
             self._overwrote(why.was)
             self._answered(parcel, is_full=True)
             self._not_taken(sent, commits, str(why))
@@ -270,3 +314,70 @@ class BatchedStore(RemoteStore):
 
     def _overwrote(self, before: Sequence[Was]) -> None:
         raise NotImplementedError
+
+    # If the server refuses writes
+
+    def _not_taken(self, changed: list[tuple[bytes, Entry]], commits: list[Commit], why: str) -> None:
+        """Keep what the server refused, and give no replies for it."""
+        for _, entry in changed:
+            commits = commits + entry.commits
+            entry.commits = []
+            entry.is_sent, entry.is_dirty, entry.held = False, True, None
+        self.has_unstored = True
+        self.unwritten.refused(changed, why)
+        for commit in commits:
+            commit.left -= 1
+        if commits:
+            self.gate.refuse(min([commit.number for commit in commits]))
+        self._confirm_commits()
+        self._judge()
+        self.on_refused()
+
+    def _keep_back(self, notes: Iterable[bytes]) -> None:
+        """Send nothing: a key of this turn may have a part of a refused command."""
+        unwritten, dirty, self.cache.dirty = self.unwritten, self.cache.dirty, {}
+        unwritten.entries.update(dirty)
+        unwritten.notes |= dict.fromkeys(notes)
+        if unwritten.is_news and (dirty or notes or self._delayed or self._is_unsettled_due):
+            commit, self._delayed = self._delayed or self._new_commit(1), None
+            # The replies of this turn reach the gate after this call, so they are refused in a later one.
+            self._try(lambda _: self._not_taken([], [commit], unwritten.last_why), commit)
+        unwritten.is_news = False
+        self.cache.end_turn()
+
+    @property
+    def _kept_back(self) -> Container[bytes]:
+        return self.unwritten.entries
+
+    def _try(self, then: Callable[[None], None], *commits: Commit) -> None:
+        """Write a note without a meaning."""
+        request, _ = self._forced(self.driver.note(_TRIAL, b""), 1)
+        self.ask(request, self.driver.done, then, partial(self._not_taken, [], [*commits]))
+
+    def _forced(self, request: bytes, count: int) -> tuple[bytes, int]:
+        """As `Room.forced`. But a trial must not succeed if the server would refuse all the rest."""
+        room, unwritten = self.room, self.unwritten
+        if room is None or (unwritten.is_trying and room.is_spent and not unwritten.frees_memory):
+            return request, count
+        return room.forced(request, count)
+
+    def _accepted(self) -> None:
+        """Add what the server lacks to the changes of this turn: it accepts writes again."""
+        entries, notes = self.unwritten.take()
+        self._judge()
+        for entry in entries.values():
+            entry.is_dirty = True
+        self.cache.dirty = entries | self.cache.dirty
+        self._delayed = self._delayed or self._new_commit(1)
+        self.unwritten.commit = self._delayed.number
+        self._write_notes(notes, self._delayed)
+
+    def _confirm_commits(self) -> None:
+        super()._confirm_commits()
+        if self.has_unstored and self.unwritten.why is None and self.gate.safe >= self.unwritten.commit:
+            self.has_unstored, self.unwritten.last_why = False, ""
+
+    def _judge(self) -> None:
+        super()._judge()
+        if self.unwritten.why is not None:
+            self.failure = f"its storage server says: {self.unwritten.why}"

@@ -223,7 +223,7 @@ class Room(Protocol):
 
 
 BUNDLE_KEYS = 1000
-"""The most keys in an ordinary bundle, since it blocks the server."""
+"""The most keys in a bundle for a server that lacks memory."""
 
 
 class Bundle(Protocol):
@@ -239,6 +239,9 @@ class Bundle(Protocol):
     def add_changes(self, changes: list[Change]) -> int:
         """Add the first of some keys whose earlier changes may be unanswered, and return how many: at least
         one. Only cells can be refused."""
+
+    def add_note(self, request: bytes) -> None:
+        """Add a request that `ListingDriver.note` has made."""
 
     def request(self) -> tuple[bytes, int]:
         """Return the request that writes the entries, and its number of replies."""
@@ -294,8 +297,8 @@ class ListingDriver(CalendarDriver, Protocol):
     def listed(self, reply: Reply) -> dict[bytes, Head]:
         """Return the heads in a reply. Raises ProtocolError."""
 
-    def bundle(self, *, is_whole: bool) -> "Bundle":
-        """Make a bundle. One that `is_whole` takes all keys of a commit."""
+    def bundle(self, refusal: str = "") -> "Bundle":
+        """Make a bundle for all keys of a commit, or a small one if the server's `refusal` requires that."""
 
     def command(self, args: list[bytes]) -> bytes:
         """Return a client's command as it is."""

@@ -155,7 +155,8 @@ class NativeListedStore(BodiesInCore, ListedStore):
     def commit(self) -> None:
         """As in `ListedStore`. Also free a part of the large bodies that were deleted."""
         cache = self.cache
-        for key in cache.in_core.take_outgrown() + (cache.in_core.unsent() if self.unwritten.keeps else []):
+        kept = [] if self.unwritten.why is None else cache.in_core.unsent()
+        for key in cache.in_core.take_outgrown() + kept:
             cache.find(key)
         super().commit()
         self._bodies.free_garbage()
@@ -204,8 +205,10 @@ class NativeListedStore(BodiesInCore, ListedStore):
             return
         commit, at = self._new_commit(0), 0
         while at < len(changes):
-            self._send_parcel()
-            parcel = self._parcel = Parcel(self._new_bundle(), commits=[commit])
+            if at:
+                self._send_parcel()
+            parcel = self._open_parcel()
+            parcel.commits.append(commit)
             offered = changes[at : at + parcel.bundle.room]
             parcel.changes = offered[: parcel.bundle.add_changes(offered)]
             at += len(parcel.changes)

@@ -18,7 +18,7 @@ from trio_dynomite.data.record import ABSENT, EXPIRES, VALUE, Record, tombstone
 from trio_dynomite.data.stamp import milliseconds, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
-from trio_dynomite.storage.remote.batched import BatchedStore
+from trio_dynomite.storage.remote.batched import UNSETTLED, BatchedStore
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.calendar import ServerCalendar
 from trio_dynomite.storage.remote.driver import WITNESS, Head, Reply, Was
@@ -26,10 +26,8 @@ from trio_dynomite.storage.remote.slots import NO_KEYS, ListedSlot, Look, counte
 from trio_dynomite.storage.store import Store
 
 _FLOOR, _CUTOFF, _IDENTITY, _MEMBERS, _LIBRARIES = b"F", b"C", b"I", b"N", b"L"
-_UNSETTLED, _SERVER_RUN = b"U", b"S"
+_SERVER_RUN = b"S"
 PARTITIONER = b"P"
-_TRIAL = b"T"
-"""The name of a note that is written only to see whether the server accepts writes."""
 SKEW_MS = 5000
 """A value that is gone so shortly before its time has expired, by the server's clock."""
 _CACHE_BYTES_A_DATE = 2048
@@ -69,8 +67,6 @@ class ListedStore(BatchedStore):
     """Whether their records are being read, too."""
     _unwiped: dict[int, None] = field(factory=dict)
     """Slots in which the server may still have flushed keys."""
-    _notes: dict[bytes, bytes] = field(factory=dict)
-    """Notes that are written at the end of the turn."""
     _evicted: set[bytes] = field(factory=set)
     """Keys whose head was found without its value. The session ends soon after the first."""
 
@@ -106,7 +102,7 @@ class ListedStore(BatchedStore):
         self.libraries = notes.get(_LIBRARIES, b"")
         has_restarted = notes.get(_SERVER_RUN, self.server_run) != self.server_run
         self.start = self.start.on_server(int(notes.get(WITNESS, 0)), has_restarted=has_restarted)
-        self.unsettled = partial(bytes, notes.get(_UNSETTLED, b""))
+        self.unsettled = partial(bytes, notes.get(UNSETTLED, b""))
         if self.room is not None:
             self.room.witness.value = int(notes.get(WITNESS, 0))
         # Cutoffs that were written after another program's flush would make the lost keys look deleted.
@@ -410,10 +406,6 @@ class ListedStore(BatchedStore):
         """As in `Store`; the server keeps them, too."""
         self.libraries = self._notes[_LIBRARIES] = libraries
 
-    def keep_unsettled(self) -> None:
-        """As in `Store`. The server gets them just before the records."""
-        self._notes[_UNSETTLED] = self.unsettled()
-
     def flush(self, first: int, last: int, stamp: int) -> None:
         """As in `Store`; the server keeps it, too."""
         super().flush(first, last, stamp)
@@ -424,7 +416,7 @@ class ListedStore(BatchedStore):
         """As in `Store`."""
         if not self.has_unstored:
             return False
-        has_flush = any([name.startswith(_FLOOR) for name in (*self._notes, *self.unwritten.subjects)])
+        has_flush = any([name.startswith(_FLOOR) for name in (*self._notes, *self.unwritten.notes)])
         return has_flush or self._has_unsent(keys)
 
     def _has_unsent(self, keys: Sequence[bytes]) -> bool:
@@ -433,19 +425,8 @@ class ListedStore(BatchedStore):
     def commit(self) -> None:
         """Send the changes of the turn."""
         self._note_unsent()
-        notes, self._notes = self._notes, {}
-        if _UNSETTLED in notes and self._must_wait:  # or a doubt would end before its writes are withdrawn
-            self._notes[_UNSETTLED] = notes.pop(_UNSETTLED)
-        if notes:
-            if _IDENTITY in notes:  # so every session has a witness, even one without writes
-                self._advance_witness()
-            self._requests |= {name: self.driver.note(name, value) for name, value in notes.items()}
-            if self.unwritten.keeps:
-                self.unwritten.subjects |= dict.fromkeys(notes)
-            else:
-                commit = self._new_commit(len(notes))
-                for name in notes:
-                    self._write(name, [commit])
+        if _IDENTITY in self._notes:  # so every session has a witness, even one without writes
+            self._advance_witness()
         super().commit()
         self.expiry_index.send()
 
@@ -482,7 +463,6 @@ class ListedStore(BatchedStore):
 
     def _not_wiped(self, slot: int, why: str) -> None:
         self._unwiped[slot] = None  # an earlier wipe may have ended meanwhile
-        self._requests[_TRIAL], self.unwritten.subjects[_TRIAL] = self.driver.note(_TRIAL, b""), None
         self._not_taken([], [], why)
 
     def _accepted(self) -> None:

@@ -9,7 +9,7 @@ and merged like another replica's record, and the result is written.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from functools import partial
 from typing import Any, TypeVar
 
@@ -25,7 +25,6 @@ from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.remote.cache import Cache, CachedSlot, Commit, Entry
 from trio_dynomite.storage.remote.driver import Connection, Driver, FullError, Reply, Room
-from trio_dynomite.storage.remote.unwritten import Unwritten
 from trio_dynomite.storage.servers.pipe import LOST
 from trio_dynomite.storage.store import Store
 
@@ -57,7 +56,6 @@ class RemoteStore(Store):
     connection: Connection = field(init=False)
     fetched: int = 0
     sent: int = 0
-    unwritten: Unwritten = field(factory=Unwritten)
     room: Room | None = None
     """Checks whether the server is full, if that is possible."""
     conflicts: int = 0
@@ -68,8 +66,6 @@ class RemoteStore(Store):
     """Keys that are being fetched, and the requests that wait for them."""
     _when_idle: dict[bytes, list[Callable[[], None]]] = field(factory=dict)
     """For locked keys, what to call when all of their changes are on the server."""
-    _requests: dict[bytes, bytes] = field(factory=dict)
-    """The last request of each subject, such as a flush. An earlier one is never sent again."""
     _commits: deque[Commit] = field(factory=deque)
     """Commits that the server has not confirmed, in order."""
     _witnessed: int = 0
@@ -264,15 +260,11 @@ class RemoteStore(Store):
         dirty = self.cache.dirty
         if dirty:
             self.cache.dirty = {}
-            if self.unwritten.keeps:
-                self.unwritten.entries.update(dirty)
-            else:
-                self._commit(dirty, len(dirty))
-        self.unwritten.is_news = False
+            self._commit(dirty)
         self.cache.end_turn()
 
-    def _commit(self, dirty: dict[bytes, Entry], left: int) -> Commit:
-        commit = self._new_commit(left)
+    def _commit(self, dirty: dict[bytes, Entry]) -> None:
+        commit = self._new_commit(len(dirty))
         ready, weigh = [], self.cache.weigh
         for changed in dirty.items():
             key, entry = changed
@@ -281,7 +273,6 @@ class RemoteStore(Store):
             if not entry.is_sent:
                 ready.append(changed)
         self._send_all(ready)
-        return commit
 
     def _new_commit(self, left: int) -> Commit:
         self.gate.made += 1
@@ -294,22 +285,25 @@ class RemoteStore(Store):
 
     def _arrived(self, changed: list[tuple[bytes, Entry]], commits: list[Commit]) -> None:
         """Process a confirmed write."""
-        again, dirty, unwritten = [], self.cache.dirty, self.unwritten.entries
+        again, dirty, kept = [], self.cache.dirty, self._kept_back
         for sent in changed:
             entry = sent[1]
             entry.is_sent = False
             if entry.commits:
                 again.append(sent)
-            elif not (entry.is_dirty or sent[0] in dirty or sent[0] in unwritten):  # those are sent again
+            elif not (entry.is_dirty or sent[0] in dirty or sent[0] in kept):  # those are sent again
                 self._idle(*sent)
         for commit in commits:
             commit.left -= 1
         self._confirm_commits()
         self._send_all(again)
-        if self.unwritten.trial is not None and any([key == self.unwritten.trial for key, _ in changed]):
-            self._accepted()
         if self._when_idle:
             self._notify_idle([key for key, _ in changed])
+
+    @property
+    def _kept_back(self) -> Container[bytes]:
+        """The keys whose changes wait until the server accepts writes again."""
+        return ()
 
     def _idle(self, key: bytes, entry: Entry) -> None:
         """Note that the server has all changes of a key."""
@@ -328,33 +322,13 @@ class RemoteStore(Store):
             safe = self._commits.popleft().number
         if safe:
             self.gate.confirm(safe)
-            if self.has_unstored and self.unwritten.why is None and safe >= self.unwritten.commit:
-                self.has_unstored = False
 
     def figures(self) -> dict[str, object]:
         """As in `Store`."""
         return {} if self.room is None else self.room.figures()
 
-    # If the server refuses writes
-
-    def _not_taken(self, changed: list[tuple[bytes, Entry]], commits: list[Commit], why: str) -> None:
-        """Keep what the server refused, and give no replies for it."""
-        for _, entry in changed:
-            commits = commits + entry.commits
-            entry.commits = []
-            entry.is_sent, entry.is_dirty, entry.held = False, True, None
-        self.has_unstored = True
-        self.unwritten.refused(changed, why)
-        for commit in commits:
-            commit.left -= 1
-        if commits:
-            self.gate.refuse(min([commit.number for commit in commits]))
-        self._confirm_commits()
-        self._judge()
-        self.on_refused()
-
     def recover(self, now_s: float) -> None:
-        """Check now and then how much room the server has, and whether it accepts what it refused."""
+        """Check now and then how much room the server has."""
         if self.room is not None and (request := self.room.request(now_s)) is not None:
             self.ask(request, self.room.received, lambda _: None)
             if self.sent > self._witnessed:
@@ -362,13 +336,6 @@ class RemoteStore(Store):
             else:
                 self._check_witness()
         self._judge()
-        trial = self.unwritten.to_try(now_s)
-        if trial is None:
-            return
-        if trial in self.unwritten.subjects:
-            self._write(trial, [])
-        else:
-            self._send_all([(trial, self.unwritten.entries[trial])])
 
     @property
     def witness(self) -> int:
@@ -391,46 +358,8 @@ class RemoteStore(Store):
         if self.room is not None:
             self.failure, self.shortage = self.room.failure, self.room.shortage
             self.server_fullness = self.room.fullness
-        if self.unwritten.why is not None:
-            self.failure = f"its storage server says: {self.unwritten.why}"
-        elif self.room is None:
+        else:
             self.failure = None
-
-    def _accepted(self) -> None:
-        """Send everything that the server lacks: it accepts writes again."""
-        entries, subjects = self.unwritten.take()
-        self._judge()
-        for entry in entries.values():
-            entry.is_dirty = True
-        commit = self._commit(entries, len(entries) + len(subjects))
-        self.unwritten.commit = commit.number
-        for about in subjects:
-            self._write(about, [commit])
-        self._confirm_commits()
-
-    def _write(self, about: bytes, commits: list[Commit]) -> None:
-        """Send the last request of a subject that is no single key. It must succeed eventually."""
-
-        def refused(why: str) -> None:
-            self.unwritten.subjects[about] = None
-            self._not_taken([], commits, why)
-
-        request, _ = self._forced(self._requests[about], 1)
-        self.ask(request, self.driver.done, lambda _: self._written(about, commits), refused)
-
-    def _forced(self, request: bytes, count: int) -> tuple[bytes, int]:
-        """As `Room.forced`. But a trial must not succeed if the server would refuse all the rest."""
-        room, unwritten = self.room, self.unwritten
-        if room is None or (unwritten.trial is not None and room.is_spent and not unwritten.frees_memory):
-            return request, count
-        return room.forced(request, count)
-
-    def _written(self, about: bytes, commits: list[Commit]) -> None:
-        for commit in commits:
-            commit.left -= 1
-        self._confirm_commits()
-        if self.unwritten.trial == about:
-            self._accepted()
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """Delete everything older than `stamp`: first in the cache, then on the server."""

@@ -156,7 +156,6 @@ class UnlistedStore(RemoteStore):
             request,
             partial(self.driver.wrote, entry),
             partial(self._wrote, key, entry, commits, entry.record is not None),
-            partial(self._not_taken, [(key, entry)], commits),
         )
 
     def _wrote(

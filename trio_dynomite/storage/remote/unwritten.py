@@ -1,9 +1,9 @@
 """Keep the writes that a full server has refused, until it accepts them.
 
 Such a server refuses writes and answers everything else (`driver.FullError`). By then the node has merged the
-change, so it keeps it, with all later ones, and tries one of them again now and then. When that succeeds, the
-rest follows. Until then the store is behind: the node acknowledges nothing to its peers, and refuses clients'
-writes before they change anything.
+change, so it keeps it, with all later ones, and tries to write a note now and then. When that succeeds, they
+follow together. Until then the store is behind: the node acknowledges nothing to its peers, and refuses
+clients' writes before they change anything.
 """
 
 from collections.abc import Iterable
@@ -27,14 +27,14 @@ class Unwritten:
 
     why: str | None = None
     """The server's last error; None: it accepts writes, as far as is known."""
+    last_why: str = ""
+    """The same, until the server has all writes."""
     entries: dict[bytes, Entry] = field(factory=dict)
-    subjects: dict[bytes, None] = field(factory=dict)
-    """The subjects of requests that are about no single key."""
-    trial: bytes | None = None
-    """The request that was sent to see whether the server accepts writes: a key, or a subject."""
+    notes: dict[bytes, None] = field(factory=dict)
+    is_trying: bool = False
+    """Whether a note was sent to see whether the server accepts writes."""
     is_news: bool = False
-    """Whether the first refusal came in this turn. The turn's earlier changes are still sent and refused,
-    so that clients get no reply for them."""
+    """Whether the first refusal came in this turn. Clients must get no reply for its earlier changes."""
     commit: int = 0
     """When this commit is written, all writes are."""
     _now_s: float = 0.0
@@ -42,11 +42,6 @@ class Unwritten:
     _pause_s: float = _PAUSE_FIRST_S
     _taken_s: float = 0.0
     """Since when it accepts writes."""
-
-    @property
-    def keeps(self) -> bool:
-        """Whether changes are kept here instead of being sent."""
-        return self.why is not None and not self.is_news
 
     @property
     def frees_memory(self) -> bool:
@@ -65,23 +60,21 @@ class Unwritten:
             self.is_news = True
             if self._now_s > self._taken_s + _CALM_S:
                 self._pause_s = _PAUSE_FIRST_S
-        self.why, self.trial = why, None
+        self.why, self.last_why, self.is_trying = why, why, False
         self._next_s = self._now_s + self._pause_s
 
-    def to_try(self, now_s: float) -> bytes | None:
-        """Return a write to try now, if it is time."""
+    def begin_trial(self, now_s: float) -> bool:
+        """Return whether it is time for a trial."""
         self._now_s = now_s
-        if self.why is None or self.trial is not None or now_s < self._next_s:
-            return None
-        self._pause_s = min(self._pause_s * 2, _PAUSE_MAX_S)
-        free = (key for key, entry in self.entries.items() if not entry.is_sent)
-        self.trial = next(iter(self.subjects), None) or next(free, None)
-        return self.trial
+        if self.why is None or self.is_trying or now_s < self._next_s:
+            return False
+        self._pause_s, self.is_trying = min(self._pause_s * 2, _PAUSE_MAX_S), True
+        return True
 
     def take(self) -> tuple[dict[bytes, Entry], dict[bytes, None]]:
         """Return all writes: the server accepts them again."""
         entries, self.entries = self.entries, {}
-        subjects, self.subjects = self.subjects, {}
-        self.why = self.trial = None
+        notes, self.notes = self.notes, {}
+        self.why, self.is_trying = None, False
         self._taken_s = self._now_s
-        return entries, subjects
+        return entries, notes

@@ -9,7 +9,6 @@ from attrs import define
 
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.model import Level
-from trio_dynomite.storage.remote.driver import BUNDLE_KEYS
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.space import Space
 from trio_dynomite.testing.storms.pipelining import Pipeliner
@@ -39,7 +38,7 @@ class RefusingStorm(Storm):
         storage = self.rng.choice(("server", "disk", "synced disk"))
         self._note(f"each node has a {storage}")
         if storage == "server":
-            self.simulation.give_servers(bundle_max=BUNDLE_KEYS)
+            self.simulation.give_servers()
         else:
             self.simulation.give_slow_disks(is_synced=storage == "synced disk")
         self.simulation.start()

@@ -118,7 +118,7 @@ class RemoteNode(Node):
     def end_turn(self) -> None:
         self.store.commit()
         self.wire.pump()
-        if self.store.cache.dirty:  # the replies come in a turn, too
+        if self.store.cache.dirty or self.store.gate.is_shut:  # the replies come in a turn, too
             self.store.commit()
             self.wire.pump()
 

@@ -78,14 +78,14 @@ def test_string_replaces_a_key_that_was_not_fetched(
     assert node.store.key_count(0, SLOTS - 1) == like.store.key_count(0, SLOTS - 1)
 
 
-def test_many_keys_leave_in_a_few_requests(wire: SyncConnection) -> None:
+def test_many_keys_leave_in_one_request(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     keys = [b"key:%d" % number for number in range(2500)]
     node.fetch(set(keys))
     for number, key in enumerate(keys):
         node.run(b"SET", key, b"%d" % number, is_told=False)
     node.end_turn()
-    assert len(wire.requests) == 3
+    assert len(wire.requests) == 1
     assert wire.ask("DBSIZE") == len(keys) + len(set(map(SLOT_OF, keys)))
     assert wire.ask("MGET", *keys) == [b"%d" % number for number in range(len(keys))]
 

@@ -74,7 +74,6 @@ def test_a_command_on_many_keys_is_one_script(wire: SyncConnection) -> None:
 
     with full(wire, node, 1):
         node.run(b"DEL", *keys, is_told=False)
-        node.store.has_joint_writes = True
         wire.ask("CONFIG", "RESETSTAT")
         node.end_turn()
         assert b"cmdstat_eval:calls=1," in wire.ask("INFO", "commandstats")

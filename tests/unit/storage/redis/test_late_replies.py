@@ -89,7 +89,7 @@ class History(RemoteNode):
             assert rounded(seen(self.other, key)) == rounded(expected(self.like.record(key))), key
 
 
-@pytest.mark.parametrize(("limit", "most"), [("BUNDLE_KEYS", 1), ("_BYTES_MAX", 1), ("BUNDLE_KEYS", 1000)])
+@pytest.mark.parametrize(("limit", "most"), [("_KEYS_MAX", 1), ("_BYTES_MAX", 1), ("_KEYS_MAX", 1000)])
 def test_the_server_has_every_confirmed_write(wire, socket_path, monkeypatch, limit, most):
     monkeypatch.setattr(bundle, limit, most)
     with connected(socket_path) as opened:

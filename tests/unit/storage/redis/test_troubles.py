@@ -134,7 +134,7 @@ def test_write_on_a_broken_connection_is_repeated_whole(wire: SyncConnection, ki
     for words in (CHANGE[kind], (b"EXPIRE", b"k", FAR)):
         like.run(*words)
         node.run(*words, is_told=False)
-        bundle = RedisDriver(SLOT_OF).bundle(is_whole=False)
+        bundle = RedisDriver(SLOT_OF).bundle("OOM")
         bundle.add(b"k", entry)
         bundle.request()  # it left, and nobody knows what has become of it
     node.end_turn()

@@ -59,8 +59,9 @@ def connected(
     held = server or SimServer(Timeline(random.Random(1)), random.Random(1))
     held.now_ms, held._slot_of = lambda: NOW_MS, redis_slot
     connection = Server(held)
+    driver = SimListingDriver(redis_slot, bundle_max=3)  # so that a turn needs several bundles
     store = listed_store_class(has_core=has_core)(
-        redis_slot, driver=SimListingDriver(redis_slot), cache_bytes=cache_bytes, now_ms=lambda: NOW_MS
+        redis_slot, driver=driver, cache_bytes=cache_bytes, now_ms=lambda: NOW_MS
     )
     store.connection = connection
     begun: list[bool] = []

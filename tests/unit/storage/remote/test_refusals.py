@@ -110,7 +110,7 @@ def two_refused() -> tuple[ListedStore, Server]:
     return store, server
 
 
-def test_refused_write_is_retried_with_pauses_and_one_key() -> None:
+def test_refused_write_is_retried_with_pauses_and_one_request() -> None:
     store, server = two_refused()
     asked = []
     for at in range(200):
@@ -127,12 +127,40 @@ def test_refused_write_is_retried_with_pauses_and_one_key() -> None:
     assert at_server(server) == at_server(server, b"other") == packed((STAMP + TICK, b"2", 0, 0, None))
 
 
+@pytest.mark.parametrize("has_late_change", [False, True])
+@pytest.mark.parametrize("writes_left", range(4))
+def test_a_server_that_refuses_now_and_then_never_has_a_part_of_a_turn(
+    writes_left: int, *, has_late_change: bool
+) -> None:
+    store, server = full()
+    fetch(store, server, b"other")
+    put(store, b"2", STAMP + TICK)
+    put(store, b"2", STAMP + TICK, b"other")
+    store.commit()
+    server.answer()
+    server.held.space.writes_left = writes_left
+    if has_late_change:
+        put(store, b"3", STAMP + 2 * TICK, b"other")
+
+    for now_s in range(1, 9):
+        store.commit()
+        while server.answer(1):
+            is_first_there = at_server(server) == packed((STAMP + TICK, b"2", 0, 0, None))
+            assert is_first_there == (at_server(server, b"other") is not None)
+        store.recover(10.0 * now_s)
+        if now_s == 4:
+            server.held.space.free()
+
+    assert (is_first_there, store.has_unstored) == (True, False)
+
+
 def test_write_that_is_refused_again_stays_pending() -> None:
     store, server = two_refused()
     server.held.space.free()
     store.recover(10.0)
     server.answer(1)
     server.held.space.fill()
+    store.commit()
     settle(server)
     assert store.has_unstored
     assert store.failure is not None
