@@ -9,17 +9,24 @@ This node's own calls and effects do not wait, except for guarded frames (`clust
 Others that must use `AfterCommit`.
 """
 
+from __future__ import annotations
+
+from collections import deque
 from collections.abc import Callable
-from typing import Protocol
+from typing import Protocol, TypeVar
 
 from attrs import define, field
+
+Output = TypeVar("Output")
+Kept = deque[tuple[int, Output]]
+"""(commit, output that may leave when it is safe), in order."""
 
 
 class Held(Protocol):
     """A channel whose output waits for the gate."""
 
-    def release(self, safe: int) -> None:
-        """Send what waited for the commits up to `safe`."""
+    def release(self, gate: Gate) -> None:
+        """Send what waited for the commits that are safe now."""
 
     def refuse(self, number: int) -> None:
         """Drop what waited for commit `number`, which could not be stored."""
@@ -43,12 +50,28 @@ class Gate:
         """Whether any commit is not safe yet."""
         return self.made > self.safe
 
+    def holds(self, channel: Held, kept: Kept[Output], output: Output) -> bool:
+        """Whether a channel's output of this turn must wait. If so, it is added to `kept`."""
+        if not kept:
+            if self.made <= self.safe:
+                return False
+            self.held.append(channel)
+        kept.append((self.made, output))
+        return True
+
+    def let_out(self, channel: Held, kept: Kept[Output], send: Callable[[Output], None]) -> None:
+        """Send the part of `kept` that is safe. The channel waits on for the rest."""
+        while kept and kept[0][0] <= self.safe:
+            send(kept.popleft()[1])
+        if kept:
+            self.held.append(channel)
+
     def confirm(self, number: int) -> None:
         """Send what waited for the commits up to `number`: they are safe. Call it in a turn."""
         self.safe = max(self.safe, number)
         held, self.held = self.held, []
         for channel in held:
-            channel.release(self.safe)
+            channel.release(self)
 
     def refuse(self, number: int) -> None:
         """Send nothing about a commit that could not be stored: its outcome is unknown."""
@@ -61,16 +84,15 @@ class Gate:
 class AfterCommit:
     """Calls `then` when storage has confirmed or refused the commits up to `number`."""
 
-    gate: Gate
     number: int
     then: Callable[[], None]
 
-    def release(self, safe: int) -> None:
+    def release(self, gate: Gate) -> None:
         """Call it, or wait on."""
-        if safe >= self.number:
+        if gate.safe >= self.number:
             self.then()
         else:
-            self.gate.held.append(self)
+            gate.held.append(self)
 
     def refuse(self, number: int) -> None:
         """Do nothing: the gate opens after a refusal, too."""

@@ -16,7 +16,7 @@ from typing import Any
 from attrs import define, field
 
 from trio_dynomite.protocol.pipe import Lost
-from trio_dynomite.storage.gate import Gate
+from trio_dynomite.storage.gate import Gate, Kept
 
 VOID = "(void)"
 """Stands for the node at an address without a machine, where not even a refusal comes back."""
@@ -74,7 +74,7 @@ class SimPipe:
     _last_s: float = 0.0
     gate: Gate | None = None
     """Holds output until storage confirms the writes before it."""
-    _kept: deque[tuple[int, bytes]] = field(factory=deque)
+    _kept: Kept[bytes] = field(factory=deque)
     """Output that the gate holds."""
     room_made: int = 0
     """Always 0: a simulated socket accepts all data immediately."""
@@ -95,19 +95,12 @@ class SimPipe:
         """Send the output at the end of the turn."""
         if self._out and not self.is_closed:
             data, self._out = b"".join(self._out), []
-            if self.gate is None or not (self._kept or self.gate.is_shut):
+            if self.gate is None or not self.gate.holds(self, self._kept, data):
                 self._send(data)
-                return
-            if not self._kept:
-                self.gate.held.append(self)
-            self._kept.append((self.gate.made, data))
 
-    def release(self, safe: int) -> None:
-        """As `hub.gated.GatedChannel.release`."""
-        while self._kept and self._kept[0][0] <= safe:
-            self._send(self._kept.popleft()[1])
-        if self._kept and self.gate is not None:
-            self.gate.held.append(self)
+    def release(self, gate: Gate) -> None:
+        """As in `Held`."""
+        gate.let_out(self, self._kept, self._send)
 
     def refuse(self, number: int) -> None:
         """As `hub.gated.GatedChannel.refuse`."""

@@ -23,7 +23,7 @@ from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.raw import RawNode, assemble
 from trio_dynomite.server.server import Server
 from trio_dynomite.server.session import Session
-from trio_dynomite.storage.gate import Gate
+from trio_dynomite.storage.gate import Gate, Kept
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.start import NOTE_S
@@ -68,7 +68,7 @@ class ReplyGate:
     """How often the node has closed the connections with open requests, because storage refused a write."""
     _replies: list[_Reply] = field(factory=list)
     """Replies of this turn."""
-    _kept: deque[tuple[int, list[_Reply]]] = field(factory=deque)
+    _kept: Kept[list[_Reply]] = field(factory=deque)
 
     def guard(
         self, on_reply: Callable[[bytes], None], on_dropped: Callable[[], None] = lambda: None
@@ -88,23 +88,16 @@ class ReplyGate:
     def end_turn(self) -> None:
         """End a turn, after its writes were committed."""
         replies, self._replies = self._replies, []
-        if not replies:
-            return
-        if self.gate is not None and (self._kept or self.gate.is_shut):
-            if not self._kept:
-                self.gate.held.append(self)
-            self._kept.append((self.gate.made, replies))
-            return
+        if replies and (self.gate is None or not self.gate.holds(self, self._kept, replies)):
+            self._send(replies)
+
+    def release(self, gate: Gate) -> None:
+        """As in `Held`."""
+        gate.let_out(self, self._kept, self._send)
+
+    def _send(self, replies: list[_Reply]) -> None:
         for send, _ in replies:
             send()
-
-    def release(self, safe: int) -> None:
-        """Send the replies up to the commit `safe`."""
-        while self._kept and self._kept[0][0] <= safe:
-            for send, _ in self._kept.popleft()[1]:
-                send()
-        if self._kept and self.gate is not None:
-            self.gate.held.append(self)
 
     def refuse(self, number: int) -> None:
         """Drop the replies since the commit `number`, which could not be stored."""

@@ -11,7 +11,7 @@ from collections import deque
 from attrs import define, field
 
 from trio_dynomite.protocol.pipe import Pipe
-from trio_dynomite.storage.gate import Gate
+from trio_dynomite.storage.gate import Gate, Kept
 
 
 class Heartbeat(bytes):
@@ -26,8 +26,7 @@ class Outbox:
     gate: Gate | None
     _staged: list[bytes] | None = None
     """The frames of this turn from a guarded one on. Their commit has no number yet."""
-    _kept: deque[tuple[int, list[bytes]]] = field(factory=deque)
-    """(commit, frames that may leave when it is safe)."""
+    _kept: Kept[list[bytes]] = field(factory=deque)
 
     @property
     def is_holding(self) -> bool:
@@ -60,24 +59,17 @@ class Outbox:
 
     def end_turn(self) -> None:
         """Pass on what need not wait. Called after the commit."""
-        staged, self._staged, gate = self._staged, None, self.gate
-        if staged is None:
-            return
-        if gate is None or not gate.is_shut:
-            for data in staged:
-                self.write(data)
-            return
-        if not self._kept:
-            gate.held.append(self)
-        self._kept.append((gate.made, staged))
+        staged, self._staged = self._staged, None
+        if staged is not None and (self.gate is None or not self.gate.holds(self, self._kept, staged)):
+            self._send(staged)
 
-    def release(self, safe: int) -> None:
+    def release(self, gate: Gate) -> None:
         """As in `Held`."""
-        while self._kept and self._kept[0][0] <= safe:
-            for data in self._kept.popleft()[1]:
-                self.pipe.write(data)
-        if self._kept and self.gate is not None:
-            self.gate.held.append(self)
+        gate.let_out(self, self._kept, self._send)
+
+    def _send(self, frames: list[bytes]) -> None:
+        for data in frames:
+            self.pipe.write(data)
 
     def refuse(self, number: int) -> None:
         """Do nothing: `Link.withhold` ends the link."""

@@ -225,7 +225,7 @@ class Ledger:
         if gate is None:
             soon(then)
         else:
-            soon(lambda: AfterCommit(gate, gate.made, then).release(gate.safe))
+            soon(lambda: AfterCommit(gate.made, then).release(gate))
 
     def _committed(self, effects: list[Effect]) -> None:
         if self._has_failed:

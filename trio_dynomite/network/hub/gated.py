@@ -7,7 +7,7 @@ from collections import deque
 from attrs import define, field
 
 from trio_dynomite.network.hub.channel import Channel
-from trio_dynomite.storage.gate import Gate
+from trio_dynomite.storage.gate import Gate, Kept
 
 
 @define(eq=False)
@@ -17,8 +17,7 @@ class GatedChannel(Channel):
     gate: Gate = field(kw_only=True)
     _staged: list[bytes] = field(factory=list)
     """This turn's output."""
-    _kept: deque[tuple[int, list[bytes]]] = field(factory=deque)
-    """(commit, output that may be sent after it is confirmed)."""
+    _kept: Kept[list[bytes]] = field(factory=deque)
     _kept_bytes: int = 0
     """Bytes in both."""
 
@@ -34,20 +33,13 @@ class GatedChannel(Channel):
         """Send as much as the gate allows and the socket accepts."""
         if self._staged:
             staged, self._staged = self._staged, []
-            if self._kept or self.gate.is_shut:
-                if not self._kept:
-                    self.gate.held.append(self)
-                self._kept.append((self.gate.made, staged))
-            else:
+            if not self.gate.holds(self, self._kept, staged):
                 self._let_out(staged)
         super().flush()
 
-    def release(self, safe: int) -> None:
-        """Send output that waited for commits up to `safe`."""
-        while self._kept and self._kept[0][0] <= safe:
-            self._let_out(self._kept.popleft()[1])
-        if self._kept:
-            self.gate.held.append(self)
+    def release(self, gate: Gate) -> None:
+        """As in `Held`."""
+        gate.let_out(self, self._kept, self._let_out)
         is_touched = self._is_touched
         super().flush()
         self._is_touched = is_touched

@@ -29,7 +29,7 @@ class Channel:
 
     refused: list[int] = field(factory=list)
 
-    def release(self, safe: int) -> None:
+    def release(self, gate: object) -> None:
         pass
 
     def refuse(self, number: int) -> None:
