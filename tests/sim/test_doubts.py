@@ -30,6 +30,7 @@ from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.contents import contents, parsed, record_on
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.space import Space
 
 ONE, QUORUM = Level.DC_ONE, Level.DC_QUORUM
 TRANSFER = "SET {t}a 90; SET {t}b 110"
@@ -254,6 +255,53 @@ def test_a_write_that_its_primary_has_not_stored_reaches_no_replica(storage: str
     cluster.heal()
 
     assert cluster.held() == WITHDRAWN
+
+
+def refused_while_a_replica_is_down(storage: str) -> tuple[Cluster, Space]:
+    cluster = started(prepare=Simulation.give_servers if storage == "server" else Simulation.give_slow_disks)
+    simulation, (first, _, third) = cluster.simulation, cluster.names
+    node = simulation.nodes[first]
+    space = (node.server or node.disk).space
+    simulation.crash(third)
+    simulation.run_for(2.5)
+    cluster.write(first, "MSET {t}a 100 {t}b 100")
+    space.fill()
+    cluster.send(first, "MSET {t}a 90 {t}b 110")
+    simulation.run_for(4.0)
+    return cluster, space
+
+
+@pytest.mark.parametrize("storage", ["server", "disk"])
+def test_a_refused_write_is_not_kept_by_one_replica_alone(storage: str) -> None:
+    cluster, space = refused_while_a_replica_is_down(storage)
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+
+    simulation.crash(first)
+    simulation.crash(second)
+    space.free()
+    simulation.restart(first)
+    simulation.restart(third)
+    simulation.run_for(3.0)
+    cluster.write(first, "SET {t}a 95; SET {t}c 105")
+    simulation.restart(second)
+    cluster.heal()
+
+    assert cluster.held() == WITHDRAWN
+
+
+@pytest.mark.parametrize("storage", ["server", "disk"])
+def test_a_refused_write_that_waits_for_a_replica_holds_up_no_other_key(storage: str) -> None:
+    cluster, space = refused_while_a_replica_is_down(storage)
+    first, second, _ = cluster.names
+
+    for name in (first, second):
+        assert cluster.ask(name, "GET {t}c") == b"$3\r\n100\r\n"
+        cluster.write(name, "SET {t}d 1", ONE)
+    space.free()
+    cluster.simulation.run_for(6.0)
+
+    cluster.write(second, "INCR {t}c")
+    assert cluster.held("abcd") == [b"90", b"110", b"101", b"1"]
 
 
 def test_a_stored_doubt_ends_only_with_the_withdrawal_of_its_writes(monkeypatch: pytest.MonkeyPatch) -> None:

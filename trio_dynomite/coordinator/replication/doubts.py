@@ -15,7 +15,7 @@ Meanwhile it is not ready as the primary of these keys. A key that it also wrote
 withdrawn: that write was acknowledged. `tests/properties/test_failover_model.py` checks these rules.
 
 A node whose storage refuses writes could lose them after keeping them. So it withdraws them if all replicas
-answer, and keeps them only when it has waited for that in vain.
+answer, and otherwise keeps them only with a majority of the others.
 
 After a change of the ring, the keys may have several routes and other replicas. The doubt is still decided
 once, by the former and the present replicas together. If all of them answer, the writes are withdrawn: that
@@ -150,9 +150,16 @@ class Doubts:
         """Whether a replica of this datacenter gets a page now, without the keys of these doubts.
 
         A minority cannot end them, and its primary would not write at `DC_ONE` until the partition ends."""
-        is_minority = all(map(_is_in_minority, doubts))
+        is_minority = all(map(self._is_in_minority, doubts))
         self._was_left_out |= is_minority
         return is_minority
+
+    def _is_in_minority(self, doubt: Doubt) -> bool:
+        """Whether this node may reach a replica, but no majority that can store the writes."""
+        is_unstored = self.roster.store.has_unstored
+        spare = [sum([peer.is_open for peer in route.copies]) - route.others_needed for route in doubt.routes]
+        needed = 1 if is_unstored else 0  # in place of this node
+        return (len(doubt.witnesses) > RACKS or is_unstored) and all([count < needed for count in spare])
 
     def _wake(self) -> None:
         waiting, self._waiting = self._waiting, []
@@ -184,18 +191,19 @@ class Doubts:
         names = [name for route in doubt.routes for name in route.local_names] + sorted(doubt.witnesses)
         return [self.roster.peers[name] for name in dict.fromkeys(names) if name in self.roster.peers]
 
-    def _are_enough(self, doubt: Doubt, peers: Collection[Peer]) -> bool:
+    def _are_enough(self, doubt: Doubt, peers: Collection[Peer], *, counts_itself: bool = True) -> bool:
         """Whether this node and these peers are a majority of each group, or all that are left of it."""
         me = self.roster.node.name
         names, members = {me, *[peer.name for peer in peers]}, {me, *self.roster.peers}
+        counted = names if counts_itself else names - {me}
         return all(
-            [2 * len(group & names) > len(group) or group & members <= names for group in doubt.groups]
+            [2 * len(group & counted) > len(group) or group & members <= names for group in doubt.groups]
         )
 
     def tick(self) -> None:
         """Ask the other replicas about each doubt."""
         for doubt in list(self.open):
-            was_in_minority, doubt.is_in_minority = doubt.is_in_minority, _is_in_minority(doubt)
+            was_in_minority, doubt.is_in_minority = doubt.is_in_minority, self._is_in_minority(doubt)
             if doubt.is_in_minority and not was_in_minority:
                 self._wake()
             judges = self._judges(doubt)
@@ -261,7 +269,7 @@ class Doubts:
         if silent and len(doubt.witnesses) <= RACKS:
             # If two had to accept, one could do so while the other writes with the silent replica.
             keepers = [peer for peer in willing if self._are_enough(doubt, [peer])]
-        if is_unstored and doubt.attempts < _ATTEMPTS:
+        if is_unstored and not self._are_enough(doubt, keepers, counts_itself=False):
             keepers = []
         if copied := [peer for peer, verdict in verdicts.items() if verdict.has_copied]:
             self._fetch(doubt, [min(copied, key=rivals.__contains__)])
@@ -397,13 +405,6 @@ class Doubts:
             route.previous_since = route.primary_since = own.view_number
         for acceptor in self.roster.acceptors:
             acceptor.send_report()
-
-
-def _is_in_minority(doubt: Doubt) -> bool:
-    """Whether this node reaches no majority, with so many racks that it may still reach a replica."""
-    return len(doubt.witnesses) > RACKS and not any(
-        [sum([peer.is_open for peer in route.copies]) >= route.others_needed for route in doubt.routes]
-    )
 
 
 def _is_known(effect: Flat) -> bool:

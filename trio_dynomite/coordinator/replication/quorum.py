@@ -66,7 +66,9 @@ class QuorumRead(Comparison):
         self.has_new_keys = bool(new)
         if new:
             self.keys, self.has_found_keys = self.keys + new, True
-            self.has_agreed &= self.route.is_ready  # only a primary is sure to have their earlier writes
+            # Only a primary is sure to have their earlier writes, unless a replica is in doubt about them.
+            route = self.route
+            self.has_agreed &= route.is_ready and not any([peer.is_read_in_part for peer in route.copies])
             if self.compared:  # it has begun
                 self.comparing.replica.store.pin(new)
 

@@ -219,8 +219,8 @@ class Route:
         reachable = [peer for peer in self.copies if peer.counts_for_quorums]
         if may_reach_quorum := len(writers := _writers(reachable)) >= self.others_needed:
             reachable = writers  # quorum writes go only to those that agree
-        has_majority = len(reachable) >= self.others_needed  # with fewer, it can only write at DC_ONE
-        agreeing = sum([(peer.agrees if has_majority else peer.accepts)(self.number) for peer in reachable])
+        # Otherwise, it can only write at DC_ONE, and needs no doubtful keys.
+        agreeing = sum([(one.agrees if may_reach_quorum else one.accepts)(self.number) for one in reachable])
         enough = min(len(reachable), quorum(self.racks[self.local]) - 1) if self.is_primary else 0
         before, self.is_ready = self.is_ready, self.is_primary and agreeing >= enough
         if self.is_ready and not (before or self.has_stamps):
