@@ -1496,6 +1496,24 @@ def test_superseded_files_of_an_engine_wait_for_a_replica() -> None:
     assert values(simulation, A) == {VALUE}
 
 
+@pytest.mark.parametrize("end", ["resumes", "is killed"])
+def test_two_empty_nodes_wait_for_the_replica_that_hangs(end: str) -> None:
+    simulation = filled(1, 1, 1, on_disks=False)
+    simulation.nodes[A].pause()
+    for name in (SECOND, THIRD):
+        simulation.crash(name)
+    start(simulation, SECOND, THIRD)
+    simulation.run_for(6.0)
+    assert f"their replicas do not answer ({A})" in reason(simulation, SECOND)
+
+    if end == "resumes":
+        simulation.nodes[A].resume()
+    else:
+        simulation.crash(A)
+
+    assert values(simulation, SECOND, Level.DC_QUORUM) == {VALUE if end == "resumes" else ABSENT}
+
+
 def test_new_cluster_has_a_quorum_without_a_silent_node() -> None:
     simulation = Simulation(layout([1, 1, 1]), seed=1)
     simulation.isolate([A])

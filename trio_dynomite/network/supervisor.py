@@ -18,7 +18,7 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.link import Link
 from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.cluster.peers.roster import Roster
-from trio_dynomite.network.calling import Caller, Line, UnprovenError
+from trio_dynomite.network.calling import Caller, Line, SlowHandshakeError, UnprovenError
 from trio_dynomite.network.hub.connecting import connect, is_unknown_host
 
 BACKOFF_FIRST_S = 0.05
@@ -61,7 +61,8 @@ class Supervisor:
             place, names = (node.datacenter, node.rack), (node.name, node.host)
             others = self.roster.members.known.keys() - {node.name}
             line = await self.caller.call(self._connect, place, names, others)
-        except trio.TooSlowError:
+        except trio.TooSlowError as error:
+            self.peer.hangs |= isinstance(error, SlowHandshakeError)
             self._turn(lambda: self.roster.connect_failed(self.peer, "connecting timed out", refused=False))
             return
         except OSError as error:

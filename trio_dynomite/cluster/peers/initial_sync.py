@@ -236,8 +236,11 @@ def _why_missing(roster: Roster, part: Missing) -> str:
     if is_emptied and not roster.store.start.members and (unmet := roster.members.unmet_seeds):
         return f"seeds that may have them do not answer ({', '.join([joined(*seed) for seed in unmet])})"
     is_awaited, spared = (_may_have_data, 0) if is_emptied else (_is_silent, len(replicas) // 2)
-    silent = [peer.name for peer in replicas if peer.name not in read and is_awaited(roster, peer)]
-    return f"their replicas do not answer ({', '.join(silent)})" if len(silent) > spared else ""
+    silent = [peer for peer in replicas if peer.name not in read and is_awaited(roster, peer)]
+    # A cold start spares machines that are off. A replica that hangs has started before, and may have data.
+    if len(silent) > spared or any([peer.hangs for peer in silent]):
+        return f"their replicas do not answer ({', '.join([peer.name for peer in silent])})"
+    return ""
 
 
 def _why_unread(roster: Roster, part: Missing, read: set[str]) -> str:

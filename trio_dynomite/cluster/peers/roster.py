@@ -46,6 +46,7 @@ from trio_dynomite.cluster.peers.unsaved import Unsaved
 from trio_dynomite.data.stamp import cutoff_at, milliseconds
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.pipe import Lost
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.broadcast import Broadcasts
@@ -248,7 +249,7 @@ class Roster:
         """Mark the peer as up, and exchange what both have missed."""
         if peer.liveness is Liveness.DOWN and not peer.was_refused:  # this node may have been cut off
             self.delivery.expect([other for other in self.awake if not other.was_refused])
-        peer.was_refused = peer.is_unnamed = False
+        peer.was_refused = peer.is_unnamed = peer.hangs = False
         peer.expected_until_s = 0.0
         self._become(peer, Liveness.UP, "connected")
         self.conflicts.met(peer.node.id)
@@ -266,6 +267,8 @@ class Roster:
         if peer.is_asleep:
             self.coordinator.routes_changed(peer)
             return
+        silent_s = self.turn.mono_s - link.heard_s
+        peer.hangs = silent_s > self.settings.heartbeat_s and not isinstance(reason, Lost)
         peer.hints.left()
         self.coordinator.peer_gone(peer)
         if peer.liveness is Liveness.UP:
@@ -282,6 +285,7 @@ class Roster:
         exist."""
         peer.reason, peer.was_refused, peer.is_unnamed = str(reason), refused, unnamed
         peer.refusal = "" if refused or unnamed else peer.refusal
+        peer.hangs &= not (refused or unnamed)
         if refused:
             peer.fail_unanswered(self.turn.mono_s, is_gone=True)
         if refused and peer.liveness is not Liveness.DOWN and not peer.is_open:
