@@ -362,6 +362,25 @@ def test_a_doubt_ends_if_too_few_replicas_can_keep_it_and_none_has_a_later_write
     assert cluster.held() == WITHDRAWN
 
 
+@pytest.mark.parametrize("racks", [3, 5])
+def test_a_dropped_write_does_not_wait_for_full_replicas(racks: int) -> None:
+    cluster = started([1] * racks, prepare=Simulation.give_servers)
+    simulation, (first, second, *_) = cluster.simulation, cluster.names
+    for name in cluster.names[racks // 2 + 1 :]:
+        assert (server := simulation.nodes[name].server) is not None
+        server.space.fill()
+    cluster.write(first, "SET {t}a 90")
+    simulation.run_for(1.0)
+
+    replies, node = cluster.send(first, "SET {t}a 95"), simulation.nodes[second]
+    node.turn(partial(node.engine.doubts.fence, [node.engine.table.of_key(b"{t}")]))
+    simulation.run_for(0.5)
+
+    assert [reply[:8] for reply in replies] == [b"-UNKNOWN"]
+    cluster.write(first, "SET {t}c 105")
+    assert cluster.held() == [b"95", b"100", b"105"]
+
+
 def test_a_replica_that_agrees_late_counts_for_the_earlier_writes() -> None:
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names

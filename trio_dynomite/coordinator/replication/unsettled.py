@@ -158,12 +158,16 @@ class Unsettled:
         return max(route.ready_clock, self.doubts.terms.last_settled(route))
 
     def _send_missing(self, route: Route, peer: Peer) -> None:
-        """Send a replica the batches that it may lack. So it has all earlier ones if it acknowledges one."""
+        """Send a replica the batches that it may lack. So it has all earlier ones if it acknowledges one.
+
+        A replica counts once, and a full one not at all: in the hope for its acknowledgement, a batch that
+        another has dropped would hold up the route until its deadline."""
         assert peer.link is not None
         way = peer.link, peer.token
         for pending in self._pending.get(route, ()):
             if pending.sent.get(peer) != way:
-                batch = Batch() if peer in pending.sent else pending.batch  # a replica counts once
+                counts = peer not in pending.sent and (peer.acknowledges or not pending.batch.guarded)
+                batch = pending.batch if counts else Batch()
                 pending.sent[peer] = way
                 token = peer.token | GUARDED | (JOINT if pending.batch.is_joint else 0)
                 peer.link.wait_for_storage()
