@@ -4,6 +4,7 @@ import pytest
 
 from tests.sim.spanning import ONE, QUORUM, Client, Cluster, started
 from trio_dynomite.model import Level
+from trio_dynomite.testing.simulation import Simulation
 
 _GET = "EVAL_RO return(redis.call('GET',KEYS[1])) 1 $a"
 READS = [
@@ -46,6 +47,21 @@ def test_they_see_the_writes_of_another_datacenter(write: Level) -> None:
         assert reader(*read) == expected, number
         store(writer, "old")
         cluster.simulation.run_for(0.1)
+
+
+@pytest.mark.parametrize(("read", "expected"), [("GET $a", b"new"), ("MGET $a", [b"new"])])
+def test_after_watch_the_server_of_a_lagging_replica_answers_none(read: str, expected: object) -> None:
+    cluster = started(prepare=Simulation.give_servers)
+    primary, key = cluster.primary(cluster.keys["$a"]), cluster.keys["$a"]
+    lagging = next(name for name in cluster.names if name != primary)
+    reader = cluster.client(lagging)
+    reader("WATCH $b")
+    assert cluster.simulation.nodes[lagging].engine.store.missing([key])
+    cluster.simulation.network.distances[primary, lagging] = 0.05
+
+    cluster.client(primary)("SET $a new")
+
+    assert reader(read) == expected
 
 
 def test_a_primary_without_a_majority_does_not_answer_them_at_a_quorum() -> None:
