@@ -367,8 +367,7 @@ def test_a_dropped_write_does_not_wait_for_full_replicas(racks: int) -> None:
     cluster = started([1] * racks, prepare=Simulation.give_servers)
     simulation, (first, second, *_) = cluster.simulation, cluster.names
     for name in cluster.names[racks // 2 + 1 :]:
-        assert (server := simulation.nodes[name].server) is not None
-        server.space.fill()
+        simulation.nodes[name].server.space.fill()
     cluster.write(first, "SET {t}a 90")
     simulation.run_for(1.0)
 

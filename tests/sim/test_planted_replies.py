@@ -72,4 +72,4 @@ def test_a_false_reply_is_found(plant: Plant, known: int, monkeypatch: pytest.Mo
 
 def test_an_acknowledged_write_that_storage_has_refused_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Server, "withhold", lambda self: None)
-    find("withhold nothing", "refusing", 64)
+    find("withhold nothing", "refusing", 19)
