@@ -199,8 +199,8 @@ class Model:
         fetched = {state.copied_after(other, number) for other in state.sources} - {None}
         if is_own and len(willing) < len(others):
             fetched.update(map(state.records_of, combinations(state.sources, RACKS - 1)))
-        elif not is_own and len(willing) < len(others):
-            needed = 1 if self.without == SOURCES else MAJORITY
+        if len(willing) < len(others):
+            needed = 1 if self.without == SOURCES and not is_own else MAJORITY
             fetched.update(map(state.records_of, combinations(state.sources, needed)))
         for records in fetched:
             yield state.with_node(at, has=records, held=NONE, received=NONE)

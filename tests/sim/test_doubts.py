@@ -15,6 +15,7 @@ from trio_dynomite.commands.memcached.rows import INCR, MA, STORING
 from trio_dynomite.commands.row import Row
 from trio_dynomite.config.settings import Limits, Repair, Storage
 from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.replication.doubt import Doubt
 from trio_dynomite.coordinator.replication.doubts import Doubts
 from trio_dynomite.coordinator.replication.terms import Terms
 from trio_dynomite.data.stamp import COUNTER_BITS
@@ -360,6 +361,29 @@ def test_a_doubt_ends_if_too_few_replicas_can_keep_it_and_none_has_a_later_write
     assert replies[0].startswith(b"-UNKNOWN")
     cluster.write(first, "MSET {t}a 95 {t}c 105")
     assert cluster.held() == WITHDRAWN
+
+
+def test_the_doubts_of_two_primaries_end_although_only_full_replicas_would_keep_the_older() -> None:
+    cluster = started([1] * 5)
+    simulation, doubting = cluster.simulation, cluster.names[:2]
+    engines = [simulation.nodes[name].engine for name in cluster.names]
+    for engine in engines[3:]:
+        engine.store.failure, engine.store.has_unstored = "No space left on device", True
+    simulation.run_for(1.0)
+    clock = simulation.nodes[doubting[0]].wall_ms() << COUNTER_BITS
+    for engine in engines[1:3]:
+        engine.terms._raise(
+            engine.terms._written, engine.table.of_key(b"{t}").spans, engines[1].node.id, clock - 2
+        )
+
+    for name, engine, since in zip(doubting, engines, (clock - 5, clock - 3), strict=False):
+        doubt = Doubt.on(engine.table.of_key(b"{t}"), [b"{t}a"], since, since + 1)
+        simulation.nodes[name].turn(partial(engine.doubts.add, doubt))
+    simulation.run_for(6.0)
+
+    assert [len(engine.doubts.open) for engine in engines] == [0] * 5
+    cluster.write(doubting[0], "SET {t}c 105")
+    assert cluster.held() == [b"100", b"100", b"105"]
 
 
 @pytest.mark.parametrize("racks", [3, 5])

@@ -9,7 +9,8 @@ replicas for their verdicts (`verdicts.py`):
   them.
 * Otherwise it **withdraws** them. It forgets these records, without tombstones, and fetches them from a
   replica that has copied the new primary, or from all replicas. It does the latter, too, if the verdicts
-  differ and the writes could not be kept for a while.
+  differ and the writes could not be kept for a while. It then leaves out replicas that are in doubt
+  themselves, if the others must have all settled writes.
 
 Meanwhile it is not ready as the primary of these keys. A key that it also wrote at `DC_ONE` is never
 withdrawn: that write was acknowledged. `tests/properties/test_failover_model.py` checks these rules.
@@ -276,6 +277,8 @@ class Doubts:
         elif not silent and doubt.witnesses <= with_data and (prefers_all or not willing):
             doubt.rivals = [peer.node.id for peer in rivals]
             self._fetch(doubt, list(verdicts))
+        elif is_stuck and not silent and not is_moved and _have_settled(doubt, _sources(verdicts)):
+            self._fetch(doubt, _sources(verdicts))
         elif keepers and self._are_enough(doubt, keepers) and not doubt.is_overruled:
             self._offer(doubt, keepers)
         elif not (silent or doubt.witnesses <= with_data) and (not willing or doubt.attempts >= _ATTEMPTS):
@@ -294,11 +297,8 @@ class Doubts:
     def _judge_copy(self, doubt: Doubt, verdicts: dict[Peer, Verdict]) -> None:
         """Decide about writes that this node has as a replica."""
         willing = [peer for peer, one in verdicts.items() if not (one.is_overruled or doubt.is_overruled)]
-        sources = [peer for peer, verdict in verdicts.items() if verdict.has_data and not verdict.is_in_doubt]
-        read = {peer.name for peer in sources}
-        has_settled = any([verdicts[peer].has_copied for peer in sources]) or all(
-            [2 * len(group - read) <= len(group) for group in doubt.groups]
-        )
+        sources = _sources(verdicts)
+        has_settled = any([verdicts[peer].has_copied for peer in sources]) or _have_settled(doubt, sources)
         if self._are_enough(doubt, verdicts) and not self._may_wipe(doubt, verdicts):
             doubt.harmless_attempts += 1
         if self._are_enough(doubt, [peer for peer in willing if verdicts[peer].has_writes]):
@@ -405,6 +405,17 @@ class Doubts:
             route.previous_since = route.primary_since = own.view_number
         for acceptor in self.roster.acceptors:
             acceptor.send_report()
+
+
+def _sources(verdicts: dict[Peer, Verdict]) -> list[Peer]:
+    """Return the replicas that have their data, and would send it."""
+    return [peer for peer, verdict in verdicts.items() if verdict.has_data and not verdict.is_in_doubt]
+
+
+def _have_settled(doubt: Doubt, sources: list[Peer]) -> bool:
+    """Whether every majority includes one of these replicas, so that they have all settled writes."""
+    read = {peer.name for peer in sources}
+    return all([2 * len(group - read) <= len(group) for group in doubt.groups])
 
 
 def _is_known(effect: Flat) -> bool:
