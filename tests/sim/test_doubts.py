@@ -305,6 +305,27 @@ def test_a_refused_write_that_waits_for_a_replica_holds_up_no_other_key(storage:
     assert cluster.held("abcd") == [b"90", b"110", b"101", b"1"]
 
 
+def test_the_verdict_of_a_replica_that_has_restarted_since_does_not_count(monkeypatch) -> None:
+    cluster = started()
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    cluster.lose(first, TRANSFER)
+    judged, doubts = [], simulation.nodes[first].engine.doubts
+    monkeypatch.setattr(Doubts, "_judge", lambda _, doubt, verdicts: judged.append([*verdicts]))
+    cluster.heal()
+    simulation.network.distances[third, first] = 0.2
+    for is_asking in (False, True):
+        while doubts.open[0].is_asking != is_asking:
+            simulation.run_for(0.001)
+    judged.clear()
+
+    simulation.run_for(0.02)
+    simulation.crash(second)
+    simulation.restart(second)
+    simulation.run_for(0.3)
+
+    assert [peer.name for peer in judged[0]] == [third]
+
+
 def test_a_stored_doubt_ends_only_with_the_withdrawal_of_its_writes(monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = started(prepare=Simulation.give_servers)
     simulation, first = cluster.simulation, cluster.names[0]

@@ -236,16 +236,18 @@ class Doubts:
         send: Callable[[Peer, Reply], None],
         then: Callable[[Doubt, Answers], None],
     ) -> None:
-        """Call `then` with the answers of those peers that have given one, if the doubt is still open."""
+        """Call `then` with the answers of those peers that have given one, if the doubt is still open.
+
+        An answer holds only as long as its link: the peer may have restarted without its data since."""
         answers: Answers = {}
+        links = {peer: peer.link for peer in peers}
 
         def answered(peer: Peer, answer: Any) -> None:
             answers[peer] = answer
             if len(answers) == len(peers) and doubt in self.open:
                 doubt.is_asking, doubt.next_s, doubt.rivals = False, self.roster.turn.mono_s + _PAUSE_S, []
-                then(
-                    doubt, {peer: one for peer, one in answers.items() if one is not LOST and one is not None}
-                )
+                given = {peer: one for peer, one in answers.items() if one is not LOST and one is not None}
+                then(doubt, {peer: one for peer, one in given.items() if peer.link is links[peer]})
 
         doubt.is_asking = True
         for peer in peers:
