@@ -1496,12 +1496,15 @@ def test_superseded_files_of_an_engine_wait_for_a_replica() -> None:
     assert values(simulation, A) == {VALUE}
 
 
+@pytest.mark.parametrize("down_after", [1.0, 30.0])
 @pytest.mark.parametrize("end", ["resumes", "is killed"])
-def test_two_empty_nodes_wait_for_the_replica_that_hangs(end: str) -> None:
+def test_two_empty_nodes_wait_for_the_replica_that_hangs(end: str, down_after: float) -> None:
     simulation = filled(1, 1, 1, on_disks=False)
     simulation.nodes[A].pause()
     for name in (SECOND, THIRD):
         simulation.crash(name)
+        node = simulation.nodes[name]
+        node.settings = evolve(node.settings, timeouts=evolve(node.settings.timeouts, down_after=down_after))
     start(simulation, SECOND, THIRD)
     simulation.run_for(6.0)
     assert f"their replicas do not answer ({A})" in reason(simulation, SECOND)

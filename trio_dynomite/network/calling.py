@@ -29,10 +29,6 @@ _ROUND_TRIPS = 2
 """The most that a TLS handshake takes, and that the proof takes."""
 
 
-class SlowHandshakeError(trio.TooSlowError):
-    """The other side has accepted the connection, but does not answer."""
-
-
 class UnprovenError(OSError):
     """The other end failed to authenticate, or rejected this node's secret or certificate."""
 
@@ -183,10 +179,8 @@ class Caller:
         try:
             with trio.fail_after(self.timeout_s * _ROUND_TRIPS * sum(way)):
                 await greeting.agreed.wait()
-        except (trio.Cancelled, trio.TooSlowError) as end:
+        except (trio.Cancelled, trio.TooSlowError):
             self.hub.turn(lambda: channel.close("the handshake took too long"))
-            if isinstance(end, trio.TooSlowError):
-                raise SlowHandshakeError from None
             raise
         if greeting.failure:
             raise UnprovenError(greeting.failure)

@@ -18,7 +18,7 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.link import Link
 from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.cluster.peers.roster import Roster
-from trio_dynomite.network.calling import Caller, Line, SlowHandshakeError, UnprovenError
+from trio_dynomite.network.calling import Caller, Line, UnprovenError
 from trio_dynomite.network.hub.connecting import connect, is_unknown_host
 
 BACKOFF_FIRST_S = 0.05
@@ -61,12 +61,12 @@ class Supervisor:
             place, names = (node.datacenter, node.rack), (node.name, node.host)
             others = self.roster.members.known.keys() - {node.name}
             line = await self.caller.call(self._connect, place, names, others)
-        except trio.TooSlowError as error:
-            self.peer.hangs |= isinstance(error, SlowHandshakeError)
+        except trio.TooSlowError:
             self._turn(lambda: self.roster.connect_failed(self.peer, "connecting timed out", refused=False))
             return
         except OSError as error:
             reason, refused = error.strerror or str(error), isinstance(error, ConnectionRefusedError)
+            self.peer.hangs &= not isinstance(error, ConnectionError | UnprovenError)
             if isinstance(error, UnprovenError):
                 self._turn(lambda: self.roster.identity.unproven(self.peer, reason))
             unnamed = is_unknown_host(error)
@@ -80,11 +80,13 @@ class Supervisor:
         """Connect to the peer; if its name does not resolve, to the address from which it has called."""
         node, caller = self.peer.node, self.peer.called_from
         try:
-            return await connect(node.host, node.peer_port, timeout_s)
+            sock = await connect(node.host, node.peer_port, timeout_s)
         except socket.gaierror:
             if not caller:
                 raise
-            return await connect(caller, node.peer_port, timeout_s)
+            sock = await connect(caller, node.peer_port, timeout_s)
+        self.peer.hangs = True  # until it answers
+        return sock
 
     async def _serve(self, line: Line) -> None:
         ended = trio.Event()

@@ -60,7 +60,7 @@ class Peer(Contact):
     was_refused: bool = False
     """The last attempt to connect was refused, so data that it kept in memory is lost."""
     hangs: bool = False
-    """It fell silent on its last connection, and has refused none since. So it has started, and may run."""
+    """It is or was silent on its last connection, and has refused none since. So it may run."""
     is_unnamed: bool = False
     """Its host name did not exist at the last attempt to connect."""
     synced: bool = False

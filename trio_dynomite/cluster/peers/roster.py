@@ -216,7 +216,7 @@ class Roster:
         """Start the handshake on a new connection to `peer`."""
         if peer.link is not None:
             peer.link.close("replaced by a newer connection")
-        peer.link = Link(self, peer, pipe)
+        peer.link, peer.hangs = Link(self, peer, pipe), True  # until it answers
         peer.link.start()
         return peer.link
 
