@@ -279,6 +279,20 @@ def test_new_nodes_that_meet_before_a_seed_answers_begin_no_ring() -> None:
     assert is_readable(simulation)
 
 
+def test_new_nodes_begin_no_ring_while_the_other_seed_hangs() -> None:
+    simulation = filled("a")
+    simulation.nodes["a"].pause()
+    nodes = [simulation.add(a_node(name, f"rack-{name}"), seeds=["a", "x", "y"]) for name in "xy"]
+    for node in nodes:
+        node.start()
+    simulation.run_for(6.0)
+    assert not any(node.engine.roster.has_served for node in nodes)
+
+    simulation.nodes["a"].resume()
+    wait_serving(simulation)
+    assert is_readable(simulation)
+
+
 def test_new_nodes_begin_a_ring_if_the_other_seed_stays_silent() -> None:
     simulation = nobody_yet()
     meet_before_a_slow_seed(simulation)

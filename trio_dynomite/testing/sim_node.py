@@ -460,6 +460,7 @@ def ask_seeds(node: SimNode, turn: Turn) -> None:
     listed = [] if node.is_list_empty else [(host, PEER_PORT) for host in node.seeds]
     to_ask = members.to_ask(None if node.is_list_empty and not members.needs_no_seeds else listed)
     node.silent.intersection_update(to_ask)
+    members.seeds.hanging = hanging = set[Address]()
     for address in to_ask:
         callee = simulation.hosts.get(address[0], address[0])
         other = simulation.nodes.get(callee)
@@ -468,6 +469,8 @@ def ask_seeds(node: SimNode, turn: Turn) -> None:
         elif other is None or not other.is_open:
             node.silent.discard(address)
         else:
+            if other.is_paused:
+                hanging.add(address)
             _ask(node, turn, address, other)
 
 

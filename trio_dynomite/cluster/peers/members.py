@@ -801,6 +801,14 @@ class Members:
         """The silent seeds that keep this node from serving, after they have had their time."""
         return "" if self.is_introduced or self._waited_s <= self.wait_s else self.seeds.why_silent
 
+    @property
+    def _awaited_seeds(self) -> Collection[Address | str]:
+        """The silent seeds. After their time, only those that hang: they have started, and may have data."""
+        if self._waited_s <= self.wait_s:
+            return self.seeds.silent
+        hanging = () if self.roster.settings.accepts_loss else self.seeds.hanging
+        return [one for one in self.seeds.silent if one in hanging]
+
     def _wait_for_seeds(self) -> None:
         if self.begins_no_cluster:
             return
@@ -813,7 +821,7 @@ class Members:
             self.exchange(serving)
         elif serving is not None:
             self._introduced("a serving node sent the members")
-        elif has_answer and self._knows_enough(self.seeds.silent if waited_s <= self.wait_s else ()):
+        elif has_answer and self._knows_enough(self._awaited_seeds):
             self._introduced("a seed sent the members")
         elif self.seeds.are_connected and (self._was_alone or waited_s > FIRST_S):
             self._introduced("there is no other node to ask")

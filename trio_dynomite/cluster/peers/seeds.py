@@ -30,6 +30,8 @@ class Seeds:
     """Called when there is a new one."""
     silent: Collection[Address | str] = ()
     """Seeds that did not answer the last question, and SOURCE if their list could not be read."""
+    hanging: Collection[Address] = ()
+    """Seeds that accepted the last connection, and have neither answered on it nor closed it."""
     refusals: dict[Address, str] = field(factory=dict)
     """Why seeds have refused this node. Another seed's answer does not change that."""
     ourselves: set[Address] = field(factory=set)

@@ -68,7 +68,7 @@ class Asking:
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Ask the seeds repeatedly, until cancelled."""
-        self.members.seeds.on_met = self.wake_up
+        self.members.seeds.on_met, self.members.seeds.hanging = self.wake_up, self._hanging
         task_status.started()
         async with trio.open_nursery() as questions:  # a seed that hangs delays no other
             while True:
