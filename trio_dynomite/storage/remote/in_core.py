@@ -158,6 +158,8 @@ class NativeListedStore(BodiesInCore, ListedStore):
         kept = [] if self.unwritten.why is None else cache.in_core.unsent()
         for key in cache.in_core.take_outgrown() + kept:
             cache.find(key)
+        if kept:  # they are entries now, so this only empties the list, which each turn would walk again
+            cache.in_core.take()
         super().commit()
         self._bodies.free_garbage()
 

@@ -228,3 +228,17 @@ def test_a_listing_has_what_the_server_refused() -> None:
     store.look(slots, lambda: found.extend(living), is_full=False)
     settle(server)
     assert found == [b"other"]
+
+
+def test_turns_do_not_walk_the_changes_that_are_kept_back() -> None:
+    store, server = connected(has_core=True)
+    server.held.space.fill()
+    keys = [b"key:%d" % number for number in range(5)]
+    for key in keys:
+        fetch(store, server, key)
+        put(store, b"1", STAMP, key)
+        store.commit()
+        settle(server)
+
+    assert sorted(store.unwritten.entries) == keys
+    assert sorted(store._unsent()) == keys
