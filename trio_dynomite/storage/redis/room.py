@@ -38,6 +38,8 @@ _WRITTEN = 64
 """The server is measured whenever this part of its limit was written."""
 _FULL = 1 - 2 / _WRITTEN
 """Above this part of its limit, the server may be full before it is measured again."""
+_QUEUED = 8
+"""While a server queues a transaction, that takes up to so many times its bytes."""
 _DATE_BYTES = 110
 """A member of a sorted set, without its name."""
 _MEMORY, _STATISTICS = packed("INFO", "memory", "stats"), packed("INFO", "stats")
@@ -150,8 +152,9 @@ class Room:
         self._may_force = not failed(reply)
 
     def forced(self, request: bytes, count: int) -> tuple[bytes, int]:
-        """Return a write and its number of replies; for a full server, in a form that it accepts."""
-        if self.fullness < _FULL or not self._may_force:
+        """Return a write and its number of replies; if it may fill the server, in a form that is accepted."""
+        may_fill = self.fullness > 0 and self.used + _QUEUED * len(request) >= _FULL * self.limit
+        if not (may_fill and self._may_force):
             return request, count
         reads, writes = split(request)
         if any(map(adds_data, writes)):

@@ -1,5 +1,6 @@
 """Clients can free a server that is full."""
 
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -79,6 +80,20 @@ def test_a_command_on_many_keys_is_one_script(wire: SyncConnection) -> None:
         assert b"cmdstat_eval:calls=1," in wire.ask("INFO", "commandstats")
 
     assert (node.store.has_unstored, wire.ask("KEYS", "{t}*")) == (False, [])
+
+
+@pytest.mark.parametrize("command", [b"DEL", b"MSET"])
+def test_a_command_is_stored_although_it_fills_the_server(wire: SyncConnection, command: bytes) -> None:
+    node, keys = begun(wire), [b"{t}%d" % at for at in range(9000)]
+    node.run(b"MSET", *[word for key in keys for word in (key, b"v")])
+    refusals: list[None] = []
+    node.store.on_refused = lambda: refusals.append(None)
+    used = re.search(rb"used_memory:(\d+)", wire.ask("INFO", "memory"))
+
+    with full(wire, node, int(used[1]) * 11 // 10):
+        node.run(command, *keys)
+
+    assert (refusals, wire.ask("GET", keys[0])) == ([], None if command == b"DEL" else keys[1])
 
 
 def test_without_permission_for_scripts_the_write_is_kept(wire: SyncConnection, socket_path: str) -> None:
