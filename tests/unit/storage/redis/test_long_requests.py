@@ -4,7 +4,7 @@ import pytest
 
 from tests.unit.storage.redis.node import RemoteNode, plain
 from tests.unit.storage.redis.sync_connection import SyncConnection
-from trio_dynomite.storage.remote import batched
+from trio_dynomite.storage.remote import batched, batched_reads
 from trio_dynomite.storage.remote.listed import ListedStore
 
 LONG = 100
@@ -22,7 +22,8 @@ FILLS = {
 
 @pytest.fixture(autouse=True)
 def long_sooner(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(batched, "_LONG", LONG)
+    for module in (batched, batched_reads):
+        monkeypatch.setattr(module, "LONG", LONG)
 
 
 def most_work_s(node: RemoteNode) -> float:
