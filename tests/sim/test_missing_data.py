@@ -415,6 +415,39 @@ def test_racks_that_only_their_own_file_adds_wait_for_the_former_quorum(when: st
     assert {simulation.ask(name, Level.DC_QUORUM, b"GET", b"late") for name in (A, *added)} == {VALUE}
 
 
+@pytest.mark.parametrize("join_s", [None, 0.0, 0.3, 5.0], ids=lambda join_s: f"joined {join_s} s before")
+def test_rack_that_joins_in_memory_makes_no_quorum_with_a_replica_that_lost_writes(join_s) -> None:
+    simulation, added = Simulation(layout([1, 1, 1, 1]), seed=1), "d1r4n1"
+    nodes = simulation.settings.nodes
+    for name, node in simulation.nodes.items():
+        cluster = evolve(node.settings.cluster, seeds=())
+        node.settings = evolve(node.settings, cluster=cluster, nodes=nodes if name == added else nodes[:3])
+    start(simulation, A, SECOND, THIRD)
+    simulation.run_for(4.0)
+    simulation.isolate([SECOND])
+    simulation.run_for(4.0)
+    fill(simulation, A)
+    simulation.nodes[THIRD].pause()
+    if join_s is not None:
+        simulation.network.heal()
+        simulation.network.cut(A, SECOND)
+        start(simulation, added)
+        simulation.run_for(join_s)
+    simulation.crash(A)
+    simulation.network.heal()
+    start(simulation, A)
+    simulation.run_for(6.0)
+    if join_s is None:
+        start(simulation, added)
+        simulation.run_for(6.0)
+
+    for name in (A, SECOND, added):
+        assert simulation.ask(name, Level.DC_QUORUM, b"GET", KEYS[0]) != ABSENT
+    simulation.nodes[THIRD].resume()
+    simulation.run_for(5.0)
+    assert values(simulation, added, Level.DC_QUORUM) == {VALUE}
+
+
 def waiting_with_added_racks(new_racks: int) -> Simulation:
     simulation = outvoted(Level.DC_QUORUM, new_racks=new_racks)
     edit(simulation, simulation.settings.nodes)

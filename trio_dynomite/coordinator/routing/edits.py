@@ -105,7 +105,7 @@ class Edits:
         roster, holdings = self.roster, self.roster.holdings
         if not roster.has_served:
             self._begun.clear()  # its new routes inherit nothing
-        if holdings.ring is None or not self._waits_for_formers or not roster.identity.is_durable:
+        if holdings.ring is None or not self._waits_for_formers:
             return
         before = {name for part in holdings.ring.ranges for name in part.placement.all}
         if not all(before.issuperset(part.placement.all) for part in view.ranges):
