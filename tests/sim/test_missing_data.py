@@ -448,6 +448,26 @@ def test_rack_that_joins_in_memory_makes_no_quorum_with_a_replica_that_lost_writ
     assert values(simulation, added, Level.DC_QUORUM) == {VALUE}
 
 
+def test_replica_that_restarts_in_memory_does_not_wait_for_a_stopped_first_node() -> None:
+    simulation, names = nobody_yet(), [A, SECOND, THIRD]
+    for name in names:
+        simulation.add(a_node(name, f"rack of {name}"), names)
+    start(simulation, A)
+    simulation.run_for(4.0)
+    start(simulation, SECOND, THIRD)
+    wait_serving(simulation)
+    fill(simulation, A)
+    simulation.crash(A)
+    simulation.run_for(2.0)
+
+    simulation.crash(THIRD)
+    start(simulation, THIRD)
+    simulation.run_for(3.0)
+
+    assert values(simulation, THIRD, Level.DC_QUORUM) == {VALUE}
+    fill(simulation, THIRD)
+
+
 def waiting_with_added_racks(new_racks: int) -> Simulation:
     simulation = outvoted(Level.DC_QUORUM, new_racks=new_racks)
     edit(simulation, simulation.settings.nodes)

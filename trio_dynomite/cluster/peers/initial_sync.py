@@ -148,7 +148,7 @@ def _may_have_lost_writes(roster: Roster, read: set[str]) -> str:
         others = [roster.peers[name] for name in names if name in roster.peers]
         unread = [peer for peer in others if peer.name not in read]
         if roster.node.name in names and 2 * (len(unread) + 1) > len(names):
-            is_awaited = _is_silent if _are_most_behind(roster, names) else _may_have_data
+            is_awaited = _is_silent if _are_most_behind(roster, names) else may_have_data
             awaited.update([peer.name for peer in unread if is_awaited(roster, peer)])
     return ", ".join(sorted(awaited))
 
@@ -176,7 +176,8 @@ def former_partners(roster: Roster) -> list[Peer]:
     return [roster.peers[name] for name in sorted(names) if name in roster.peers]
 
 
-def _may_have_data(roster: Roster, peer: Peer) -> bool:
+def may_have_data(roster: Roster, peer: Peer) -> bool:
+    """Whether a peer may be running, or keeps its data while it is stopped."""
     return _is_silent(roster, peer) or roster.identity.keeps_data(peer)
 
 
@@ -212,7 +213,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         # With another `[[nodes]]`, a peer has all data of other ranges.
         has_part = roster.members.is_open or any(peer.has_same_ring for peer in serving)
         return "" if has_part else _why_unread(roster, part, read)
-    if doubting := sorted(name for name in withholding if _may_have_data(roster, roster.peers[name])):
+    if doubting := sorted(name for name in withholding if may_have_data(roster, roster.peers[name])):
         return f"the nodes that have them wait for the outcome of writes in doubt ({', '.join(doubting)})"
     if part.formers is not None:
         formers = part.formers
@@ -235,7 +236,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
     is_emptied = roster.holdings.is_emptied
     if is_emptied and not roster.store.start.members and (unmet := roster.members.unmet_seeds):
         return f"seeds that may have them do not answer ({', '.join([joined(*seed) for seed in unmet])})"
-    is_awaited, spared = (_may_have_data, 0) if is_emptied else (_is_silent, len(replicas) // 2)
+    is_awaited, spared = (may_have_data, 0) if is_emptied else (_is_silent, len(replicas) // 2)
     silent = [peer for peer in replicas if peer.name not in read and is_awaited(roster, peer)]
     # A cold start spares machines that are off. A replica that hangs has started before, and may have data.
     if len(silent) > spared or any([peer.hangs for peer in silent]):
@@ -269,7 +270,7 @@ def _elders(roster: Roster, part: Missing) -> str:
             or (not roster.members.is_open and roster.members.is_unknown_to(peer) and not keeps_data(peer))
         )
         and peer.name not in roster.holdings.read
-        and _may_have_data(roster, peer)
+        and may_have_data(roster, peer)
     )
 
 
@@ -303,7 +304,7 @@ def _why_moved(roster: Roster, formers: list[str]) -> str:
     peers = [roster.peers[name] for name in formers if name in roster.peers]
     if not peers and not roster.members.is_open:
         return f"the nodes that had them are not in [[nodes]] ({', '.join(formers)})"
-    awaited = [peer.name for peer in peers if _may_have_data(roster, peer)]
+    awaited = [peer.name for peer in peers if may_have_data(roster, peer)]
     return f"the nodes that have them do not answer ({', '.join(awaited)})" if awaited else ""
 
 

@@ -249,7 +249,7 @@ class Roster:
         """Mark the peer as up, and exchange what both have missed."""
         if peer.liveness is Liveness.DOWN and not peer.was_refused:  # this node may have been cut off
             self.delivery.expect([other for other in self.awake if not other.was_refused])
-        peer.was_refused = peer.is_unnamed = peer.hangs = False
+        peer.was_refused = peer.is_unnamed = peer.hangs = peer.is_wiped_out = False
         peer.expected_until_s = 0.0
         self._become(peer, Liveness.UP, "connected")
         self.conflicts.met(peer.node.id)
@@ -286,6 +286,8 @@ class Roster:
         peer.reason, peer.was_refused, peer.is_unnamed = str(reason), refused, unnamed
         peer.refusal = "" if refused or unnamed else peer.refusal
         peer.hangs &= not (refused or unnamed)
+        was_wiped_out = peer.is_wiped_out
+        peer.is_wiped_out = self.members.is_open and not initial_sync.may_have_data(self, peer)
         if refused:
             peer.fail_unanswered(self.turn.mono_s, is_gone=True)
         if refused and peer.liveness is not Liveness.DOWN and not peer.is_open:
@@ -295,6 +297,8 @@ class Roster:
             called_s = peer.since_s
             self._become(peer, Liveness.LIMBO, reason)
             peer.since_s = called_s
+            self.coordinator.routes_changed(peer)
+        elif peer.is_wiped_out is not was_wiped_out:
             self.coordinator.routes_changed(peer)
 
     def peer_reported(self, peer: Peer, report: Report, *, asked_s: float = -inf) -> None:

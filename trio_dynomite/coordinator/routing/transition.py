@@ -46,10 +46,13 @@ class Former:
 
     @property
     def need(self) -> int:
-        """How many of the others make a majority, with this node if it was a replica."""
-        mine = self.me in self.names
-        left = len(self.others) + mine
-        return quorum(left) - mine if left else 0
+        """How many of the others make a majority, with this node if it was a replica.
+
+        If too many have stopped and kept no data, all the rest are enough."""
+        mine, others = self.me in self.names, self.others
+        left = len(others) + mine
+        rest = sum([not peer.is_wiped_out for peer in others])
+        return min(quorum(left) - mine, rest) if left else 0
 
     def look(self) -> None:
         """Update which replicas have moved."""
