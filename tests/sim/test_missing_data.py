@@ -468,6 +468,31 @@ def test_replica_that_restarts_in_memory_does_not_wait_for_a_stopped_first_node(
     fill(simulation, THIRD)
 
 
+@pytest.mark.parametrize(("added", "join_s"), [("d", 1.0), ("de", 0.0), ("de", 6.0)])
+def test_racks_that_join_soon_or_together_make_no_quorum_without_lost_writes(added, join_s) -> None:
+    simulation = nobody_yet()
+    for name in "abc" + added:
+        simulation.add(a_node(name, f"rack of {name}"), [*"abc"])
+    start(simulation, *"abc")
+    simulation.run_for(5.0)
+    simulation.nodes["b"].pause()
+    simulation.run_for(3.0)
+    fill(simulation, "a")
+    simulation.nodes["c"].pause()
+    simulation.crash("a")
+    simulation.nodes["b"].resume()
+    start(simulation, "a")
+    simulation.run_for(join_s)
+
+    start(simulation, *added)
+    simulation.run_for(6.0)
+
+    assert simulation.ask("b", Level.DC_QUORUM, b"GET", KEYS[0]) != ABSENT
+    simulation.nodes["c"].resume()
+    simulation.run_for(3.0)
+    assert values(simulation, "b", Level.DC_QUORUM) == {VALUE}
+
+
 def waiting_with_added_racks(new_racks: int) -> Simulation:
     simulation = outvoted(Level.DC_QUORUM, new_racks=new_racks)
     edit(simulation, simulation.settings.nodes)

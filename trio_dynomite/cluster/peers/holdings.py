@@ -33,6 +33,12 @@ FormerRange = tuple[int, int, Replicas]
 """The first slot, the last slot and the replicas in each datacenter."""
 
 
+def ranges_of(view: View) -> list[FormerRange]:
+    """The ranges of a ring."""
+    slot_of = view.partitioner.slot_of_position
+    return [(slot_of(part.first), slot_of(part.last), part.placement.replicas) for part in view.ranges]
+
+
 def is_left_out(name: str, ranges: Collection[FormerRange]) -> bool:
     """Whether there are former ranges, and a node had none of them."""
     return bool(ranges) and not any([name in Placement(replicas).all for _, _, replicas in ranges])
@@ -146,8 +152,7 @@ class Holdings:
         view = self.ring if self.ring is None or self.ring.ring != ring else self.former_ring
         if view is None or view.ring == ring:
             return sorted(self.former_ranges)
-        slot_of = view.partitioner.slot_of_position
-        return [(slot_of(part.first), slot_of(part.last), part.placement.replicas) for part in view.ranges]
+        return ranges_of(view)
 
     def _former_holders(self) -> Iterator[tuple[range, frozenset[str]]]:
         """Iterate over the slots of each former range, with its replicas in all datacenters."""

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.holdings import is_left_out
+from trio_dynomite.cluster.peers.holdings import is_left_out, ranges_of
 from trio_dynomite.coordinator.routing.levels import quorum
 from trio_dynomite.coordinator.routing.transition import Former
 from trio_dynomite.protocol.frames import Ability
@@ -105,12 +105,16 @@ class Edits:
         roster, holdings = self.roster, self.roster.holdings
         if not roster.has_served:
             self._begun.clear()  # its new routes inherit nothing
-        if holdings.ring is None or not self._waits_for_formers:
+        ring = holdings.ring
+        if ring is None and holdings.is_behind:  # it has lost its data, and is still copying
+            is_served = any([peer.is_serving and peer.has_same_ring for peer in roster.peers.values()])
+            ring = self.table.view if is_served else None
+        if ring is None or not self._waits_for_formers:
             return
-        before = {name for part in holdings.ring.ranges for name in part.placement.all}
+        before = {name for part in ring.ranges for name in part.placement.all}
         if not all(before.issuperset(part.placement.all) for part in view.ranges):
-            holdings.former_ring = holdings.ring
-            holdings.former_ranges.update(holdings.ranges_before(view.ring))
+            holdings.former_ring = ring
+            holdings.former_ranges.update(ranges_of(ring))
             roster.identity.keep()
 
     def begin(self) -> None:
@@ -152,7 +156,9 @@ class Edits:
         return deleting if are_most or not roster.has_served else []
 
     def _add(self, route: Route, names: tuple[str, ...]) -> None:
-        if set(names) not in [set(route.local_names), *[set(former.names) for former in route.formers]]:
+        # A plain `Former` is not enough: it also counts a replica that has lost writes.
+        edited = [set(former.names) for former in route.formers if isinstance(former, Edited)]
+        if set(names) not in [set(route.local_names), *edited]:
             roster, placement = self.roster, Placement(((route.local, names),))
             behind = roster.runs.were_behind
             route.formers += (
