@@ -87,6 +87,11 @@ def wait_equal(cluster: LocalCluster, *request: str) -> Any:
     return said[0]
 
 
+def forwarded(node: LocalNode) -> int:
+    with client(node) as connected:
+        return connected.info("everything")["requests_forwarded"]
+
+
 def refused(node: LocalNode, *request: str) -> str:
     reply = node.command(*request)
     assert isinstance(reply, hiredis.ReplyError)
@@ -235,6 +240,20 @@ def test_a_pipeline_is_answered_as_if_one_ran_after_the_other(cluster: LocalClus
             said = pipeline.execute()
         wanted = [[True, 1, n, n, TYPE, True, n + 1, FAR_S, 1, None] for n in range(20)]
         assert said == [reply for round_ in wanted for reply in round_]
+
+
+def test_read_after_watch_runs_on_the_primary(cluster: LocalCluster) -> None:
+    primary, key = cluster["node1"], key_led_by(cluster, cluster["node1"], "watched")
+    primary.command("DEL", key)
+    for node in cluster:
+        with client(node) as connected, connected.pipeline() as watching:
+            value = primary.command("PROBE.ADD", key, "1")
+            before = forwarded(node)
+            watching.watch(key)
+            after_watch = forwarded(node)
+
+            assert watching.execute_command("PROBE.GET", key) == value
+            assert forwarded(node) - after_watch == after_watch - before == (node is not primary)
 
 
 def test_its_events_are_published(own_cluster: LocalCluster) -> None:

@@ -107,7 +107,7 @@ class FetchingEngine(Engine):
             return self.long_restores.submit(route, row, args, caller)
         store = self.store
         assert isinstance(store, RemoteStore)
-        is_held = (lanes := caller.lanes) and (lanes.hold if row.write else lanes.hold_read)(route)
+        is_held = (lanes := caller.lanes) and lanes.hold_command(route, row)
         is_here = route.is_ready if row.write else route.serves
         may_run = is_here and not is_held
         missing = self._missing(store, row, args) if may_run and not row.is_module else []

@@ -19,7 +19,7 @@ from trio_dynomite.commands.refusals import wrong_arity
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.remote.module_writes import ModuleWrite
 from trio_dynomite.coordinator.replication.quorum import nobody_to_compare_with
-from trio_dynomite.coordinator.requests.internal_commands import PROBE
+from trio_dynomite.coordinator.requests.internal_commands import PROBE, only_reads
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
 from trio_dynomite.coordinator.routing.routes import VERIFIED
 from trio_dynomite.protocol.replies import error, is_error
@@ -61,15 +61,15 @@ def submit_to(
     engine: FetchingEngine, route: Route, row: Row, args: list[bytes], caller: Caller
 ) -> bytes | None:
     """Route a command whose keys all belong to `route`."""
-    is_held = (lanes := caller.lanes) and lanes.hold(route)
+    is_held = (lanes := caller.lanes) and lanes.hold_command(route, row)
     if is_held or not (route.is_ready if row.write else route.serves):
         return engine.elsewhere(route, row, args, caller)
     refusal = refuse(engine, row, args) or engine.load.over_limit()
     if refusal is not None:
         return refusal
-    if row.write:
-        return _write(engine, route, row, args, caller)
-    return _read(engine, route, row, args, caller)
+    if only_reads(row, args):
+        return _read(engine, route, row, args, caller)
+    return _write(engine, route, row, args, caller)
 
 
 def ask_here(engine: FetchingEngine, row: Row, args: list[bytes], caller: Caller) -> bytes | None:

@@ -6,6 +6,7 @@ transactions, and requests for the borrower (`loans/`).
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from copy import copy
 from types import MappingProxyType
 from typing import Any
 
@@ -205,6 +206,10 @@ def for_primary(row: Row, args: list[bytes]) -> tuple[Row, list[bytes]]:
     """Return a read as a request that only its primary serves."""
     if _stores_nothing(row, args):
         return TABLE[b"SORT"], [b"SORT", *args[1:]]  # in a wrapper, nothing would fetch its patterns' keys
+    if row.is_module:  # the server runs it, so no wrapper can
+        as_write = copy(row)
+        as_write.write = True
+        return as_write, args
     return AS, [AS.name.encode(), b"", *args]
 
 
@@ -337,6 +342,8 @@ def only_reads(row: Row, args: list[bytes]) -> bool:
     """Whether a request is a read, or a wrapper or a transaction with nothing but reads."""
     while row is AS or row is IN:
         row, args = inner_of(args[1:])
+    if row.is_module:  # `for_primary` may have made it a write
+        return not (find(args) or row).write
     if row is not TRANSACTION:
         return not row.write or _stores_nothing(row, args)
     commands = [entry for entry in _decode(args[1])[1] if isinstance(entry, list)]

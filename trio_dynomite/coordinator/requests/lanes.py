@@ -202,6 +202,10 @@ class Lanes(dict["Route", Lane]):
         """The same for a read, which runs on the primary while keys are watched."""
         return self.is_watching or self.hold(route)
 
+    def hold_command(self, route: Route, row: Row) -> bool:
+        """The same for a read or a write."""
+        return self.hold(route) if row.write else self.hold_read(route)
+
     @property
     def are_busy(self) -> bool:
         """Whether any request is with another node."""
