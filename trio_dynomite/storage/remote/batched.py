@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Sequence
 from functools import partial
 
 from attrs import define, field
@@ -57,8 +57,7 @@ class BatchedStore(BatchedReader):
         """Send the changes in one transaction, so that a crash leaves no part of a command.
 
         A key can be sent only after the reply to its last change. Until then, the other keys wait, too."""
-        notes, self._notes = self._notes, {}
-        self._requests |= {name: self.driver.note(name, value) for name, value in notes.items()}
+        notes = self._take_notes() if self._notes else ()
         if self.unwritten.why is not None:
             self._keep_back(notes)
             return
@@ -70,7 +69,7 @@ class BatchedStore(BatchedReader):
             return
         if self._is_unsettled_due:
             self._is_unsettled_due, parcel = False, self._open_parcel()
-            parcel.bundle.add_note(self._requests[UNSETTLED])
+            parcel.bundle.add_note(self.driver.note(UNSETTLED, self.unsettled()))
             parcel.has_note, parcel.commits = True, [self._new_commit(1)]
         self._begin_sending()
         super().commit()
@@ -80,13 +79,20 @@ class BatchedStore(BatchedReader):
             delayed.left -= 1
             self._confirm_commits()
 
+    def _take_notes(self) -> Collection[bytes]:
+        """Make the requests for the notes of this turn, and return their names."""
+        notes, self._notes = self._notes, {}
+        self._requests |= {name: self.driver.note(name, value) for name, value in notes.items()}
+        return notes
+
     @property
     def _must_wait(self) -> bool:
         return any(entry.is_sent for entry in self.cache.dirty.values())
 
     def keep_unsettled(self) -> None:
-        """As in `Store`. They go with the records, or a doubt could end before its writes are withdrawn."""
-        self._requests[UNSETTLED] = self.driver.note(UNSETTLED, self.unsettled())
+        """As in `Store`. They go with the records, or a doubt could end before its writes are withdrawn.
+
+        They are encoded only then, since many turns may wait for one sending."""
         self._is_unsettled_due = True
 
     def _write_notes(self, names: Iterable[bytes], commit: Commit) -> None:
