@@ -55,6 +55,8 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
         "rack": place[1],
         "host": options.host or _own_host(seeds[0]),
     }
+    if (engine := _engine(found, place, more.get("replaces"))) != found.storage.engine:
+        node["storage"] = engine
     path = Path(options.file).with_name(f"{_checked(name)}.toml")
     _write(path, Path(options.file), seeds, node | _ports(found, port) | more)
     again = _program.suggested(options, str(path))
@@ -63,6 +65,14 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
     which = ["--node", name] if found.cluster.processes == 1 or "replaces" in more else ["--verbose"]
     command = [sys.executable, "-m", "trio_dynomite", str(path), *which, "--ask-for-share"]
     return os.execv(sys.executable, command)
+
+
+def _engine(found: "Settings", place: tuple[str, str], old: str | None) -> str:
+    """That of the replaced node, or else the one that the file gives to its whole rack, or to all nodes."""
+    replaced = [node for node in found.nodes if node.name == old]
+    models = replaced or [node for node in found.nodes if node.place == place] or found.nodes
+    engines = set(map(found.engine_of, models))
+    return engines.pop() if len(engines) == 1 else found.storage.engine
 
 
 def _names(name: str, found: "Settings") -> list[str]:

@@ -1,0 +1,34 @@
+"""`join` and `replace` give the new node the engine of the nodes whose place or rack it takes."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from tests.unit.cli.running import Typed, toml
+from trio_dynomite.cli._nodes import settings
+
+
+@pytest.mark.parametrize(
+    ("on_disks", "words", "engine"),
+    [
+        ("n1", ["replace", "n1"], "rocksdb"),
+        ("n1", ["replace", "n0"], "memory"),
+        ("n1", ["join", "127.0.0.1:101", "--rack", "r1"], "rocksdb"),
+        ("n1", ["join", "127.0.0.1:101", "--rack", "new"], "memory"),
+        ("n0 n1", ["join", "127.0.0.1:101", "--rack", "new"], "rocksdb"),
+    ],
+)
+def test_new_node_gets_the_engine(typed: Typed, monkeypatch, tmp_path: Path, on_disks, words, engine) -> None:
+    text = toml(0, 0)
+    for name in on_disks.split():
+        text = text.replace(f'name = "{name}"', f'name = "{name}"\nstorage = "rocksdb"')
+    (tmp_path / "cluster.toml").write_text(text)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(os, "execv", lambda program, words: 0)
+
+    code, _, errors = typed(*words, "--name", "new", "--host", "127.0.0.1", "--base-port", "7000")
+
+    assert code == 0, errors
+    found = settings("new.toml")
+    assert found.engine_of(found.node("new")) == engine
