@@ -41,8 +41,11 @@ class Doubt:
     waits_for: list[str] = field(factory=list)
     """The replicas without which it cannot end, after some attempts."""
     attempts: int = 0
+    """Those in which a majority has answered."""
+    delays: int = 0
+    """All attempts, for the report."""
     harmless_attempts: int = 0
-    """Those after which a copy could have been kept."""
+    """The attempts after which a copy could have been kept."""
     rivals: list[int] = field(factory=list)
     """The ids of the replicas that it is fetching records from, and that are in doubt, too."""
     is_asking: bool = False

@@ -288,13 +288,13 @@ class Doubts:
         self._count_attempt(doubt, verdicts)
 
     def _count_attempt(self, doubt: Doubt, verdicts: dict[Peer, Verdict]) -> None:
-        if self._are_enough(doubt, verdicts):
-            doubt.attempts += 1
+        doubt.attempts += self._are_enough(doubt, verdicts)
+        doubt.delays += 1
+        if doubt.delays >= _ATTEMPTS:
             silent = [peer.name for peer in self._judges(doubt) if peer not in verdicts]
-            if doubt.attempts == _ATTEMPTS:
+            if silent and not doubt.waits_for:
                 self.roster.log("doubt.waiting", keys=len(doubt.keys), replicas=",".join(silent))
-            if doubt.attempts >= _ATTEMPTS:
-                doubt.waits_for = silent
+            doubt.waits_for = silent
 
     def _judge_copy(self, doubt: Doubt, verdicts: dict[Peer, Verdict]) -> None:
         """Decide about writes that this node has as a replica."""
