@@ -48,6 +48,21 @@ def test_only_replica_is_forgotten_only_by_force() -> None:
     assert list(simulation.nodes["a"].engine.table.view.nodes) == ["a"]
 
 
+def test_peers_have_forgotten_a_member_before_the_reply() -> None:
+    simulation = running(a_node("a", "one"), a_node("b", "two"), a_node("c", "three"))
+    stop(simulation, "c")
+    connection = Connection.open(simulation.nodes["a"], Level.DC_ONE)
+    known: list[list[str]] = []
+
+    def replied(reply: object) -> None:
+        known.append([str(reply), *sorted(simulation.nodes["b"].engine.table.view.nodes)])
+
+    connection.send([[b"CLUSTER", b"FORGET", b"c", b"FORCE"]], [replied])
+    simulation.run_for(0.5)
+
+    assert known == [[OK, "a", "b"]]
+
+
 @pytest.mark.parametrize("full", ["a", "b"])
 def test_replica_that_could_not_store_its_writes_is_no_copy(full: str) -> None:
     gone = a_node("c", "two", (10,))

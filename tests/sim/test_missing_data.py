@@ -2,6 +2,7 @@
 
 from functools import partial
 from itertools import product
+from random import Random
 
 import pytest
 from attrs import evolve
@@ -16,7 +17,7 @@ from trio_dynomite.coordinator.routing.edits import Edits, awaited_formers
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.storage.saving import OnSaved
 from trio_dynomite.testing.connection import Connection
-from trio_dynomite.testing.disk import SimDirectory
+from trio_dynomite.testing.disk import SimDirectory, SimDisk
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -468,29 +469,86 @@ def test_replica_that_restarts_in_memory_does_not_wait_for_a_stopped_first_node(
     fill(simulation, THIRD)
 
 
-@pytest.mark.parametrize(("added", "join_s"), [("d", 1.0), ("de", 0.0), ("de", 6.0)])
-def test_racks_that_join_soon_or_together_make_no_quorum_without_lost_writes(added, join_s) -> None:
+def racks_with_seeds(names: str, on_disks: str = "") -> Simulation:
+    """a, b and c serve. Each file names only its node, and these three as seeds."""
     simulation = nobody_yet()
-    for name in "abc" + added:
-        simulation.add(a_node(name, f"rack of {name}"), [*"abc"])
+    for name in names:
+        node = simulation.add(a_node(name, f"rack of {name}"), [*"abc"])
+        node.disk = SimDisk(Random(name)) if name in on_disks else None
     start(simulation, *"abc")
     simulation.run_for(5.0)
-    simulation.nodes["b"].pause()
+    return simulation
+
+
+def fill_without(simulation: Simulation, name: str) -> None:
+    simulation.nodes[name].pause()
     simulation.run_for(3.0)
     fill(simulation, "a")
+
+
+@pytest.mark.parametrize(
+    ("groups", "gap_s"),
+    [(["a", "d"], 1.0), (["a", "de"], 0.0), (["a", "de"], 6.0), (["d", "e", "a"], 4.0), (["dea"], 0.0)],
+)
+def test_racks_that_join_in_any_order_make_no_quorum_without_lost_writes(groups, gap_s) -> None:
+    simulation = racks_with_seeds("abcde")
+    fill_without(simulation, "b")
     simulation.nodes["c"].pause()
     simulation.crash("a")
     simulation.nodes["b"].resume()
-    start(simulation, "a")
-    simulation.run_for(join_s)
 
-    start(simulation, *added)
+    for group in groups:
+        start(simulation, *group)
+        simulation.run_for(gap_s)
     simulation.run_for(6.0)
 
-    assert simulation.ask("b", Level.DC_QUORUM, b"GET", KEYS[0]) != ABSENT
+    for name in "ab":
+        assert simulation.ask(name, Level.DC_QUORUM, b"GET", KEYS[0]) != ABSENT
     simulation.nodes["c"].resume()
     simulation.run_for(3.0)
     assert values(simulation, "b", Level.DC_QUORUM) == {VALUE}
+
+
+def test_replica_in_memory_waits_for_a_stopped_one_with_a_disk_that_its_file_does_not_list() -> None:
+    simulation = racks_with_seeds("abc", on_disks="c")
+    fill_without(simulation, "b")
+    simulation.crash("c")
+    simulation.crash("a")
+    simulation.nodes["b"].resume()
+
+    start(simulation, "a")
+    simulation.run_for(6.0)
+
+    for name in "ab":
+        assert simulation.ask(name, Level.DC_QUORUM, b"GET", KEYS[0]).startswith(b"-NOREPLICAS")
+    start(simulation, "c")
+    simulation.run_for(3.0)
+    assert values(simulation, "a", Level.DC_QUORUM) == {VALUE}
+
+
+def test_member_that_an_older_version_has_passed_on_turns_out_to_be_durable() -> None:
+    roster = racks_with_seeds("abc", on_disks="c").nodes["a"].engine.roster
+    member = roster.members.known["c"]
+    roster.members.known["c"] = passed_on = evolve(member, is_durable=False)
+
+    roster.members.hear([member])
+    roster.members.hear([passed_on])
+
+    assert roster.identity.keeps_data(roster.peers["c"])
+
+
+def test_rack_that_joins_does_not_wait_for_former_replicas_that_have_died_in_memory() -> None:
+    simulation = racks_with_seeds("abcde")
+    fill(simulation, "a")
+    simulation.crash("a")
+    simulation.crash("b")
+    simulation.run_for(2.0)
+
+    start(simulation, "d", "e")
+    simulation.run_for(8.0)
+
+    assert values(simulation, "d", Level.DC_QUORUM) == {VALUE}
+    fill(simulation, "e")
 
 
 def waiting_with_added_racks(new_racks: int) -> Simulation:

@@ -61,6 +61,8 @@ class Member:
     shard_tls_port: int = 0
     pending: tuple[int, ...] = ()
     """The configured tokens of a new node, which has none until it has copied their slots."""
+    is_durable: bool = False
+    """Whether it announces that its data outlives it. Older versions do not."""
 
     @classmethod
     def of(cls, node: Node, incarnation: int, state: NodeState = NodeState.UNKNOWN) -> "Member":
@@ -114,6 +116,7 @@ class WireMember(msgspec.Struct, array_like=True, frozen=True):
     client_tls_port: _Port = 0
     shard_tls_port: _Port = 0
     pending: _Tokens = ()
+    is_durable: bool = False
 
     def member(self) -> Member:
         """Convert this to a `Member`."""
@@ -127,7 +130,8 @@ _decoder = msgspec.msgpack.Decoder(WireMember)
 def encode_member(member: Member) -> bytes:
     """Encode `member` as MessagePack."""
     values = astuple(member, recurse=False)
-    return _encoder.encode(values if member.pending else values[:-1])
+    unused = 0 if member.is_durable else 1 if member.pending else 2
+    return _encoder.encode(values[: len(values) - unused])
 
 
 def decode_member(data: bytes) -> Member:

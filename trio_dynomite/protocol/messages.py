@@ -57,6 +57,10 @@ class Message(Fields):
 # Connections
 
 
+_FormerRanges = tuple[tuple[int, int, tuple[tuple[str, tuple[str, ...]], ...]], ...]
+"""Each is a `FormerRange` of `peers/holdings.py`."""
+
+
 class History(Fields):
     """What shows whether a node's data has all that the node once acknowledged (`peers/runs.py`)."""
 
@@ -69,8 +73,8 @@ class History(Fields):
     """In a WELCOME: the sender has known a run of the caller that the caller's data does not."""
     elders: tuple[str, ...] = ()
     """In a WELCOME: the nodes of the sender's former ring, if the caller was not in it."""
-    former_ranges: tuple[tuple[int, int, tuple[tuple[str, tuple[str, ...]], ...]], ...] = ()
-    """In a WELCOME: the ranges of a ring before the caller's (`FormerRange` in `peers/holdings.py`)."""
+    former_ranges: _FormerRanges = ()
+    """In a WELCOME: the ranges of a ring before the caller's."""
     deleted_far: tuple[str, ...] = ()
     """The nodes of deleted datacenters, for which the sender keeps tombstones (`peers/unlisted.py`)."""
 
@@ -421,6 +425,8 @@ class Slots(Message):
     """`unknown_until` of each member that has one (`peers/latecomers.py`)."""
     equal_cutoffs: tuple[tuple[bytes, list[int]], ...] = ()
     """Packed cutoffs, each with the equal slots of this page that have it. Only after `wants_cutoffs`."""
+    former_ranges: _FormerRanges = ()
+    """For a node that still copies: the ranges of all former rings that the sender waits for."""
 
 
 # Forwarded requests

@@ -179,8 +179,7 @@ class SimNode:
         )
         self.engine, self.front = raw.engine, raw.server
         # The settings name no engine here, so they cannot tell whose data outlives a crash.
-        stored = [node.alias or name for name, node in simulation.nodes.items() if node.disk or node.server]
-        self.engine.roster.identity.durable_nodes = {*self.engine.roster.identity.durable_nodes, *stored}
+        self.engine.roster.identity.durable_nodes = self.settings.durable_nodes | self._listed_with_storage()
         self.engine.read_mono_s = lambda: self._now()[1]
         self.front.scripts.clock = count(step=_SCRIPT_LOOK_S).__next__
         self.front.scripts.quick_clock = lambda: 0.0  # commands take no time here
@@ -207,6 +206,11 @@ class SimNode:
             self.turn(lambda: store.begin(self._open))
         else:
             self.turn(self._open)
+
+    def _listed_with_storage(self) -> set[str]:
+        """The nodes of its file that have a disk or a server. Of others, a real node knows nothing."""
+        stored = {one.alias or one.name for one in self.simulation.nodes.values() if one.disk or one.server}
+        return stored.intersection([one.name for one in self.settings.nodes])
 
     def _withhold(self) -> None:
         self.reply_gate.refusals += 1

@@ -288,6 +288,8 @@ class Acceptor:
             assert self.peer is not None
             page.latecomers = tuple(self.roster.latecomers.entries())
             page.unknown_until = dict(page.latecomers).get(self.peer.name, b"")
+            if not self.peer.has_all_data:  # racks may have joined since the WELCOME, or one after another
+                page.former_ranges = tuple(sorted(self.roster.holdings.former_ranges))
             self.peer.synced_view = self.roster.own.view_number
             self.roster.coordinator.hold_page(
                 self.peer, page, partial(self._write_page, page), partial(self._again, asked)

@@ -175,9 +175,10 @@ class Identity:
         return self.is_durable and (roster.store.capabilities.is_on_disk or roster.settings.writes_quorums)
 
     def keeps_data(self, peer: Peer) -> bool:
-        """Whether a peer's data outlives it. Nodes that the configuration does not list are like this one."""
-        is_like_us = self.roster.members.is_open and self.is_durable
-        return peer.name in self.durable_nodes or is_like_us
+        """Whether a peer's data may outlive it. With seeds, it does if this node's data does."""
+        members = self.roster.members
+        is_announced = peer.name in members.known and members.known[peer.name].is_durable
+        return peer.name in self.durable_nodes or is_announced or (members.is_open and self.is_durable)
 
     def claim(
         self, caller: Node | None = None, ring: int | None = None, *, callee: str | None = None

@@ -267,6 +267,7 @@ class Members:
     def begin(self, *, had_no_seeds: bool) -> None:
         """Read the members from the open store. Without seeds, the configuration replaces them."""
         is_first, self._has_begun = not self._has_begun, True
+        self._put(evolve(self.own, is_durable=self.roster.identity.is_durable))
         store = self.roster.store
         data = store.last_members
         has_run = store.is_restored or (store.capabilities.can_list and bool(self.roster.identity.founders))
@@ -340,8 +341,8 @@ class Members:
                 self._announce(own.pending)
             return not self._may_be_owner
         tokens = before.tokens if self._may_keep(before, told) else own.tokens
-        is_outdated = not own.incarnation and evolve(before, state=own.state) != own
-        if tokens == own.tokens and not is_outdated:
+        is_same = evolve(before, state=own.state, is_durable=own.is_durable) == own
+        if tokens == own.tokens and (own.incarnation or is_same):
             return False
         self._announce(tokens)
         self._drop_guesses()
@@ -594,7 +595,11 @@ class Members:
         return is_on_ring(member, self._ring_size)
 
     def _corrects(self, member: Member, known: Member) -> bool:
-        """Whether another node knows better than this one's file which tokens a silent member has."""
+        """Whether another node knows better than this one's file which tokens a silent member has.
+
+        Or this node has its entry from an older version, which drops `is_durable`."""
+        if member.is_durable and evolve(member, is_durable=False, state=known.state) == known:
+            return True
         if known.pending and not known.incarnation:  # a file lists it as an owner
             return bool(member.tokens) and member.status is known.status
         if self.roster.has_served or self.roster.settings.has_tokens:
@@ -713,11 +718,16 @@ class Members:
         is_down = peer is None or peer.liveness is Liveness.DOWN
         return None if is_down else f"{name} is not known to be down: stop it first"
 
-    def forget(self, name: str) -> None:
-        """Remove a member that is down from the ring for good."""
-        if self.why_keep(name) is None:
-            self.hear([evolve(self.known[name], status=Status.FORGOTTEN)])
-            self.roster.neighbours.call_all()
+    def forget(self, name: str, then: Callable[[str | None], None] = lambda refusal: None) -> None:
+        """Remove a member that is down from the ring for good.
+
+        `then` gets None when the peers that are up know that, since this node may be killed at any time."""
+        if (refusal := self.why_keep(name)) is not None:
+            then(refusal)
+            return
+        gone = evolve(self.known[name], status=Status.FORGOTTEN)
+        self.hear([gone])
+        self.roster.broadcasts.send_all(MembersChanged([encode_member(gone)]), lambda _: then(None))
 
     # Seeds
 

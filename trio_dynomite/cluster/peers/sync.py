@@ -174,6 +174,8 @@ class Sync:
         self.token, self.primaries, self.ring = page.view_number, page.primaries, page.ring
         self.roster.latecomers.hear([(self.roster.node.name, page.unknown_until), *page.latecomers])
         self.withheld.update(page.withheld)
+        if self.roster.holdings.ring is None:  # `identity.keep` stores them with its first ring
+            self.roster.holdings.former_ranges.update(page.former_ranges)
         if self._parts is not None:
             self._learn_part(page, self._parts.slot)
             return

@@ -67,14 +67,14 @@ class Edited(Former):
 
     def agrees(self, number: int) -> bool:
         """As in `Former`. If all have stopped before they moved, they may return to the former ring."""
-        return (self.has_read_one or self.me in self.names or not self.others) and super().agrees(number)
+        has_witness = self.has_read_one or self.me in self.names or not self.awaited(())
+        return has_witness and super().agrees(number)
 
 
 def awaited_formers(table: RouteTable) -> list[str]:
     """Return the former replicas for lack of which a route has no quorum."""
     formers = [one for route in table.routes for one in route.formers if isinstance(one, Edited)]
-    waiting = [one for one in formers if not one.is_left]
-    return sorted({peer.name for one in waiting for peer in one.others if peer.name not in one.moved})
+    return sorted({peer.name for one in formers for peer in one.awaited(one.moved)})
 
 
 @define(eq=False)

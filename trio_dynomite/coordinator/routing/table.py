@@ -38,6 +38,12 @@ class RouteTable:
         """Whether any part of the ring is still changing."""
         return any([route.formers or route.unsynced for route in self.routes])
 
+    @property
+    def lacking_formers(self) -> list[str]:
+        """The former replicas that are not connected, and for lack of which a route has no quorum here."""
+        formers = [one for route in self.routes if route.is_replica for one in route.formers]
+        return sorted({peer.name for one in formers for peer in one.awaited(one.moved) if not peer.is_up})
+
     def become(self, other: RouteTable) -> None:
         """Take over the routes of another table."""
         self.view, self.routes = other.view, other.routes
@@ -93,7 +99,7 @@ class RouteTable:
         holding, needed = set[str](), set[str]()
         for route in [route for route in self.routes if route.is_replica]:
             holding |= route.holders
-            if not all([former.is_read(read) for former in route.formers]):
+            if any([former.awaited(read) for former in route.formers]):
                 needed |= route.holders
         return [
             peer for peer in unread if peer.name in (needed if peer.liveness is Liveness.DOWN else holding)

@@ -9,7 +9,7 @@ immediately, and for reads after its initial sync. When no replica is cold, the 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -46,13 +46,19 @@ class Former:
 
     @property
     def need(self) -> int:
-        """How many of the others make a majority, with this node if it was a replica.
+        """How many of the others make a majority, with this node if it was a replica."""
+        mine = self.me in self.names
+        left = len(self.others) + mine
+        return quorum(left) - mine if left else 0
+
+    def awaited(self, found: Container[str]) -> list[Peer]:
+        """Return the other replicas of which some must still be found for a majority.
 
         If too many have stopped and kept no data, all the rest are enough."""
-        mine, others = self.me in self.names, self.others
-        left = len(others) + mine
-        rest = sum([not peer.is_wiped_out for peer in others])
-        return min(quorum(left) - mine, rest) if left else 0
+        others = self.others
+        lacking = [peer for peer in others if peer.name not in found]
+        is_majority = len(others) - len(lacking) >= self.need
+        return [] if is_majority else [peer for peer in lacking if not peer.is_wiped_out]
 
     def look(self) -> None:
         """Update which replicas have moved."""
@@ -65,11 +71,7 @@ class Former:
     @property
     def is_left(self) -> bool:
         """Whether a majority has moved, so that the former ring acknowledges nothing more."""
-        return len(self.moved.intersection([peer.name for peer in self.others])) >= self.need
-
-    def is_read(self, read: set[str]) -> bool:
-        """Whether a majority is among these peers, so that they have all quorum writes."""
-        return len(read.intersection([peer.name for peer in self.others])) >= self.need
+        return not self.awaited(self.moved)
 
     def agrees(self, number: int) -> bool:
         """Whether enough reachable replicas accept this node as the primary of route `number` and were

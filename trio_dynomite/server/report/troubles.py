@@ -141,6 +141,8 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("no_quorum", reason=f"a quorum {engine.own.no_quorum}")
     elif formers := ", ".join(awaited_formers(engine.table)):
         yield Trouble("no_quorum", reason=f"a quorum needs {formers} to serve with the same [[nodes]]")
+    elif formers := ", ".join(engine.table.lacking_formers):
+        yield Trouble("no_quorum", reason=f"a quorum needs {formers}, which had keys before the ring changed")
     if roster.has_served and roster.holdings.unread:
         yield Trouble("replicas_deleted", reason=", ".join(roster.holdings.unread))
     if awaited := sorted({name for doubt in engine.doubts.open for name in doubt.waits_for}):

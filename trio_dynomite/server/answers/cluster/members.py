@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.numeric import parse_int64
@@ -47,19 +48,23 @@ def forget(session: Session, args: list[bytes]) -> bytes | None:
         raise CommandError(f"ERR {reason}")
     engine = session.server.engine
 
-    def decide(reasons: list[str]) -> bytes:
+    def decide(done: Callable[[bytes], None], reasons: list[str]) -> None:
+        def forgotten(refusal: str | None) -> None:
+            done(OK if refusal is None else error(f"ERR {refusal}"))
+
         if reason := next(filter(None, reasons), ""):
-            return error(f"ERR {reason}, or add FORCE to risk losing them")
-        engine.turn.soon(lambda: members.forget(member.name))
-        return OK
+            done(error(f"ERR {reason}, or add FORCE to risk losing them"))
+        else:
+            engine.turn.soon(lambda: members.forget(member.name, forgotten))
 
     def ask(done: Callable[[bytes], None]) -> None:
-        engine.broadcasts.send_all(AskWhyNeeded(member.name), lambda reasons: done(decide(reasons)))
+        if is_forced:
+            decide(done, [])
+        elif reason := why_needed(engine.roster, engine.table, member.name):
+            decide(done, [reason])
+        else:
+            engine.broadcasts.send_all(AskWhyNeeded(member.name), partial(decide, done))
 
-    if is_forced:
-        return decide([])
-    if reason := why_needed(engine.roster, engine.table, member.name):
-        return decide([reason])
     return reply_of(session, ask, stalls=True)
 
 
