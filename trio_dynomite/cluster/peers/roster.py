@@ -323,6 +323,7 @@ class Roster:
             self.disagree(peer)
         has_moved = peer.ring != ring or peer.handicap != handicap
         if peer.ring != ring:
+            self.coordinator.send_batches()  # under the agreement that they were made under
             peer.ring = ring
             self._compare_rings(peer)
             self.members.ring_differs(peer)

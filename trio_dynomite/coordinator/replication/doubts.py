@@ -24,10 +24,10 @@ is safe with any primaries, and a replica that has the writes gives all of them 
 they are kept only by a replica that is a majority with this node both before and after the change.
 
 With four racks or more, a replica can be in doubt about a **copy**: frames that its primary has not confirmed
-(`unconfirmed.py`), or an offer that it has accepted. It keeps them if a majority has them, and otherwise
-offers them as the primary would. Some may be settled, so it withdraws them only with the records of replicas
-that must have those. Without such replicas, it keeps them if the later primaries have acknowledged nothing,
-or if all replicas answer. Otherwise it waits.
+(`unconfirmed.py`), or an offer that it has accepted. It keeps them if their author confirms them after all,
+or if a majority has them. Otherwise, it offers them as the primary would. Some may be settled, so it
+withdraws them only with the records of replicas that must have those. Without such replicas, it keeps them if
+the later primaries have acknowledged nothing, or if all replicas answer. Otherwise it waits.
 
 A sync from another datacenter, or within a minority, does not wait for a doubt: it gets the other keys. A
 node that lacks its data asks again, and so does a primary before it writes with a majority.
@@ -46,7 +46,7 @@ from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.data.effect import FLUSH, Flat, selected, unpack_record
 from trio_dynomite.data.record import STAMP, VALUE, tombstone
 from trio_dynomite.data.stamp import is_cutoff
-from trio_dynomite.protocol.calls import AskVerdict, KeepWrites, Verdict
+from trio_dynomite.protocol.calls import AskVerdict, Confirm, KeepWrites, NodeCall, Verdict
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.sizes import is_divisible
 
@@ -208,14 +208,34 @@ class Doubts:
             if doubt.is_in_minority and not was_in_minority:
                 self._wake()
             judges = self._judges(doubt)
-            peers = [peer for peer in judges if peer.is_open and peer.has_same_ring]
             may_guard = self.roster.own.abilities & Ability.GUARDS and all([one.may_guard for one in judges])
             if not (judges and may_guard) or self._ends_deadlock(doubt):
                 self._end(doubt, "doubt.kept")
-            elif peers and not doubt.is_asking and self.roster.turn.mono_s >= doubt.next_s:
-                call = AskVerdict(doubt.spans, doubt.since, doubt.until, doubt.author)
-                judge = self._judge_copy if doubt.is_copy else self._judge
-                self._ask(doubt, peers, partial(self._send, call), judge)
+            elif not doubt.is_asking and self.roster.turn.mono_s >= doubt.next_s:
+                self._ask_author(doubt)
+
+    def _ask_author(self, doubt: Doubt) -> None:
+        """End the doubt about a copy if its author has settled the writes. Otherwise, ask for verdicts.
+
+        Each change of the ring makes such doubts. Verdicts may take seconds to end them, and an offer drops
+        the frames of the present primary."""
+
+        def answered(doubt: Doubt, confirming: Answers) -> None:
+            if confirming:
+                self._end(doubt)
+            else:
+                self._ask_for_verdicts(doubt)
+
+        if authors := [peer for peer in self._judges(doubt) if peer.node.id == doubt.author and peer.is_open]:
+            self._ask(doubt, authors, partial(self._send, Confirm(doubt.spans, doubt.since)), answered)
+        else:
+            self._ask_for_verdicts(doubt)
+
+    def _ask_for_verdicts(self, doubt: Doubt) -> None:
+        if peers := [peer for peer in self._judges(doubt) if peer.is_open and peer.has_same_ring]:
+            call = AskVerdict(doubt.spans, doubt.since, doubt.until, doubt.author)
+            judge = self._judge_copy if doubt.is_copy else self._judge
+            self._ask(doubt, peers, partial(self._send, call), judge)
 
     def _ends_deadlock(self, doubt: Doubt) -> bool:
         """Whether this node and a former primary wait for each other's records, so that it keeps its writes.
@@ -226,7 +246,7 @@ class Doubts:
         is_stuck = doubt.is_asking and self.roster.turn.mono_s > doubt.next_s + _ATTEMPTS * _PAUSE_S
         return is_stuck and any([until < doubt.until for until in clocks])
 
-    def _send(self, call: AskVerdict | KeepWrites, peer: Peer, answer: Reply) -> None:
+    def _send(self, call: NodeCall, peer: Peer, answer: Reply) -> None:
         self.roster.broadcasts.send(peer, call, answer)
 
     def _ask(

@@ -204,7 +204,9 @@ class Unsettled:
 
     def _on_confirm(self, acceptor: Acceptor, call: Confirm, answer: Reply) -> None:
         routes = self.table.of_spans(call.spans)
-        if not self.doubts.terms.has_own_writes(call.since) or self.doubts.on(routes):
+        # After a change of the ring, its routes also have copies of other primaries' writes.
+        is_in_doubt = any([not doubt.is_copy for doubt in self.doubts.on(routes)])
+        if is_in_doubt or not self.doubts.terms.has_own_writes(call.since):
             answer(None)
         else:
             self._hold(routes, [], partial(answer, True), partial(answer, None))
