@@ -11,6 +11,7 @@ from trio_dynomite.cli import _moves, _program
 from trio_dynomite.cli._nodes import settings
 from trio_dynomite.cli._ports import FIRST_PORT, are_free
 from trio_dynomite.cli._running import MISUSE, RefusedError
+from trio_dynomite.model import ENGINES
 
 if TYPE_CHECKING:
     from trio_dynomite.config import Settings
@@ -58,7 +59,7 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
     if (engine := _engine(found, place, more.get("replaces"))) != found.storage.engine:
         node["storage"] = engine
     path = Path(options.file).with_name(f"{_checked(name)}.toml")
-    _write(path, Path(options.file), seeds, node | _ports(found, port) | more)
+    _write(path, Path(options.file), seeds, node | _ports(found, port) | more, engine)
     again = _program.suggested(options, str(path))
     sys.stderr.write(f"{name} starts, and copies its share. To start it again later:  {again}\n")
     sys.stderr.flush()
@@ -134,7 +135,14 @@ def _own_host(seed: tuple[str, int]) -> str:
         raise RefusedError(f"the seed {seed[0]} cannot be reached: {why.strerror}", MISUSE) from None
 
 
-def _write(path: Path, source: Path, seeds: list[tuple[str, int]], node: dict[str, Any]) -> None:
+def _of_other_engines(engine: str) -> list[tuple[str, str]]:
+    """The settings that a file may have only if it lists a node with another engine."""
+    if ENGINES[engine].is_in_memory:
+        return [("rocksdb", "backup_every")]
+    return [("storage", "snapshot_every"), ("limits", "max_memory")]
+
+
+def _write(path: Path, source: Path, seeds: list[tuple[str, int]], node: dict[str, Any], engine: str) -> None:
     """Write the cluster's settings with only this node. A file of an earlier attempt stays."""
     import tomlkit
 
@@ -146,6 +154,8 @@ def _write(path: Path, source: Path, seeds: list[tuple[str, int]], node: dict[st
     document["nodes"] = [node]
     if "replaces" in node:  # one node takes the place of one
         document["cluster"].pop("processes", None)
+    for section, name in _of_other_engines(engine):
+        document.get(section, {}).pop(name, None)
     try:
         if path.exists():
             if tomlkit.parse(read_text(path)).unwrap().get("nodes") != [node]:

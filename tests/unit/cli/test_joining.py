@@ -20,7 +20,11 @@ from trio_dynomite.cli._nodes import settings
     ],
 )
 def test_new_node_gets_the_engine(typed: Typed, monkeypatch, tmp_path: Path, on_disks, words, engine) -> None:
-    text = toml(0, 0)
+    is_mixed = on_disks == "n1"  # then the file may have settings for each engine
+    text = (
+        'storage.snapshot_every = "1m"\nlimits.max_memory = "1GB"\nrocksdb.backup_every = "1h"\n' * is_mixed
+    )
+    text += toml(0, 0)
     for name in on_disks.split():
         text = text.replace(f'name = "{name}"', f'name = "{name}"\nstorage = "rocksdb"')
     (tmp_path / "cluster.toml").write_text(text)
