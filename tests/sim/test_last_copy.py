@@ -29,11 +29,11 @@ def stop(simulation: Simulation, *names: str) -> None:
     simulation.run_for(2.0)
 
 
-def forget(simulation: Simulation, *words: bytes) -> str:
+def forget(simulation: Simulation, *words: bytes, within_s: float = 0.5) -> str:
     replies: list[object] = []
     connection = Connection.open(simulation.nodes["a"], Level.DC_ONE)
     connection.send([[b"CLUSTER", b"FORGET", *words]], [replies.append])
-    simulation.run_for(0.5)
+    simulation.run_for(within_s)
     return str(replies[0])
 
 
@@ -46,6 +46,14 @@ def test_only_replica_is_forgotten_only_by_force() -> None:
     assert list(simulation.nodes["a"].engine.table.view.nodes) == ["a", "b"]
     assert forget(simulation, b"b", b"force") == OK
     assert list(simulation.nodes["a"].engine.table.view.nodes) == ["a"]
+
+
+def test_replica_that_has_just_begun_to_hang_is_no_copy() -> None:
+    simulation = running(a_node("a", "one", (10,)), a_node("b", "one", (40,)), a_node("c", "two", (10,)))
+    stop(simulation, "b")
+    simulation.nodes["c"].pause()
+
+    assert forget(simulation, b"b", within_s=3.0).startswith("ERR b has the last copy")
 
 
 def test_peers_have_forgotten_a_member_before_the_reply() -> None:

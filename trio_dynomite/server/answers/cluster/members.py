@@ -52,16 +52,16 @@ def forget(session: Session, args: list[bytes]) -> bytes | None:
         def forgotten(refusal: str | None) -> None:
             done(OK if refusal is None else error(f"ERR {refusal}"))
 
+        # A replica that was up before the question may have hung since.
+        reasons = [] if is_forced else [why_needed(engine.roster, engine.table, member.name), *reasons]
         if reason := next(filter(None, reasons), ""):
             done(error(f"ERR {reason}, or add FORCE to risk losing them"))
         else:
             engine.turn.soon(lambda: members.forget(member.name, forgotten))
 
     def ask(done: Callable[[bytes], None]) -> None:
-        if is_forced:
+        if is_forced or why_needed(engine.roster, engine.table, member.name):
             decide(done, [])
-        elif reason := why_needed(engine.roster, engine.table, member.name):
-            decide(done, [reason])
         else:
             engine.broadcasts.send_all(AskWhyNeeded(member.name), partial(decide, done))
 
