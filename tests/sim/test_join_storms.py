@@ -66,7 +66,8 @@ class Joins(Story):
 
     def assert_errors_are_explained(self) -> None:
         running = self.ours.up
-        if 2 * len(running) <= len(self.ours.nodes) or any([Troubles(one.front).look() for one in running]):
+        kinds = {trouble.kind for node in running for trouble in Troubles(node.front).look()}
+        if 2 * len(running) <= len(self.ours.nodes) or kinds - {"members_not_stored"}:
             return
         for node in [node for node in running if node.is_serving]:
             reply = self.simulation.ask(node.name, Level.DC_QUORUM, b"GET", b"any")

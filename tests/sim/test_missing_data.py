@@ -15,6 +15,7 @@ from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.routing.edits import Edits, awaited_formers
 from trio_dynomite.model import Level, NodeState
+from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.storage.saving import OnSaved
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.disk import SimDirectory, SimDisk
@@ -526,15 +527,25 @@ def test_replica_in_memory_waits_for_a_stopped_one_with_a_disk_that_its_file_doe
     assert values(simulation, "a", Level.DC_QUORUM) == {VALUE}
 
 
-def test_member_that_an_older_version_has_passed_on_turns_out_to_be_durable() -> None:
-    roster = racks_with_seeds("abc", on_disks="c").nodes["a"].engine.roster
+def test_member_that_an_older_version_has_passed_on_counts_as_durable_until_it_says_otherwise() -> None:
+    roster = racks_with_seeds("abc").nodes["a"].engine.roster
     member = roster.members.known["c"]
-    roster.members.known["c"] = passed_on = evolve(member, is_durable=False)
+    roster.members.known["c"] = passed_on = evolve(member, is_durable=None)
+    assert roster.identity.keeps_data(roster.peers["c"])
 
     roster.members.hear([member])
     roster.members.hear([passed_on])
 
-    assert roster.identity.keeps_data(roster.peers["c"])
+    assert not roster.identity.keeps_data(roster.peers["c"])
+
+
+@pytest.mark.parametrize(("on_disks", "warned"), [("", ""), ("c", "ab"), ("abc", "")])
+def test_nodes_in_memory_beside_disks_say_that_they_would_begin_anew(on_disks: str, warned: str) -> None:
+    nodes = racks_with_seeds("abc", on_disks).nodes.values()
+
+    kinds = {node.name: [one.kind for one in Troubles(node.front).look()] for node in nodes}
+
+    assert [name for name in kinds if "members_not_stored" in kinds[name]] == [*warned]
 
 
 def test_rack_that_joins_does_not_wait_for_former_replicas_that_have_died_in_memory() -> None:

@@ -93,6 +93,13 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             " absent.",
             "Add nodes of other machines to its seeds. If they are in its cluster.toml, restart it then.",
         ),
+        "members_not_stored": Advice(
+            WARNING,
+            "{name} would not remember its cluster",
+            "If it starts before the nodes that keep their data, it begins a new cluster, and its writes"
+            " replace theirs.",
+            "Give it storage.snapshot_every, or list those nodes in its cluster.toml. Then restart it.",
+        ),
         "loss_accepted": Advice(
             WARNING,
             "{name} runs with storage.accept_loss",

@@ -61,8 +61,8 @@ class Member:
     shard_tls_port: int = 0
     pending: tuple[int, ...] = ()
     """The configured tokens of a new node, which has none until it has copied their slots."""
-    is_durable: bool = False
-    """Whether it announces that its data outlives it. Older versions do not."""
+    is_durable: bool | None = None
+    """Whether its data outlives it. Older versions neither announce that nor pass it on."""
 
     @classmethod
     def of(cls, node: Node, incarnation: int, state: NodeState = NodeState.UNKNOWN) -> "Member":
@@ -116,7 +116,7 @@ class WireMember(msgspec.Struct, array_like=True, frozen=True):
     client_tls_port: _Port = 0
     shard_tls_port: _Port = 0
     pending: _Tokens = ()
-    is_durable: bool = False
+    is_durable: bool | None = None
 
     def member(self) -> Member:
         """Convert this to a `Member`."""
@@ -130,7 +130,7 @@ _decoder = msgspec.msgpack.Decoder(WireMember)
 def encode_member(member: Member) -> bytes:
     """Encode `member` as MessagePack."""
     values = astuple(member, recurse=False)
-    unused = 0 if member.is_durable else 1 if member.pending else 2
+    unused = 0 if member.is_durable is not None else 1 if member.pending else 2
     return _encoder.encode(values[: len(values) - unused])
 
 

@@ -177,8 +177,8 @@ class Identity:
     def keeps_data(self, peer: Peer) -> bool:
         """Whether a peer's data may outlive it. With seeds, it does if this node's data does."""
         members = self.roster.members
-        is_announced = peer.name in members.known and members.known[peer.name].is_durable
-        return peer.name in self.durable_nodes or is_announced or (members.is_open and self.is_durable)
+        is_assumed = members.is_open and (self.is_durable or members.may_be_durable(peer.name))
+        return peer.name in self.durable_nodes or is_assumed
 
     def claim(
         self, caller: Node | None = None, ring: int | None = None, *, callee: str | None = None

@@ -414,6 +414,23 @@ class Members:
             return False
         return self.seeds.name_only({name: address_of(peers[name].node) for name in peers.keys() & siblings})
 
+    def may_be_durable(self, name: str) -> bool:
+        """Whether a member has announced that its data outlives it, or only an older version tells of it."""
+        member = self.known.get(name)
+        if member is None or member.is_durable is not None:
+            return bool(member and member.is_durable)
+        return bool(member.incarnation) and name not in self.suggested
+
+    @property
+    def would_begin_anew(self) -> bool:
+        """Whether this node could begin an empty cluster after a full stop, although others keep their data.
+
+        In memory, it remembers no member, and a seed that is stopped does not keep it from serving."""
+        roster = self.roster
+        if not self.suggested.get(self.own.name) or not roster.store.capabilities.can_list:
+            return False
+        return not roster.identity.durable_nodes and any([one.is_durable for one in self.known.values()])
+
     @property
     def unmet_seeds(self) -> list[Address]:
         """The seeds that this node has never known as members."""
@@ -598,7 +615,7 @@ class Members:
         """Whether another node knows better than this one's file which tokens a silent member has.
 
         Or this node has its entry from an older version, which drops `is_durable`."""
-        if member.is_durable and evolve(member, is_durable=False, state=known.state) == known:
+        if member.is_durable is not None and evolve(member, is_durable=None, state=known.state) == known:
             return True
         if known.pending and not known.incarnation:  # a file lists it as an owner
             return bool(member.tokens) and member.status is known.status
