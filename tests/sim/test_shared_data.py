@@ -140,6 +140,18 @@ def accepted(simulation: Simulation) -> list[str]:
     ]
 
 
+def test_file_that_is_read_again_before_its_node_serves_takes_effect_everywhere() -> None:
+    simulation = with_file("first")
+    name = min(simulation.nodes)
+    simulation.crash(name)
+    simulation.restart(name)
+
+    edit(simulation, None, hung_up=[name])
+    simulation.run_for(2.0)
+
+    assert accepted(simulation) == ["", "", ""]
+
+
 def change(simulation: Simulation, how: str, name: str = A) -> None:
     """Make "second" the password at run time."""
     if how.startswith("SIGHUP"):

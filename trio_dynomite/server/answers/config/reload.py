@@ -17,7 +17,7 @@ from trio_dynomite.server.answers.config.parameters import prepare
 from trio_dynomite.server.permission import after_change
 
 if TYPE_CHECKING:
-    from trio_dynomite.config import Access, Settings
+    from trio_dynomite.config import Settings
     from trio_dynomite.server.server import Server
 
 _ACCESS = ("access.requirepass", "access.users")
@@ -57,7 +57,8 @@ PARAMETERS: Mapping[str, Parameter] = {
 def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[Change, str]]:
     """Apply what can change, and return all differences with the reason why each is not in effect, or ""."""
     outcomes = []
-    _change_access(server, now.access)
+    server.unapplied_access = now.access
+    apply_users(server)
     for change in changes(before, now):
         if change.setting in _ACCESS:
             why = ""
@@ -82,8 +83,13 @@ def _set_parameter(server: Server, change: Change) -> str:
     return ""
 
 
-def _change_access(server: Server, now: Access) -> None:
-    """Apply the file's users if they have changed."""
-    if server.users.have_changed(now.definitions):
+def apply_users(server: Server) -> None:
+    """Apply the file's users if they have changed, as soon as the node has served.
+
+    Until then, it has no clients, and its timestamps would lose against older changes."""
+    if not server.engine.roster.has_served:
+        return
+    now, server.unapplied_access = server.unapplied_access, None
+    if now is not None and server.users.have_changed(now.definitions):
         after_change(server, server.users.reconfigure(now.definitions, server.engine.keyspace.clock.next()))
         server.share_users(lambda: None)
