@@ -27,6 +27,7 @@ from tests.integration.cluster import (
 from tests.integration.conftest import MakeCluster
 from tests.integration.probe import TYPE, built
 from tests.integration.storage_servers import kill_server, program, server_of, wait_replaced
+from tests.integration.test_redis_storage import ServerSide
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
@@ -254,6 +255,27 @@ def test_read_after_watch_runs_on_the_primary(cluster: LocalCluster) -> None:
 
             assert watching.execute_command("PROBE.GET", key) == value
             assert forwarded(node) - after_watch == after_watch - before == (node is not primary)
+
+
+def test_read_after_watch_does_not_see_later_writes(cluster: LocalCluster) -> None:
+    key = key_led_by(cluster, cluster["node1"], "overtaken")
+    for node in cluster:
+        with client(node, QUORUM) as connected:
+            connected.delete(key)
+            pipeline = connected.pipeline(transaction=False)
+            for request in (["PROBE.ADD", key, 5], ["WATCH", key], ["PROBE.GET", key], ["PROBE.ADD", key, 1]):
+                pipeline.pipeline_execute_command(*request)
+
+            assert pipeline.execute() == [5, True, 5, 6]
+
+
+def test_primary_whose_server_refuses_module_writes_is_replaced(own_cluster: LocalCluster) -> None:
+    node, key = own_cluster["node1"], key_led_by(own_cluster, own_cluster["node1"], "refused")
+    assert ServerSide(node).redis.config_set("min-replicas-to-write", 1)
+
+    wait_until(lambda: own_cluster["node2"].command("PROBE.ADD", key, "1") == 1, "another node writes it")
+
+    assert primary_of(own_cluster, key) is not node
 
 
 def test_its_events_are_published(own_cluster: LocalCluster) -> None:

@@ -347,6 +347,8 @@ class Forwarder:
         self, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool
     ) -> Forward:
         blocks |= row.more_keys is not None  # it may go on to the borrower, where no lane keeps its place
+        # The primary takes such a module's read for a plain one, and would let later writes overtake it.
+        blocks |= row.is_module and row.write and only_reads(row, args)
         waiter = caller.block() if blocks else caller.wait(None if row.write else route)
         request = Forward.of(caller, row, args, waiter, route=route, forwarder=self)
         request.deadline_s = self.deadlines.within(request.until_ms, self.turn, request.deadline_s)

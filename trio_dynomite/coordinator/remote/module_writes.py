@@ -30,7 +30,7 @@ from trio_dynomite.storage.redis.modules import (
     requests,
 )
 from trio_dynomite.storage.remote.listed import ListedStore
-from trio_dynomite.storage.servers.handshake import failed
+from trio_dynomite.storage.servers.handshake import failed, takes_no_writes
 from trio_dynomite.storage.servers.pipe import LOST
 
 if TYPE_CHECKING:
@@ -114,6 +114,8 @@ class ModuleWrite(Request):
         except ProtocolError as mistake:
             self.store.connection.close(str(mistake))
             return
+        if takes_no_writes(failed(outcome.reply)):
+            self.store.try_writing()
         refusal = _refusal(outcome)
         if not outcome.was_as_thought or refusal is not None:
             self._put_back()

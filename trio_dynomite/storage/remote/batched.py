@@ -263,6 +263,11 @@ class BatchedStore(BatchedReader):
     def _kept_back(self) -> Container[bytes]:
         return self.unwritten.entries
 
+    def try_writing(self) -> None:
+        """Find out whether the server refuses all writes, as it has one that this store did not send."""
+        if self.unwritten.why is None:
+            self._try(lambda _: None)
+
     def _try(self, then: Callable[[None], None], *commits: Commit) -> None:
         """Write a note without a meaning."""
         request, _ = self._forced(self.driver.note(_TRIAL, b""), 1)
