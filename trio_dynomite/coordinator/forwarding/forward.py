@@ -148,9 +148,11 @@ class Forward(Request):
         """Submit it again: it can run here, or its keys have another route."""
         self.lanes, self._stays = lanes, False
         run_late(self.forwarder.router.keyspace.clock, self, self._submit)
-        if self._stays and self.lane is not None:
+        # This call may be within one for the lane of a former ring, where the request must not stay, too.
+        stays, self._stays = self._stays, False
+        if stays and self.lane is not None:
             self.forwarder.parking.wait(self.lane)
-        return not self._stays
+        return not stays
 
     def _submit(self) -> bytes | None:
         """Submit it like the first time, since its keys may have other routes now.

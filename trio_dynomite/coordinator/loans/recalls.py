@@ -132,7 +132,7 @@ class Recalls:
                 request.lane.waits_here += (request,)
             self._wait(route, keys, request.resume, request.lane)
         else:
-            self._ask_primary(request)
+            self._ask_primary(route, request)
         return True
 
     def read_again(
@@ -143,10 +143,11 @@ class Recalls:
         if route.is_ready:
             self.recall(keys, request.resume)
         else:
-            self._ask_primary(request)
+            self._ask_primary(route, request)
 
-    def _ask_primary(self, request: Forward) -> None:
-        forwarder, route, primary = self.forwarder, request.route, request.route.primary
+    def _ask_primary(self, route: Route, request: Forward) -> None:
+        """Pass a read on. `request.route` may be that of a former ring."""
+        forwarder, primary = self.forwarder, route.primary
 
         def again(failure: object = None) -> None:
             forwarder.parking.call(request.resume)
