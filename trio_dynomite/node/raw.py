@@ -27,7 +27,6 @@ from trio_dynomite.membership.messages import cluster_head
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.engine_factory import build_engine, gossip_settings, in_memory
 from trio_dynomite.protocol.requests import Limits
-from trio_dynomite.server.answers.config.reload import apply_users
 from trio_dynomite.server.answers.info.command import info_for_script
 from trio_dynomite.server.answers.table import ANSWERS
 from trio_dynomite.server.lua import recall_libraries
@@ -112,7 +111,6 @@ class RawNode:
             recall_libraries(self.server)
         elif state is NodeState.NORMAL:
             self.server.users.serve_from(self.engine.keyspace.clock.last)
-            apply_users(self.server)
         self.gossip.gossip.announce(self.gossip.clock(), state=state)
         self.on_state(state)
 

@@ -13,7 +13,7 @@ from trio_dynomite.access.users import Users
 from trio_dynomite.commands.memcached.rows import shown_as
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.scripting.host import ScriptHost
-from trio_dynomite.config import Access, Settings
+from trio_dynomite.config import Settings
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.model import Level
@@ -111,8 +111,6 @@ class Server:
     functions: CurrentFunctions = field(init=False)
     share_users: Callable[[Callable[[], None]], None] = lambda then: then()
     """Sends changes of users to the other nodes, and calls its argument when they have them."""
-    unapplied_access: Access | None = None
-    """The file's users, if it was read again before the node has served."""
     rewrite: Callable[[Callable[[bytes], None]], None] | None = None
     """CONFIG REWRITE: writes the configuration file, and calls what it is given with the reply."""
     gate: Gate = permission.refusal

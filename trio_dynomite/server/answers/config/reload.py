@@ -13,11 +13,13 @@ from attrs import evolve, frozen
 
 from trio_dynomite.config import units
 from trio_dynomite.config.changes import Change, changes
+from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.server.answers.config.parameters import prepare
 from trio_dynomite.server.permission import after_change
 
 if TYPE_CHECKING:
-    from trio_dynomite.config import Settings
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.config import Access, Settings
     from trio_dynomite.server.server import Server
 
 _ACCESS = ("access.requirepass", "access.users")
@@ -57,8 +59,7 @@ PARAMETERS: Mapping[str, Parameter] = {
 def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[Change, str]]:
     """Apply what can change, and return all differences with the reason why each is not in effect, or ""."""
     outcomes = []
-    server.unapplied_access = now.access
-    apply_users(server)
+    _change_access(server, now.access)
     for change in changes(before, now):
         if change.setting in _ACCESS:
             why = ""
@@ -83,13 +84,17 @@ def _set_parameter(server: Server, change: Change) -> str:
     return ""
 
 
-def apply_users(server: Server) -> None:
-    """Apply the file's users if they have changed, as soon as the node has served.
-
-    Until then, it has no clients, and its timestamps would lose against older changes."""
-    if not server.engine.roster.has_served:
-        return
-    now, server.unapplied_access = server.unapplied_access, None
-    if now is not None and server.users.have_changed(now.definitions):
-        after_change(server, server.users.reconfigure(now.definitions, server.engine.keyspace.clock.next()))
+def _change_access(server: Server, now: Access) -> None:
+    """Apply the file's users if they have changed."""
+    if server.users.have_changed(now.definitions):
+        after_change(server, server.users.reconfigure(now.definitions, _stamp(server.engine.roster)))
         server.share_users(lambda: None)
+
+
+def _stamp(roster: Roster) -> int:
+    """Return a timestamp of this moment. The clock of timestamps stands still until the node has served."""
+    stamp = roster.keyspace.clock.next()
+    if roster.has_served:
+        return stamp
+    now_ms = roster.clocks.stamp_ms(roster.turn.now_ms, roster.turn.mono_s)
+    return max(stamp, cutoff_at(now_ms) | roster.node.id)
