@@ -139,7 +139,8 @@ def _of_other_engines(engine: str) -> list[tuple[str, str]]:
     """The settings that a file may have only if it lists a node with another engine."""
     if ENGINES[engine].is_in_memory:
         return [("rocksdb", "backup_every")]
-    return [("storage", "snapshot_every"), ("limits", "max_memory")]
+    of_memory = [("storage", "snapshot_every"), ("limits", "max_memory")]
+    return [*of_memory, ("repair", "read_chance")] if ENGINES[engine].is_remote else of_memory
 
 
 def _write(path: Path, source: Path, seeds: list[tuple[str, int]], node: dict[str, Any], engine: str) -> None:

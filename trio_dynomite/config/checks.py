@@ -176,10 +176,11 @@ def check_memory(storage: Storage, limits: Limits, nodes: Numbered = ()) -> Iter
 
 def check_repair(repair: Repair, storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:
     """Check that `read_chance` is only set for storage in the node."""
-    if repair.read_chance and all(ENGINES[engine].is_remote for engine in _engines(storage, nodes)):
+    engines = _engines(storage, nodes)
+    if repair.read_chance and all(ENGINES[engine].is_remote for engine in engines):
         yield (
             ("repair", "read_chance"),
-            f"must be 0 with storage.engine {storage.engine!r}: it is about records that a node has itself",
+            f"{_must_be_zero(engines)}: it is about records that a node has itself",
         )
 
 
