@@ -548,6 +548,21 @@ def test_nodes_in_memory_beside_disks_say_that_they_would_begin_anew(on_disks: s
     assert [name for name in kinds if "members_not_stored" in kinds[name]] == [*warned]
 
 
+def test_another_port_of_a_stopped_member_is_no_change_of_the_ring() -> None:
+    simulation = racks_with_seeds("abc", on_disks="abc")
+    fill(simulation, "a")
+    simulation.crash("b")
+    members = simulation.nodes["a"].engine.roster.members
+    moved = evolve(members.known["c"], shard_port=9, incarnation=members.known["c"].incarnation + 1)
+    simulation.crash("c")
+    simulation.nodes["a"].turn(lambda: members.hear([evolve(moved, state=NodeState.NORMAL)]))
+
+    start(simulation, "b")
+    simulation.run_for(5.0)
+
+    assert values(simulation, "b", Level.DC_QUORUM) == {VALUE}
+
+
 def test_rack_that_joins_does_not_wait_for_former_replicas_that_have_died_in_memory() -> None:
     simulation = racks_with_seeds("abcde")
     fill(simulation, "a")

@@ -608,7 +608,7 @@ class Engine:
         roster.neighbours.members_changed()
         view = self._view(nodes, self.table.view.epoch + 1)
         self.edits.before_ring(view)
-        self._set_table(make_routes(view, self.node, roster.peers, self.keyspace, self._before(nodes)))
+        self._set_table(make_routes(view, self.node, roster.peers, self.keyspace, self._before(view)))
         changes = {"joined": [peer.name for peer in joined], "left": [peer.name for peer in left]}
         self.log("ring.adopted", epoch=view.epoch, members=len(nodes), ring=f"{view.ring:x}", **changes)
         for peer in joined:
@@ -619,14 +619,17 @@ class Engine:
     def _view(self, nodes: list[Node], epoch: int) -> View:
         return View.of(nodes, self.table.view.partitioner, epoch, spread=self.roster.settings.spreads)
 
-    def _before(self, nodes: list[Node]) -> RouteTable | None:
+    def _before(self, view: View) -> RouteTable | None:
         """Return the route table of the former ring."""
         if self.roster.has_served:
             return self.table
         members = self.roster.members
         if members.plans.plan is not None:
             serving = members.plans.nodes(members.known, FORMER)
+        elif self.roster.holdings.ring is not None and view.ranges == self.table.view.ranges:
+            return self.table  # no key moves, as when a member announces another port
         else:
+            nodes = view.nodes.values()
             serving = [one for one in nodes if members.state_of(members.known[one.name]) is NodeState.NORMAL]
         if not any(node.tokens for node in serving):
             return None
