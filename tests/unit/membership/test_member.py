@@ -37,7 +37,7 @@ def test_a_member_is_its_node() -> None:
 
 
 def test_a_newer_version_may_add_fields() -> None:
-    assert decode_member(msgspec.msgpack.encode([*FIELDS, [], "new"])) == MEMBER
+    assert decode_member(msgspec.msgpack.encode([*FIELDS, [], None, "new"])) == MEMBER
 
 
 def test_incarnation_beats_death_and_death_beats_suspicion() -> None:
