@@ -991,8 +991,10 @@ def test_removed_racks_that_still_run_count_for_the_former_ring() -> None:
     simulation = filled(1, 1, 1, 1, 1)
     edit(simulation, simulation.settings.nodes[:3])
     restart(simulation, A, SECOND)
-    for request in ([b"GET", KEYS[0]], [b"SET", KEYS[0], b"w"]):
-        for name in (A, SECOND):
+    for name in (A, SECOND):
+        # A forwarded request has the same deadline on both nodes, so chance would choose its error.
+        key = next(key for key in KEYS if simulation.nodes[name].engine.table.of_key(key).is_primary)
+        for request in ([b"GET", key], [b"SET", key, b"w"]):
             reply = simulation.ask(name, Level.DC_QUORUM, *request)
             assert reply.startswith(b"-NOREPLICAS DC_QUORUM needs a majority of the replicas that were")
 
