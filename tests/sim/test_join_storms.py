@@ -67,7 +67,7 @@ class Joins(Story):
     def assert_errors_are_explained(self) -> None:
         running = self.ours.up
         kinds = {trouble.kind for node in running for trouble in Troubles(node.front).look()}
-        if 2 * len(running) <= len(self.ours.nodes) or kinds - {"members_not_stored"}:
+        if 2 * len(running) <= len(self.ours.nodes) or kinds:
             return
         for node in [node for node in running if node.is_serving]:
             reply = self.simulation.ask(node.name, Level.DC_QUORUM, b"GET", b"any")

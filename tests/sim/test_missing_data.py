@@ -15,7 +15,6 @@ from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.routing.edits import Edits, awaited_formers
 from trio_dynomite.model import Level, NodeState
-from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.storage.saving import OnSaved
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.disk import SimDirectory, SimDisk
@@ -539,13 +538,49 @@ def test_member_that_an_older_version_has_passed_on_counts_as_durable_until_it_s
     assert not roster.identity.keeps_data(roster.peers["c"])
 
 
-@pytest.mark.parametrize(("on_disks", "warned"), [("", ""), ("c", "ab"), ("abc", "")])
-def test_nodes_in_memory_beside_disks_say_that_they_would_begin_anew(on_disks: str, warned: str) -> None:
-    nodes = racks_with_seeds("abc", on_disks).nodes.values()
+@pytest.mark.parametrize(("on_disks", "first"), [("c", "a"), ("c", "ab"), ("bc", "a")])
+def test_nodes_in_memory_wait_for_those_with_disks_after_a_full_stop(on_disks: str, first: str) -> None:
+    simulation = racks_with_seeds("abc", on_disks)
+    fill(simulation, "a")
+    stop_all(simulation)
 
-    kinds = {node.name: [one.kind for one in Troubles(node.front).look()] for node in nodes}
+    start(simulation, *first)
+    simulation.run_for(10.0)
 
-    assert [name for name in kinds if "members_not_stored" in kinds[name]] == [*warned]
+    for name in first:
+        assert "their replicas do not answer" in reason(simulation, name)
+    start(simulation, *sorted(set("abc") - set(first)))
+    simulation.run_for(5.0)
+    assert values(simulation, "a", Level.DC_QUORUM) == {VALUE}
+
+
+def test_listed_nodes_in_memory_wait_for_one_with_a_disk_until_the_loss_is_accepted() -> None:
+    simulation = Simulation(layout((1, 1, 1)), seed=1)
+    simulation.nodes[THIRD].disk = SimDisk(Random(1))
+    simulation.start()
+    fill(simulation, A)
+    stop_all(simulation)
+
+    start(simulation, A, SECOND)
+    simulation.run_for(10.0)
+    assert f"their replicas do not answer ({THIRD})" in reason(simulation, A)
+
+    accept_loss(simulation, A)
+    assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
+
+
+def test_nodes_in_memory_forget_their_cluster_when_the_last_disk_has_left() -> None:
+    simulation = racks_with_seeds("abc", on_disks="c")
+    simulation.crash("c")
+    simulation.run_for(3.0)
+    simulation.nodes["a"].turn(lambda: simulation.nodes["a"].engine.roster.members.forget("c"))
+    simulation.run_for(1.0)
+    stop_all(simulation)
+
+    start(simulation, "b")
+    simulation.run_for(6.0)
+
+    assert values(simulation, "b") == {ABSENT}
 
 
 def test_another_port_of_a_stopped_member_is_no_change_of_the_ring() -> None:

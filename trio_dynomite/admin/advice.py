@@ -93,13 +93,6 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             " absent.",
             "Add nodes of other machines to its seeds. If they are in its cluster.toml, restart it then.",
         ),
-        "members_not_stored": Advice(
-            WARNING,
-            "{name} would not remember its cluster",
-            "If it starts before the nodes that keep their data, it begins a new cluster, and its writes"
-            " replace theirs.",
-            "Give it storage.snapshot_every, or list those nodes in its cluster.toml. Then restart it.",
-        ),
         "loss_accepted": Advice(
             WARNING,
             "{name} runs with storage.accept_loss",
@@ -224,8 +217,8 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
         "members_unstored": Advice(
             WARNING,
             "{name} cannot use its file of members",
-            "{reason} After a restart, it knows only the nodes of its settings and its last snapshot.",
-            f"{_CHECK_DISK} The next snapshot writes the file again:",
+            "{reason} After a restart, it knows only the nodes of its settings and of any snapshot.",
+            f"{_CHECK_DISK} A restart writes the file again, and so does the next snapshot:",
             ("backup", "--node", "{name}"),
         ),
         "server_lost_data": Advice(

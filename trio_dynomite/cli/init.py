@@ -137,7 +137,6 @@ def _note_alone(folder: Path) -> None:
     from trio_dynomite.storage.members_file import MEMBERS, write_members
 
     if not folder.exists():
-        folder.mkdir(parents=True)
         write_members(folder / MEMBERS, encode_members("demo", folder.name, []))
 
 

@@ -17,17 +17,31 @@ class _Stored(msgspec.Struct, frozen=True):
     members: list[bytes]
     plan: bytes = b""
     founders: tuple[int, ...] = ()
+    is_beside_disks: bool = False
 
 
 _decoder = msgspec.msgpack.Decoder(_Stored)
 
 
 def encode_members(
-    cluster: str, node: str, members: Iterable[Member], plan: bytes = b"", founders: Iterable[int] = ()
+    cluster: str,
+    node: str,
+    members: Iterable[Member],
+    plan: bytes = b"",
+    founders: Iterable[int] = (),
+    *,
+    is_beside_disks: bool = False,
 ) -> bytes:
     """Encode the members that `node` knows, forgotten ones too. Their states end with their processes."""
     packed = [encode_member(evolve(member, state=NodeState.UNKNOWN)) for member in members]
-    return msgspec.msgpack.encode(_Stored(cluster, node, packed, plan, tuple(sorted(founders))))
+    return msgspec.msgpack.encode(
+        _Stored(cluster, node, packed, plan, tuple(sorted(founders)), is_beside_disks)
+    )
+
+
+def is_beside_disks(data: bytes) -> bool:
+    """Whether these are the members of a node that keeps no data, while others do. They must outlive it."""
+    return bool(data) and _decoder.decode(data).is_beside_disks
 
 
 def founders_of(data: bytes, cluster: str) -> tuple[int, ...]:

@@ -40,7 +40,7 @@ from trio_dynomite.node.leftovers import (
 from trio_dynomite.storage import last_run
 from trio_dynomite.storage.files import free_bytes
 from trio_dynomite.storage.folder import EXTERNAL, read_damage, write_damage
-from trio_dynomite.storage.members_file import copy_members, drop_stray_members
+from trio_dynomite.storage.members_file import copy_members, drop_stray_members, remember_members
 from trio_dynomite.storage.start import BEHIND, COMPLETE, WRITTEN
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
@@ -84,6 +84,9 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
         if not is_cache(settings):
             boot = last_run.boot_id()
             store.start = store.start.after(last, members, engine=engine, place=place_of(settings), boot=boot)
+            if not uses_files(settings):
+                remembered = remember_members(path, store, log_event)
+                store.start = store.start.remembering(b"" if settings.storage.accept_loss else remembered)
         return store
 
     return make_store
@@ -95,7 +98,7 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool, witness: int =
     if engine == EXTERNAL:  # only the note tells another engine that the node has data
         with suppress(OSError):
             path.mkdir(parents=True, exist_ok=True)
-    if is_cache(settings) or not uses_files(settings):  # a full stop now begins another cluster
+    if is_cache(settings):  # a full stop now begins another cluster
         drop_stray_members(path)
     if has_stopped and uses_files(settings):
         state = COMPLETE

@@ -1,10 +1,12 @@
-"""The members in a file of a node's directory. Snapshots are older, and a Redis can lose them."""
+"""The members in a file of a node's directory. Snapshots are older, and Redis and memory lose them."""
 
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from zlib import crc32
 
+from trio_dynomite.membership.stored import is_beside_disks
 from trio_dynomite.storage.files import write_whole
 from trio_dynomite.storage.folder import has_any_data
 from trio_dynomite.storage.store import Store
@@ -13,11 +15,8 @@ MEMBERS = "members"
 
 
 def keep_members_in(folder: Path, store: Store, log: Callable[..., None]) -> None:
-    """Give a store in memory the members of the file, and write them there whenever they change."""
-
-    def failed(reason: str) -> None:
-        store.members_failure = reason
-        log("members.file_failed", reason=reason)
+    """Give a store with snapshots the members of the file, and write them there whenever they change."""
+    failed = partial(_report, store, log)
 
     def keep(members: bytes) -> None:
         store.members_failure = ""
@@ -25,6 +24,27 @@ def keep_members_in(folder: Path, store: Store, log: Callable[..., None]) -> Non
 
     store.members = _read_members(folder / MEMBERS, failed) or store.members
     store.on_members = keep
+
+
+def remember_members(folder: Path, store: Store, log: Callable[..., None]) -> bytes:
+    """Keep the members of a store without files in `folder`, while other nodes keep data. Return the last.
+
+    Otherwise, this node would begin another cluster if it is the first to start after a full stop."""
+
+    def keep(members: bytes) -> None:
+        store.members_failure = ""
+        if is_beside_disks(members):
+            _keep_members(folder / MEMBERS, partial(_report, store, log), members)
+        else:
+            drop_stray_members(folder)
+
+    store.on_members = keep
+    return _read_members(folder / MEMBERS, lambda reason: None)
+
+
+def _report(store: Store, log: Callable[..., None], reason: str) -> None:
+    store.members_failure = reason
+    log("members.file_failed", reason=reason)
 
 
 def copy_members(folder: Path, store: Store) -> bytes:
@@ -51,6 +71,7 @@ def _read_members(path: Path, failed: Callable[[str], None]) -> bytes:
 
 def write_members(path: Path, members: bytes) -> None:
     """Write the file of the members. Raises OSError."""
+    path.parent.mkdir(parents=True, exist_ok=True)
     write_whole(path, [crc32(members).to_bytes(4), members])
 
 

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from attrs import evolve, field, frozen
 
+from trio_dynomite.membership.stored import is_beside_disks
+
 COMPLETE = "complete"
 """The files have every write."""
 WRITTEN = "written"
@@ -38,11 +40,12 @@ class Start:
     may_lack_writes: bool = False
     """The records may be older than the last write that the node acknowledged."""
     has_lost_data: bool = False
-    """A snapshot was damaged, or the storage server has gone back before `witness`."""
+    """A snapshot was damaged, the storage server has gone back before `witness`, or the data was in memory
+    and other nodes keep theirs."""
     witness: int = 0
     """The storage server had at least this `Store.witness`."""
     members: bytes = b""
-    """The last members that were sent to that server."""
+    """The last members that were sent to that server or memory."""
 
     def behind_if(self, is_behind: bool) -> Start:
         """Add a sign that the storage lacks writes."""
@@ -56,6 +59,12 @@ class Start:
         start = self.behind_if(last.engine != engine or not is_whole)
         is_same_storage = (last.engine, last.place) == (engine, place)
         return evolve(start, witness=last.witness, members=members) if is_same_storage else start
+
+    def remembering(self, members: bytes) -> Start:
+        """Add the directory's members, if the node's data has ended with its last run."""
+        if not is_beside_disks(members):
+            return self
+        return evolve(self, may_lack_writes=True, has_lost_data=True, members=members)
 
     def on_server(self, witness: int, *, has_restarted: bool) -> Start:
         """Add what the storage server has. After a restart, its files may have lacked the last writes."""

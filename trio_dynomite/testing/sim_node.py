@@ -144,6 +144,8 @@ class SimNode:
     """Its storage server, if the records are not in the node."""
     directory: SimDirectory | None = None
     """Its notes on that disk or server; None if it starts as from the directory of an older version."""
+    remembered: bytes = b""
+    """Its file of members, if it has neither a disk nor a server."""
     reply_gate: ReplyGate = field(factory=ReplyGate)
     """Sends replies to clients."""
     lanes: Lanes = field(factory=Lanes)
@@ -238,7 +240,15 @@ class SimNode:
             make = partial(self.server.open_store, has_core=self.has_core)
         elif self.disk is not None:
             make = partial(self.disk.open_store, make)
+        else:
+            make = partial(self._remembering, make)
         return make if self.directory is None else partial(self.directory.open_store, make)
+
+    def _remembering(self, make: Callable[[Partitioner], Store], partitioner: Partitioner) -> Store:
+        store = make(partitioner)
+        store.on_members = partial(setattr, self, "remembered")
+        store.start = store.start.remembering(b"" if self.settings.storage.accept_loss else self.remembered)
+        return store
 
     @property
     def _witness(self) -> int:

@@ -8,6 +8,7 @@ from attrs import evolve
 
 from trio_dynomite.config.settings import Settings, Storage
 from trio_dynomite.errors import ConfigError
+from trio_dynomite.membership.stored import encode_members
 from trio_dynomite.model import Endpoint
 from trio_dynomite.node.leftovers import problem_of_all
 from trio_dynomite.node.store_factory import note_run, store_maker
@@ -16,6 +17,7 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.topology.partitioner import make
 
 NODE = "d1r1n1"
+MEMBERS = encode_members("demo", NODE, [])
 SLOTS = make("slots", "{}")
 
 
@@ -180,24 +182,41 @@ def test_store_gets_the_last_witness_and_members_if_its_server_should_have_them(
     settings = with_storage(3, Storage(engine="redis", path=str(tmp_path)))
     settings = evolve(settings, redis=evolve(settings.redis, **before))
     (tmp_path / NODE).mkdir()
-    store_maker(settings, NODE)(SLOTS).keep_members(b"members")
+    store_maker(settings, NODE)(SLOTS).keep_members(MEMBERS)
     note_run(settings, NODE, has_stopped=True, witness=7)
 
     store = store_maker(evolve(settings, redis=evolve(settings.redis, **after)), NODE)(SLOTS)
 
-    assert (store.start.witness, store.start.members) == (witness, b"members" if witness else b"")
+    assert (store.start.witness, store.start.members) == (witness, MEMBERS if witness else b"")
 
 
 @pytest.mark.parametrize("has_snapshot", [False, True])
 def test_members_are_outdated_by_a_run_that_keeps_no_data(tmp_path: Path, has_snapshot: bool) -> None:
     before = with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))
-    store_maker(before, NODE)(SLOTS).keep_members(b"members")
+    store_maker(before, NODE)(SLOTS).keep_members(MEMBERS)
     if has_snapshot:
         (tmp_path / NODE / "snapshot").touch()
 
-    note_run(with_storage(3, Storage(path=str(tmp_path), snapshot_every=0)), NODE, has_stopped=False)
+    store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS).keep_members(MEMBERS)
 
-    assert store_maker(before, NODE)(SLOTS).members == (b"members" if has_snapshot else b"")
+    assert store_maker(before, NODE)(SLOTS).members == (MEMBERS if has_snapshot else b"")
+
+
+@pytest.mark.parametrize("engine", ["memory", "redis"])
+@pytest.mark.parametrize(("is_beside_disks", "accepts_loss"), [(True, False), (True, True), (False, False)])
+def test_node_without_files_remembers_its_members_only_beside_disks(
+    tmp_path: Path, engine: str, is_beside_disks: bool, accepts_loss: bool
+) -> None:
+    settings = with_storage(3, Storage(engine=engine, path=str(tmp_path), accept_loss=accepts_loss))
+    settings = evolve(settings, redis=evolve(settings.redis, append_only="no"))
+    members = encode_members("demo", NODE, [], is_beside_disks=is_beside_disks)
+    store_maker(settings, NODE)(SLOTS).keep_members(members)
+    note_run(settings, NODE, has_stopped=True)
+
+    store = store_maker(settings, NODE)(SLOTS)
+
+    assert (tmp_path / NODE).exists() is is_beside_disks
+    assert store.last_members == (members if is_beside_disks and not accepts_loss else b"")
 
 
 @pytest.mark.parametrize(("append_only", "may_lack_writes"), [("everysec", True), ("always", False)])

@@ -97,7 +97,7 @@ class Identity:
             now_ms = roster.turn.now_ms
             roster.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
-        roster.holdings.is_emptied &= self.is_durable
+        roster.holdings.is_emptied &= self.is_durable or roster.members.is_beside_disks
         if not (is_copy or roster.members.is_open):
             roster.unlisted.recall(kept, roster.own.view.nodes, roster.turn.mono_s)
             if self._awaits_deleted:

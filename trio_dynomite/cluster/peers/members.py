@@ -373,7 +373,14 @@ class Members:
             return  # or the next start would be sure that there are no others
         if self._has_begun and roster.store.capabilities.can_list:
             cluster, plan, founders = roster.settings.cluster, self.plans.stored(), roster.identity.founders
-            members = encode_members(cluster, self.own.name, self.known.values(), plan, founders)
+            members = encode_members(
+                cluster,
+                self.own.name,
+                self.known.values(),
+                plan,
+                founders,
+                is_beside_disks=self.is_beside_disks,
+            )
             roster.store.keep_members(members)
 
     @property
@@ -422,14 +429,12 @@ class Members:
         return bool(member.incarnation) and name not in self.suggested
 
     @property
-    def would_begin_anew(self) -> bool:
-        """Whether this node could begin an empty cluster after a full stop, although others keep their data.
-
-        In memory, it remembers no member, and a seed that is stopped does not keep it from serving."""
-        roster = self.roster
-        if not self.suggested.get(self.own.name) or not roster.store.capabilities.can_list:
-            return False
-        return not roster.identity.durable_nodes and any([one.is_durable for one in self.known.values()])
+    def is_beside_disks(self) -> bool:
+        """Whether this node's data ends with it, but another member is known to keep its own."""
+        identity = self.roster.identity
+        present = [one for one in self.known.values() if one.status is not Status.FORGOTTEN]
+        is_any_durable = any([one.is_durable or one.name in identity.durable_nodes for one in present])
+        return is_any_durable and not identity.is_durable
 
     @property
     def unmet_seeds(self) -> list[Address]:

@@ -155,8 +155,6 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("seeds_unmet", reason=", ".join([joined(*address) for address in unmet]))
     if roster.members.is_only_seed and roster.identity.is_durable:
         yield Trouble("seeds_lack_others")
-    if roster.members.would_begin_anew:
-        yield Trouble("members_not_stored")
     if roster.gossip_view.is_name_taken:
         yield Trouble("name_taken")
     if roster.settings.accepts_loss:
