@@ -4,18 +4,25 @@
 
 import os
 import random
+from functools import partial
+from itertools import product
+from operator import setitem
 
 import pytest
 from attrs import define, field
 
 from tests.sim.joining import a_node, nobody_yet
 from tests.sim.test_start_storms import FIRST, MEMORY, Cluster, Story
+from trio_dynomite.admin.availability import Levels, availability_of
 from trio_dynomite.model import Level
+from trio_dynomite.server.report.report import report_of
 from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.testing.disk import SimDisk
 from trio_dynomite.testing.sim_node import SimNode
 
 SEEDS = int(os.environ.get("JOIN_SEEDS", "3"))
+QUORUMS = Levels(Level.DC_QUORUM, Level.DC_QUORUM)
+PROBES = [b"probe:%d" % number for number in range(6)]
 GAPS_S = [0.0, 0.0, 0.02, 0.3, 2.0, 4.0]
 
 
@@ -61,6 +68,8 @@ class Joins(Story):
             self.wait(rng.choice(GAPS_S))
         self.wait(6.0)
         self.assert_errors_are_explained()
+        self.assert_status_predicts(b"GET", "is_readable")
+        self.assert_status_predicts(b"DEL", "is_writable")
         self.resume(away)
         self.heal()
 
@@ -73,8 +82,23 @@ class Joins(Story):
             reply = self.simulation.ask(node.name, Level.DC_QUORUM, b"GET", b"any")
             assert not reply.startswith(b"-"), f"unexplained: {node.name}: {reply!r}"
 
+    def assert_status_predicts(self, command: bytes, promise: str) -> None:
+        """Through each node, the command works on the keys of which its `status` says so, and no others."""
+        running, said, replies = self.ours.up, {}, {}
+        for node in running:
+            node.front.read_level = node.front.write_level = Level.DC_QUORUM
+        reports = {node.name: report_of(node.front) for node in running}
+        for node, key in product([node for node in running if node.is_serving], PROBES):
+            availability = availability_of(node.engine, node.engine.node.datacenter, QUORUMS, reports)
+            (part,) = availability.at(node.engine.table.view.partitioner.position(key))["ranges"]
+            said[what := (node.name, key)] = part[promise]
+            self.simulation.call(node.name, Level.DC_QUORUM, [command, key], partial(setitem, replies, what))
+        self.wait(2.5)
+        wrong = {what: replies[what] for what in said if said[what] == replies[what].startswith(b"-")}
+        assert not wrong, f"{promise} is wrong: {wrong}"
 
-@pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS))
+
+@pytest.mark.parametrize("seed", sorted({48, *range(FIRST, FIRST + SEEDS)}))
 def test_racks_that_join_keep_the_quorum_writes(seed: int) -> None:
     rng, simulation = random.Random(seed), nobody_yet(seed)
     disks = rng.choice([0.0, 0.0, 0.5, 0.5, 1.0])

@@ -139,16 +139,16 @@ def _unavailable(
         where = f" in {datacenter['name']}" if len(document["datacenters"]) > 1 else ""
         needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
         here = [node for node in nodes.values() if node["datacenter"] == datacenter["name"]]
+        is_whole = "no_quorum" not in [one.kind for name in names for one in troubles.get(name, ())]
         if where and not any([node["liveness"] == "up" for node in here]):
             text, details = f"No node{where} can be reached", (_UNREACHABLE, *_start(missing))
         elif full and all([part["is_readable"] for part in lost]):
             missing = list(dict.fromkeys([*full, *missing]))
             text, details = f"Writes fail{where}", (_NO_ROOM, f"Make room on {words.names(list(full))}.", "")
-        elif all([part["is_readable"] and part["serving"] >= needed for part in lost]):
+        elif is_whole and all([part["is_readable"] and part["serving"] >= needed for part in lost]):
             text, details = f"Some writes wait{where}", (_TAKEOVER, "", "")
         else:
             text = f"Clients{where} get NOREPLICAS"
-            is_whole = "no_quorum" not in [one.kind for name in names for one in troubles.get(name, ())]
             way_out = _way_out(datacenter, [nodes[name] for name in missing], lost, refusing, is_whole)
             way_out = (_EDITED, "") if settings.is_edited else way_out
             details = _needs(datacenter, lost, nodes.values()), *way_out

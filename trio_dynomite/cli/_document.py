@@ -72,19 +72,19 @@ def sentence(document: Document, age: float | None = None) -> str:
     """Whether every key can be read and written; given the age of an old document, whether it could."""
     can, cannot = ("can", "cannot") if age is None else ("could", "could not")
     worst = min(document["datacenters"], key=available_ratio)
-    if (part := available_ratio(worst)) == 1:
-        said = f"every key {can} be read and written."
-    else:
-        how = "read or written"
-        if worst["readable_ratio"] == 1:
-            how = "written"
-        elif worst["writable_ratio"] == 1:
-            how = "read"
+    read, written = worst["readable_ratio"], worst["writable_ratio"]
+    parts = {"read or written": read} if read == written else {"read": read, "written": written}
+    if lacking := [
+        f"no key {can} be {how}" if part == 0 else f"{words.share(1 - part)} of the keys {cannot} be {how}"
+        for how, part in parts.items()
+        if part < 1
+    ]:
         where = f" in {worst['name']}" if len(document["datacenters"]) > 1 else ""
-        what = f"no key {can}" if part == 0 else f"{words.share(1 - part)} of the keys {cannot}"
         if knows_no_peers(document):
             where = f" through {document['answered_by']}"
-        said = f"{what} be {how}{where}."
+        said = f"{', and '.join(lacking)}{where}."
+    else:
+        said = f"every key {can} be read and written."
     return said if age is None else f"{words.span(age)} ago {said}"
 
 

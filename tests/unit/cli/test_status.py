@@ -55,6 +55,13 @@ def test_a_node_without_storage_speaks_only_of_itself() -> None:
     assert shown(told).startswith("shop: no key can be read or written through node1.\n")
 
 
+def test_reads_and_writes_are_told_apart_if_they_fail_for_other_keys() -> None:
+    told = document()
+    told["datacenters"][0] |= {"readable_ratio": 0.75, "writable_ratio": 0.0}
+
+    assert shown(told).startswith("shop: a quarter of the keys cannot be read, and no key can be written.\n")
+
+
 def test_trouble_comes_first_with_what_to_type() -> None:
     nodes = [
         node("n1", rack="a"),

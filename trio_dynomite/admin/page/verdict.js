@@ -82,22 +82,21 @@ function answer() {
   };
   if (!known.length) return "Unknown whether every key can be read and written.";
   const worst = known.reduce((a, b) => (reach(b) < reach(a) ? b : a));
-  const ratio = reach(worst);
-  if (ratio === 1) {
+  if (reach(worst) === 1) {
     const where = known.length < all.length ? ` in ${names(known.map(dc => dc.name))}` : "";
     return say(`every key can be read and written${where}.`, `every key could be read and written${where}.`);
   }
-  const how =
-    worst.readable_ratio === 1 ? "written" : worst.writable_ratio === 1 ? "read" : "read or written";
+  const { readable_ratio: read, writable_ratio: written } = worst;
+  const parts = read === written ? { "read or written": read } : { read, written };
+  const lacking = (can, cannot) =>
+    Object.entries(parts)
+      .filter(([, part]) => part < 1)
+      .map(([how, part]) => `${part ? `${share(1 - part)} of the keys ${cannot}` : `no key ${can}`} be ${how}`)
+      .join(", and ");
   // A node that has not opened its storage has called no other node.
   const own = page.doc.nodes.find(node => node.name === page.doc.answered_by);
   const where = own?.state === "INIT" ? ` through ${own.name}` : all.length > 1 ? ` in ${worst.name}` : "";
-  const what = `be ${how}${where}.`;
-  if (ratio === 0) return say(`no key can ${what}`, `no key could ${what}`);
-  return say(
-    `${share(1 - ratio)} of the keys cannot ${what}`,
-    `${share(1 - ratio)} of the keys could not ${what}`,
-  );
+  return say(`${lacking("can", "cannot")}${where}.`, `${lacking("could", "could not")}${where}.`);
 }
 
 /** How safe is that: what if another node fails? */

@@ -118,6 +118,8 @@ class Route:
     """The primary, if it is another node; else None."""
     acks: list[int] = field(factory=lambda: [UNREACHABLE] * len(Level))
     """For each level, how many acknowledgements a write needs from peers."""
+    writers: Mapping[str, int] = field(factory=dict)
+    """For each datacenter, how many replicas can acknowledge writes."""
     write_shortfall: list[str | None] = field(factory=lambda: [_NOT_STARTED] * len(Level))
     """For each level, why a write cannot reach it now, or None."""
     read_shortfall: list[str | None] = field(factory=lambda: [_NOT_STARTED] * len(Level))
@@ -178,10 +180,10 @@ class Route:
             own.handicap == Ability.NO_ACKS and self.primary is not None and self.primary.acknowledges
         )
         here = {self.local: int(self.is_replica and not is_left_out)}
-        writable = {dc: len(_writers(open_)) + here.get(dc, 0) for dc, open_ in others.items()}
+        self.writers = {dc: len(_writers(open_)) + here.get(dc, 0) for dc, open_ in others.items()}
         here = {self.local: int(self.serves)}
         readable = {dc: sum(map(self.may_know, open_)) + here.get(dc, 0) for dc, open_ in others.items()}
-        self.write_shortfall = [self._shortfall(level, writable, own) for level in Level]
+        self.write_shortfall = [self._shortfall(level, self.writers, own) for level in Level]
         self.read_shortfall = [self._shortfall(level, readable, own) for level in Level]
         self.acks = [self._acks(level) for level in Level]
         may_guard = bool(own.abilities & Ability.GUARDS) and all([peer.may_guard for peer in self.copies])

@@ -13,6 +13,7 @@ import msgspec
 
 from trio_dynomite import __version__, logs
 from trio_dynomite.commands.table import find
+from trio_dynomite.coordinator.routing.levels import shortfall
 from trio_dynomite.data.stamp import pack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
@@ -192,7 +193,12 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         read_level=server.read_level,
         write_level=server.write_level,
         ring=engine.table.view.ring,
-        unready=[route.number for route in routes if route.is_primary and (is_full or not route.is_ready)],
+        unready=[
+            route.number
+            for route in routes
+            if route.is_primary
+            and (is_full or not route.is_ready or route.write_shortfall[server.write_level])
+        ],
         standings=[standing(route, engine.own) for route in routes] if with_standings else [],
         jobs=server.work.jobs(),
         peer_hints=_peer_hints(server),
@@ -218,11 +224,11 @@ def standing(route: Route, own: OwnState) -> Standing:
         primary, has_primary = NO_PRIMARY, False
     serves = route.serves and own.handicap != Ability.NO_ACKS
     serving = int(serves) + sum([route.may_know(peer) and peer.acknowledges for peer in route.copies])
+    short = route.write_shortfall
+    if not (route.is_primary or route.has_left):  # only the primary's former replicas count: see `unready`
+        short = [shortfall(level, route.racks, route.local, route.writers) for level in Level]
     return Standing(
-        primary,
-        serving,
-        _reachable(route.read_shortfall),
-        _reachable(route.write_shortfall) if has_primary else 0,
+        primary, serving, _reachable(route.read_shortfall), _reachable(short) if has_primary else 0
     )
 
 
