@@ -152,6 +152,22 @@ def test_file_that_is_read_again_before_its_node_serves_takes_effect_everywhere(
     assert accepted(simulation) == ["", "", ""]
 
 
+def test_user_that_is_deleted_after_such_a_reading_stays_deleted() -> None:
+    simulation = with_file("first")
+    name, *_, other = sorted(simulation.nodes)
+    simulation.isolate([name])
+    simulation.crash(name)
+    simulation.run_for(3.0)
+    simulation.restart(name)
+    edit(simulation, "second", hung_up=[name])
+
+    assert say(simulation, other, "ACL", "DELUSER", "shop") == 1
+    simulation.network.heal()
+    simulation.run_for(3.0)
+
+    assert accepted(simulation) == ["", "", ""]
+
+
 def change(simulation: Simulation, how: str, name: str = A) -> None:
     """Make "second" the password at run time."""
     if how.startswith("SIGHUP"):

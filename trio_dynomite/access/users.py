@@ -246,9 +246,11 @@ class Users:
             self._in_file[name] = change.definition
 
     def _is_in_force(self, name: bytes, since: int, base: bytes | None) -> bool:
-        """Whether a change overrides this node's file."""
+        """Whether a change that is newer than the last one here overrides this node's file."""
         if base is None:  # of an older node
             return since != self._skipped.get(name)
+        if self._changes.get(name, _UNCHANGED).is_in_file:  # that one tells when the file was changed
+            return True
         return base == self._base(name) or (self._serves_from is not None and since > self._serves_from)
 
     def _take_over(self, name: bytes, definition: Definition | None) -> list[User]:
