@@ -4,9 +4,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.clusters import wait_logged
 from tests.integration.cluster import QUORUM, Writers, assert_kept, wait_converged, wait_missed
 from tests.integration.conftest import MakeCluster
 from tests.integration.every_type import READS, WRITES
+from tests.integration.seeded import SeededNodes, seed
 from tests.integration.storage_servers import kill_server, wait_replaced
 from trio_dynomite.cli.launch import exits
 from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, wait_until
@@ -96,10 +98,32 @@ def test_nodes_in_memory_know_that_the_default_engine_keeps_data(make_cluster: M
         node.kill()
     first.start()
     second.start()
-    first.wait_ready()
-    second.wait_ready()
+    wait_logged(first, "their replicas do not answer (node3)")
 
     cluster.start()
 
     assert first.info()["cluster_id"] == identity
-    wait_until(lambda: first.command("GET", "key") == b"value", "the key is back")
+    assert first.command("GET", "key") == b"value"
+
+
+def test_node_in_memory_that_knows_only_seeds_begins_no_second_cluster(tmp_path: Path) -> None:
+    sections = (
+        f'[storage]\npath = "{tmp_path / "data"}"\n[consistency]\nread = "{QUORUM}"\nwrite = "{QUORUM}"'
+    )
+    with SeededNodes(tmp_path, sections) as seeded:
+        first, *others = nodes = [seeded.lay_out(name, f"rack-{name}") for name in ENGINES]
+        for node in nodes:
+            engine = "memory" if node is first else "rocksdb"
+            seeded.configure(node.name, seed(*nodes), f'storage = "{engine}"').start()
+        seeded.wait_joined()
+        assert first.command("SET", "lock", "mine", "NX") == b"OK"
+        for node in nodes:
+            node.kill()
+
+        first.start()
+        wait_logged(first, "their replicas do not answer (node2, node3)")
+        for node in others:
+            node.start()
+        seeded.wait_joined()
+
+        assert first.command("SET", "lock", "yours", "NX") is None

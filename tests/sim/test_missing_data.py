@@ -530,12 +530,12 @@ def test_member_that_an_older_version_has_passed_on_counts_as_durable_until_it_s
     roster = racks_with_seeds("abc").nodes["a"].engine.roster
     member = roster.members.known["c"]
     roster.members.known["c"] = passed_on = evolve(member, is_durable=None)
-    assert roster.identity.keeps_data(roster.peers["c"])
+    assert roster.members.keeps_data("c")
 
     roster.members.hear([member])
     roster.members.hear([passed_on])
 
-    assert not roster.identity.keeps_data(roster.peers["c"])
+    assert not roster.members.keeps_data("c")
 
 
 @pytest.mark.parametrize(("on_disks", "first"), [("c", "a"), ("c", "ab"), ("bc", "a")])

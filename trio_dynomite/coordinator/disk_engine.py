@@ -156,10 +156,10 @@ class DiskEngine(Engine):
         """Whether a request would run here now, and could wait without losing its place or its time."""
         lanes = caller.lanes
         if row.write:
-            is_next = route.is_ready and lanes is not None and not (lanes and lanes.hold(route))
+            is_next = route.is_ready and lanes is not None
         else:  # a quorum read cannot be stopped once it has begun
-            is_next = route.serves and not (lanes and lanes.hold_read(route))
-            is_next &= row.more_keys is not None or not caller.read_level
+            is_next = route.serves and (row.more_keys is not None or not caller.read_level)
+        is_next = is_next and not (lanes and lanes.hold_command(route, row))
         has_deadline = lanes is not None and row.write and lanes.until_ms != inf
         is_late = isinstance(caller, Request) and self._is_late(caller)
         return is_next and not (has_deadline or is_late or self.load.is_high)

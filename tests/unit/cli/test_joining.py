@@ -36,3 +36,15 @@ def test_new_node_gets_the_engine(typed: Typed, monkeypatch, tmp_path: Path, on_
     assert code == 0, errors
     found = settings("new.toml")
     assert found.engine_of(found.node("new")) == engine
+
+
+def test_new_node_on_redis_gets_no_read_repair(typed: Typed, monkeypatch, tmp_path: Path) -> None:
+    text = "repair.read_chance = 0.1\n" + toml(0, 0).replace('name = "n1"', 'name = "n1"\nstorage = "redis"')
+    (tmp_path / "cluster.toml").write_text(text)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(os, "execv", lambda program, words: 0)
+
+    code, _, errors = typed("replace", "n1", "--name", "new", "--host", "127.0.0.1", "--base-port", "7000")
+
+    assert code == 0, errors
+    assert settings("new.toml").repair.read_chance == 0

@@ -174,12 +174,6 @@ class Identity:
             return False
         return self.is_durable and (roster.store.capabilities.is_on_disk or roster.settings.writes_quorums)
 
-    def keeps_data(self, peer: Peer) -> bool:
-        """Whether a peer's data may outlive it. With seeds, it does if this node's data does."""
-        members = self.roster.members
-        is_assumed = members.is_open and (self.is_durable or members.may_be_durable(peer.name))
-        return peer.name in self.durable_nodes or is_assumed
-
     def claim(
         self, caller: Node | None = None, ring: int | None = None, *, callee: str | None = None
     ) -> list[Any] | None:

@@ -178,7 +178,7 @@ def former_partners(roster: Roster) -> list[Peer]:
 
 def may_have_data(roster: Roster, peer: Peer) -> bool:
     """Whether a peer may be running, or keeps its data while it is stopped."""
-    return _is_silent(roster, peer) or roster.identity.keeps_data(peer)
+    return _is_silent(roster, peer) or roster.members.keeps_data(peer.name)
 
 
 def _why_wait(roster: Roster) -> str:
@@ -257,7 +257,7 @@ def _elders(roster: Roster, part: Missing) -> str:
     Until a peer has told the former ring, those nodes are also the only ones that are known to be older."""
     peers, here = roster.peers.values(), (roster.node.datacenter, roster.node.rack)
     is_untold = not (roster.members.is_open or roster.holdings.former_ranges)
-    keeps_data = roster.identity.keeps_data
+    members = roster.members
     has_joined = roster.members.is_open and any(peer.is_serving for peer in peers)
     return ", ".join(
         peer.name
@@ -267,7 +267,7 @@ def _elders(roster: Roster, part: Missing) -> str:
             is_untold
             or peer.name in part.replicas
             or (peer.node.datacenter, peer.node.rack) == here
-            or (not roster.members.is_open and roster.members.is_unknown_to(peer) and not keeps_data(peer))
+            or (not members.is_open and members.is_unknown_to(peer) and not members.keeps_data(peer.name))
         )
         and peer.name not in roster.holdings.read
         and may_have_data(roster, peer)

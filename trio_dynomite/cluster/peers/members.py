@@ -421,20 +421,23 @@ class Members:
             return False
         return self.seeds.name_only({name: address_of(peers[name].node) for name in peers.keys() & siblings})
 
-    def may_be_durable(self, name: str) -> bool:
-        """Whether a member has announced that its data outlives it, or only an older version tells of it."""
-        member = self.known.get(name)
-        if member is None or member.is_durable is not None:
-            return bool(member and member.is_durable)
-        return bool(member.incarnation) and name not in self.suggested
+    def keeps_data(self, name: str) -> bool:
+        """Whether a member's data may outlive it.
+
+        With seeds, it does if this node's data does, or if only an older version tells of the member."""
+        identity, member = self.roster.identity, self.known.get(name)
+        if name in identity.durable_nodes or (self.is_open and identity.is_durable):
+            return True
+        if member is None or not self.is_open:
+            return False
+        is_older = member.is_durable is None and bool(member.incarnation) and name not in self.suggested
+        return member.is_durable or is_older
 
     @property
     def is_beside_disks(self) -> bool:
-        """Whether this node's data ends with it, but another member is known to keep its own."""
-        identity = self.roster.identity
-        present = [one for one in self.known.values() if one.status is not Status.FORGOTTEN]
-        is_any_durable = any([one.is_durable or one.name in identity.durable_nodes for one in present])
-        return is_any_durable and not identity.is_durable
+        """Whether this node's data ends with it, but another member may keep its own."""
+        present = [name for name, one in self.known.items() if one.status is not Status.FORGOTTEN]
+        return not self.roster.identity.is_durable and any(map(self.keeps_data, present))
 
     @property
     def unmet_seeds(self) -> list[Address]:

@@ -74,7 +74,8 @@ def _has_last_copy(route: Route, name: str, running: set[str]) -> bool:
 def _has_begun_alone(roster: Roster, route: Route) -> bool:
     """Whether this replica has met none of the others. It may have been wiped while they were stopped."""
     has_met = any(map(roster.identity.has_met, route.copies))
-    return route.is_replica and not has_met and any(map(roster.identity.keeps_data, route.copies))
+    keeps_data = any([roster.members.keeps_data(peer.name) for peer in route.copies])
+    return route.is_replica and not has_met and keeps_data
 
 
 def _sure(roster: Roster) -> set[str]:

@@ -16,6 +16,7 @@ from trio_dynomite.server.deferred import reply_of
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.members import Members
+    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.membership.member import Member
     from trio_dynomite.server.session import Session
 
@@ -46,26 +47,26 @@ def forget(session: Session, args: list[bytes]) -> bytes | None:
     reason = members.why_keep(member.name)
     if reason is not None:
         raise CommandError(f"ERR {reason}")
-    engine = session.server.engine
+    act = _forget if is_forced else _forget_if_spare
+    return reply_of(session, partial(act, session.server.engine, member.name), stalls=True)
 
-    def decide(done: Callable[[bytes], None], reasons: list[str]) -> None:
-        def forgotten(refusal: str | None) -> None:
-            done(OK if refusal is None else error(f"ERR {refusal}"))
 
-        # A replica that was up before the question may have hung since.
-        reasons = [] if is_forced else [why_needed(engine.roster, engine.table, member.name), *reasons]
-        if reason := next(filter(None, reasons), ""):
+def _forget(engine: Engine, name: str, done: Callable[[bytes], None]) -> None:
+    def forgotten(refusal: str | None) -> None:
+        done(OK if refusal is None else error(f"ERR {refusal}"))
+
+    engine.turn.soon(lambda: engine.roster.members.forget(name, forgotten))
+
+
+def _forget_if_spare(engine: Engine, name: str, done: Callable[[bytes], None]) -> None:
+    def decide(reasons: list[str]) -> None:
+        # This node looks last: a replica that was up before the question may have hung since.
+        if reason := next(filter(None, [why_needed(engine.roster, engine.table, name), *reasons]), ""):
             done(error(f"ERR {reason}, or add FORCE to risk losing them"))
         else:
-            engine.turn.soon(lambda: members.forget(member.name, forgotten))
+            _forget(engine, name, done)
 
-    def ask(done: Callable[[bytes], None]) -> None:
-        if is_forced or why_needed(engine.roster, engine.table, member.name):
-            decide(done, [])
-        else:
-            engine.broadcasts.send_all(AskWhyNeeded(member.name), partial(decide, done))
-
-    return reply_of(session, ask, stalls=True)
+    engine.broadcasts.send_all(AskWhyNeeded(name), decide)
 
 
 def _open_members(session: Session) -> Members:
