@@ -16,6 +16,7 @@ READS = [
 ]
 """What a client sends first, its read, and the reply."""
 OF_TWO_PRIMARIES = ("PING", ["MULTI", "GET $a", "GET $c", "EXEC"], [b"new", None])
+AT_THE_BORROWER = ("PING", ["EVAL_RO return(redis.call('GET',KEYS[1])) 2 $a $c"], b"new")
 USER = "ACL SETUSER limited on nopass ~key* +@all"
 
 
@@ -39,7 +40,7 @@ def test_they_see_the_writes_of_another_datacenter(write: Level) -> None:
     cluster.simulation.run_for(0.1)
     distances.update({("d2r1n1", name): 0.05 for name in cluster.names})
 
-    for number, (first, read, expected) in enumerate([*READS, OF_TWO_PRIMARIES]):
+    for number, (first, read, expected) in enumerate([*READS, OF_TWO_PRIMARIES, AT_THE_BORROWER]):
         reader = client(cluster, "d1r1n1", Level.DC_EACH_SAFE_QUORUM, write)
         reader(first)
         store(writer, "new")
@@ -47,6 +48,18 @@ def test_they_see_the_writes_of_another_datacenter(write: Level) -> None:
         assert reader(*read) == expected, number
         store(writer, "old")
         cluster.simulation.run_for(0.1)
+
+
+def test_a_script_that_has_strayed_before_sees_the_writes_of_another_datacenter() -> None:
+    cluster = started([1, 1, 1], [1])
+    reader = client(cluster, "d1r1n1", Level.DC_EACH_SAFE_QUORUM, QUORUM)
+    cluster.simulation.network.distances.update({("d2r1n1", name): 0.05 for name in cluster.names})
+    read = "EVAL_RO return(redis.call('GET',ARGV[1])) 1 $a"
+    reader(f"{read} $c")
+
+    cluster.client("d2r1n1", QUORUM)("SET $a new")
+
+    assert reader(f"{read} $a") == b"new"
 
 
 @pytest.mark.parametrize(("read", "expected"), [("GET $a", b"new"), ("MGET $a", [b"new"])])

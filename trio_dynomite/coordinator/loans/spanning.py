@@ -257,7 +257,7 @@ class Spanning:
         if row is TRY or row is TRY_READING:
             return atomic.submit(self.router, row, args, caller)
         client = None if isinstance(caller, Request) else caller.lanes
-        if primary_reads.compares_first(self.router, row, args, caller):
+        if primary_reads.compares_first(self.router, row, args, caller, script):
             run = partial(self._submit, row, args, script=script, client=client)
             primary_reads.submit(self.router, row, args, caller, run)
             return None

@@ -2,7 +2,8 @@
 
 These are transactions that only read, read-only scripts with a user or database, and reads after WATCH. They
 run once, on the primary's copy, at the write level. If the read level promises more, the primaries first
-compare and repair their copies of the keys.
+compare and repair their copies of the keys. They also do for a read-only script that the borrower may run,
+since its copies have only what has reached this datacenter.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from trio_dynomite.cluster.peers.batch import is_unknown
-from trio_dynomite.coordinator.requests.internal_commands import VERSIONS, only_reads
+from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS, VERSIONS, only_reads
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
 from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.model import Level
@@ -25,14 +26,20 @@ if TYPE_CHECKING:
 UNCONFIRMED = error("TIMEOUT not enough replicas answered in time")
 
 
-def compares_first(router: Router, row: Row, args: list[bytes], caller: Caller) -> bool:
-    """Whether a client's request is such a read, and the write level is not enough for it."""
+def compares_first(router: Router, row: Row, args: list[bytes], caller: Caller, script: bytes = b"") -> bool:
+    """Whether a client's request is such a read, and the write level is not enough for it.
+
+    `script` is that of `script_of`."""
     if not caller.read_level or caller.lanes is None or isinstance(caller, Request):
         return False
     is_everywhere = caller.read_level is Level.DC_EACH_SAFE_QUORUM and bool(router.table.routes[0].remote)
     if caller.write_level and not is_everywhere:
         return False
-    return (only_reads(row, args) if row.write else caller.lanes.is_watching) and bool(row.keys(args))
+    if row.write:
+        return only_reads(row, args) and bool(row.keys(args))
+    keys = row.keys(args) if is_everywhere or caller.lanes.is_watching else ()
+    may_borrow = row.name in RUNS_SCRIPTS and bool(script or len(keys) > 1)
+    return bool(keys) and (caller.lanes.is_watching or may_borrow)
 
 
 def submit(
