@@ -85,8 +85,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
             boot = last_run.boot_id()
             store.start = store.start.after(last, members, engine=engine, place=place_of(settings), boot=boot)
             if not uses_files(settings):
-                remembered = remember_members(path, store, log_event)
-                store.start = store.start.remembering(b"" if settings.storage.accept_loss else remembered)
+                store.start = store.start.remembering(remember_members(path, store, log_event))
         return store
 
     return make_store

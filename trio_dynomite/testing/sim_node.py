@@ -247,7 +247,7 @@ class SimNode:
     def _remembering(self, make: Callable[[Partitioner], Store], partitioner: Partitioner) -> Store:
         store = make(partitioner)
         store.on_members = partial(setattr, self, "remembered")
-        store.start = store.start.remembering(b"" if self.settings.storage.accept_loss else self.remembered)
+        store.start = store.start.remembering(self.remembered)
         return store
 
     @property

@@ -203,11 +203,11 @@ def test_members_are_outdated_by_a_run_that_keeps_no_data(tmp_path: Path, has_sn
 
 
 @pytest.mark.parametrize("engine", ["memory", "redis"])
-@pytest.mark.parametrize(("is_beside_disks", "accepts_loss"), [(True, False), (True, True), (False, False)])
+@pytest.mark.parametrize("is_beside_disks", [True, False])
 def test_node_without_files_remembers_its_members_only_beside_disks(
-    tmp_path: Path, engine: str, is_beside_disks: bool, accepts_loss: bool
+    tmp_path: Path, engine: str, is_beside_disks: bool
 ) -> None:
-    settings = with_storage(3, Storage(engine=engine, path=str(tmp_path), accept_loss=accepts_loss))
+    settings = with_storage(3, Storage(engine=engine, path=str(tmp_path)))
     settings = evolve(settings, redis=evolve(settings.redis, append_only="no"))
     members = encode_members("demo", NODE, [], is_beside_disks=is_beside_disks)
     store_maker(settings, NODE)(SLOTS).keep_members(members)
@@ -216,7 +216,7 @@ def test_node_without_files_remembers_its_members_only_beside_disks(
     store = store_maker(settings, NODE)(SLOTS)
 
     assert (tmp_path / NODE).exists() is is_beside_disks
-    assert store.last_members == (members if is_beside_disks and not accepts_loss else b"")
+    assert store.last_members == (members if is_beside_disks else b"")
 
 
 @pytest.mark.parametrize(("append_only", "may_lack_writes"), [("everysec", True), ("always", False)])
