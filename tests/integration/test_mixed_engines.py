@@ -117,7 +117,9 @@ def test_node_in_memory_that_knows_only_seeds_begins_no_second_cluster(tmp_path:
             seeded.configure(node.name, seed(*nodes), f'storage = "{engine}"').start()
         seeded.wait_joined()
         assert first.command("SET", "lock", "mine", "NX") == b"OK"
-        for node in nodes:
+        (tmp_path / "data" / first.name / "members").unlink()  # an orderly stop writes it again
+        first.stop()
+        for node in others:
             node.kill()
 
         first.start()

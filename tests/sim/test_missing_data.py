@@ -528,14 +528,15 @@ def test_replica_in_memory_waits_for_a_stopped_one_with_a_disk_that_its_file_doe
 
 def test_member_that_an_older_version_has_passed_on_counts_as_durable_until_it_says_otherwise() -> None:
     roster = racks_with_seeds("abc").nodes["a"].engine.roster
-    member = roster.members.known["c"]
-    roster.members.known["c"] = passed_on = evolve(member, is_durable=None)
+    member = evolve(roster.members.known["c"], shard_port=9)
+    roster.members.known["c"] = passed_on = evolve(member, is_durable=None, shard_port=0)
     assert roster.members.keeps_data("c")
 
     roster.members.hear([member])
     roster.members.hear([passed_on])
 
     assert not roster.members.keeps_data("c")
+    assert roster.members.known["c"].shard_port == 9
 
 
 @pytest.mark.parametrize(("on_disks", "first"), [("c", "a"), ("c", "ab"), ("bc", "a")])
@@ -567,6 +568,32 @@ def test_listed_nodes_in_memory_wait_for_one_with_a_disk_until_the_loss_is_accep
 
     accept_loss(simulation, A)
     assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
+
+
+@pytest.mark.parametrize("restarts", [0, 1])
+def test_node_in_memory_tells_added_nodes_of_the_former_ones_with_disks(restarts: int) -> None:
+    simulation, added = Simulation(layout((2, 2, 1)), seed=1), [B, "d1r2n2"]
+    nodes = simulation.settings.nodes
+    for name in SECOND, THIRD:
+        simulation.nodes[name].disk = SimDisk(Random(name))
+    edit(simulation, layout((1, 1, 1)).nodes)
+    start(simulation, A, SECOND, THIRD)
+    simulation.run_for(4.0)
+    fill(simulation, A)
+    stop_all(simulation)
+    edit(simulation, nodes)
+    for _ in range(restarts):
+        start(simulation, A)
+        simulation.run_for(4.0)
+        simulation.crash(A)
+
+    start(simulation, A, *added)
+    simulation.run_for(8.0)
+
+    assert all([reason(simulation, name) for name in (A, *added)])
+    start(simulation, SECOND, THIRD)
+    simulation.run_for(8.0)
+    assert values(simulation, added[1], Level.DC_QUORUM) == {VALUE}
 
 
 def test_nodes_in_memory_forget_their_cluster_when_the_last_disk_has_left() -> None:

@@ -218,8 +218,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{name} cannot use its file of members",
             "{reason} After a restart, it knows only the nodes of its settings and of any snapshot.",
-            f"{_CHECK_DISK} A restart writes the file again, and so does the next snapshot:",
-            ("backup", "--node", "{name}"),
+            f"{_CHECK_DISK} The next snapshot writes the file again, and so does a restart.",
         ),
         "server_lost_data": Advice(
             WARNING,

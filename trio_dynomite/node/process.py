@@ -268,7 +268,10 @@ class NodeProcess:
 
     async def note_stop(self) -> None:
         """Note that the files have every write, if the node has stored them all."""
-        if self.engine.roster.has_served and not self.engine.store.has_unstored:
+        store = self.engine.store
+        if store.members and not uses_files(self.settings):  # their file may have been refused or deleted
+            store.on_members(store.members)
+        if self.engine.roster.has_served and not store.has_unstored:
             await self._note_run(has_stopped=True)
 
     async def _start_services(self) -> None:

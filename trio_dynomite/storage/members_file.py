@@ -1,11 +1,13 @@
 """The members in a file of a node's directory. Snapshots are older, and Redis and memory lose them."""
 
+import os
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from zlib import crc32
 
+from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.membership.stored import is_beside_disks
 from trio_dynomite.storage.files import write_whole
 from trio_dynomite.storage.folder import has_any_data
@@ -29,7 +31,12 @@ def keep_members_in(folder: Path, store: Store, log: Callable[..., None]) -> Non
 def remember_members(folder: Path, store: Store, log: Callable[..., None]) -> bytes:
     """Keep the members of a store without files in `folder`, while other nodes keep data. Return the last.
 
-    Otherwise, this node would begin another cluster if it is the first to start after a full stop."""
+    Otherwise, this node would begin another cluster if it is the first to start after a full stop. Raises
+    ConfigError if the file cannot be read."""
+
+    def refuse(reason: str) -> None:
+        advice = "Delete the file, and start this node while the others run"
+        raise ConfigError(str(folder), (ConfigProblem("storage.path", f"{reason}. {advice}"),))
 
     def keep(members: bytes) -> None:
         store.members_failure = ""
@@ -39,7 +46,7 @@ def remember_members(folder: Path, store: Store, log: Callable[..., None]) -> by
             drop_stray_members(folder)
 
     store.on_members = keep
-    return _read_members(folder / MEMBERS, lambda reason: None)
+    return _read_members(folder / MEMBERS, refuse) if os.path.lexists(folder / MEMBERS) else b""
 
 
 def _report(store: Store, log: Callable[..., None], reason: str) -> None:

@@ -202,6 +202,14 @@ def test_members_are_outdated_by_a_run_that_keeps_no_data(tmp_path: Path, has_sn
     assert store_maker(before, NODE)(SLOTS).members == (MEMBERS if has_snapshot else b"")
 
 
+def test_node_in_memory_refuses_a_damaged_file_of_members(tmp_path: Path) -> None:
+    (tmp_path / NODE).mkdir()
+    (tmp_path / NODE / "members").write_bytes(b"damaged")
+
+    with pytest.raises(ConfigError, match="Delete the file, and start this node while the others run"):
+        store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS)
+
+
 @pytest.mark.parametrize("engine", ["memory", "redis"])
 @pytest.mark.parametrize("is_beside_disks", [True, False])
 def test_node_without_files_remembers_its_members_only_beside_disks(

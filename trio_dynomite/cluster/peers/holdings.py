@@ -134,6 +134,11 @@ class Holdings:
                 mates = [n for n in view.nodes.values() if (n.datacenter, n.rack) == (me.datacenter, me.rack)]
                 self.elders.update([node.name for node in mates if node is not me])
 
+    def remember(self, former: View, view: View) -> None:
+        """Note the ring of data that was lost, for the nodes that an edit has added since."""
+        self.former_ring = former
+        self.former_ranges.update(self.ranges_before(view.ring))
+
     def stored(self) -> dict[str, Any]:
         """The holdings in the form that `recall` reads."""
         both = {

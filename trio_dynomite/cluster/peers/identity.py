@@ -98,6 +98,8 @@ class Identity:
             roster.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
         roster.holdings.is_emptied &= self.is_durable or roster.members.is_beside_disks
+        if roster.holdings.is_emptied and (ring := roster.members.last_ring) is not None:
+            roster.holdings.remember(ring, roster.own.view)
         if not (is_copy or roster.members.is_open):
             roster.unlisted.recall(kept, roster.own.view.nodes, roster.turn.mono_s)
             if self._awaits_deleted:

@@ -65,6 +65,8 @@ def _finish(roster: Roster) -> None:
     roster.unsaved.copied(lambda: any(len(records[slot]) for part in missing for slot in part.slots))
     if roster.own.state is not NodeState.NORMAL:
         roster.coordinator.set_state(NodeState.NORMAL)
+        if roster.store.start.has_lost_data:  # without seeds, the former members were left until now
+            roster.members.keep()
     else:
         roster.coordinator.routes_changed()
         roster.report_state()

@@ -294,6 +294,24 @@ class Members:
         view, nodes = self.roster.own.view, self.roster.settings.without_seeds
         return View.of(nodes, view.partitioner) if nodes and self._lacks_members else view
 
+    @property
+    def last_ring(self) -> View | None:
+        """The ring of the last `[[nodes]]` with which this node has served, if it has lost its data since."""
+        if not self._keeps_last_list:
+            return None
+        owner, stored, plan = decode_members(self.roster.store.last_members, self.roster.settings.cluster)
+        if plan or owner != self.own.name or not all([is_on_ring(one, self._ring_size) for one in stored]):
+            return None
+        nodes = [one.node for one in stored if one.status is not Status.FORGOTTEN]
+        return View.of(nodes, self.roster.own.view.partitioner) if nodes else None
+
+    @property
+    def _keeps_last_list(self) -> bool:
+        """Whether only the stored members can tell of an edit of `[[nodes]]`, so that they must stay."""
+        roster = self.roster
+        has_lost_data = roster.store.start.has_lost_data and not (self.is_open or roster.has_served)
+        return has_lost_data and bool(roster.store.last_members)
+
     def replaced(self) -> list[str]:
         """The stored members that the file lacks, if it has new nodes instead. Ask before `begin`."""
         if not (data := self.roster.store.members):
@@ -371,7 +389,7 @@ class Members:
         roster = self.roster
         if self._lacks_members and len(self.known) == 1:
             return  # or the next start would be sure that there are no others
-        if self._has_begun and roster.store.capabilities.can_list:
+        if self._has_begun and roster.store.capabilities.can_list and not self._keeps_last_list:
             cluster, plan, founders = roster.settings.cluster, self.plans.stored(), roster.identity.founders
             members = encode_members(
                 cluster,
@@ -622,9 +640,11 @@ class Members:
     def _corrects(self, member: Member, known: Member) -> bool:
         """Whether another node knows better than this one's file which tokens a silent member has.
 
-        Or this node has its entry from an older version, which drops `is_durable`."""
-        if member.is_durable is not None and evolve(member, is_durable=None, state=known.state) == known:
-            return True
+        Or this node has its entry from an older version, which drops `is_durable` and some ports."""
+        if member.is_durable is not None and known.is_durable is None:
+            is_same_version = bool(member.incarnation) and member.precedence == known.precedence
+            if is_same_version or evolve(member, is_durable=None, state=known.state) == known:
+                return True
         if known.pending and not known.incarnation:  # a file lists it as an owner
             return bool(member.tokens) and member.status is known.status
         if self.roster.has_served or self.roster.settings.has_tokens:
