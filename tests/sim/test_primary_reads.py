@@ -62,6 +62,18 @@ def test_a_script_that_has_strayed_before_sees_the_writes_of_another_datacenter(
     assert reader(f"{read} $a") == b"new"
 
 
+@pytest.mark.parametrize("streams", ["$a 0", "$c $a 0 0"])
+def test_a_short_wait_for_a_stream_sees_the_entries_of_another_datacenter(streams: str) -> None:
+    cluster = started([1, 1, 1], [1])
+    reader = client(cluster, "d1r1n1", Level.DC_EACH_SAFE_QUORUM, QUORUM)
+    cluster.simulation.network.distances.update({("d2r1n1", name): 0.05 for name in cluster.names})
+    assert reader(f"XREAD BLOCK 1 STREAMS {streams}") is None
+
+    cluster.client("d2r1n1", QUORUM)("XADD $a 1-1 a b")
+
+    assert reader(f"XREAD BLOCK 1 STREAMS {streams}") == [[cluster.keys["$a"], [[b"1-1", [b"a", b"b"]]]]]
+
+
 @pytest.mark.parametrize(("read", "expected"), [("GET $a", b"new"), ("MGET $a", [b"new"])])
 def test_after_watch_the_server_of_a_lagging_replica_answers_none(read: str, expected: object) -> None:
     cluster = started(prepare=Simulation.give_servers)

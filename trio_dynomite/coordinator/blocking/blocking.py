@@ -36,6 +36,7 @@ from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, 
 from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT
 from trio_dynomite.coordinator.requests.internal_commands import AWAIT, INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
+from trio_dynomite.coordinator.requests.primary_reads import compare, reads_everywhere
 from trio_dynomite.coordinator.requests.request import NOBODY, ReplyTo, Request
 from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.errors import CommandError
@@ -125,7 +126,7 @@ class Blocked(Request):
     is_trying: bool = False
     """Whether it runs at this moment: its own writes must not call it."""
     is_checking: bool = False
-    """Whether the groups of its streams are being checked."""
+    """Whether the groups of its streams are being checked, or the streams compared."""
     waits: bool = True
     """False for XREADGROUP without BLOCK."""
     is_expired: bool = False
@@ -168,6 +169,11 @@ class Blocked(Request):
         if self.row.name == "xreadgroup" and len(self.stakes) > 1:
             self.is_checking = True
             check_groups(self.blocking.router, self.args, (self.read_level, self.write_level), self._checked)
+        elif self.row.name == "xread" and reads_everywhere(self.blocking.router, self):
+            keys = self.row.keys(self.args)
+            if set(self.args[-len(keys) :]) != {b"$"}:  # a primary that finds nothing asks nobody
+                self.is_checking = True
+                compare(self.blocking.router, keys, self.read_level, self._checked)
         self._go_on()
         if self.reply is None:
             self.place = self.owner.block()

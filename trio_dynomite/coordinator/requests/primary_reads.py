@@ -32,7 +32,7 @@ def compares_first(router: Router, row: Row, args: list[bytes], caller: Caller, 
     `script` is that of `script_of`."""
     if not caller.read_level or caller.lanes is None or isinstance(caller, Request):
         return False
-    is_everywhere = caller.read_level is Level.DC_EACH_SAFE_QUORUM and bool(router.table.routes[0].remote)
+    is_everywhere = reads_everywhere(router, caller)
     if caller.write_level and not is_everywhere:
         return False
     if row.write:
@@ -48,11 +48,22 @@ def submit(
     """Compare the keys, then `run` the request. The caller's next requests wait for the reply."""
     request = Request.of(caller, row, args, caller.stall())
 
-    def compared(outcome: bytes) -> None:
-        if is_error(outcome):
-            request.waiter.done(UNCONFIRMED if is_unknown(outcome) else outcome)
-        elif (reply := run(request)) is not None:
+    def compared(failure: bytes | None) -> None:
+        if (reply := failure or run(request)) is not None:
             request.waiter.done(reply)
 
-    levels = (caller.read_level, caller.read_level)
-    ask(router, VERSIONS, [VERSIONS.name.encode(), *row.keys(args)], levels, ReplyTo(compared))
+    compare(router, row.keys(args), caller.read_level, compared)
+
+
+def compare(router: Router, keys: list[bytes], level: Level, then: Callable[[bytes | None], None]) -> None:
+    """Have the primaries compare and repair their copies of some keys. `then` gets an error, or None."""
+
+    def compared(outcome: bytes) -> None:
+        then(UNCONFIRMED if is_unknown(outcome) else outcome if is_error(outcome) else None)
+
+    ask(router, VERSIONS, [VERSIONS.name.encode(), *keys], (level, level), ReplyTo(compared))
+
+
+def reads_everywhere(router: Router, caller: Caller) -> bool:
+    """Whether a caller's reads must see the writes of other datacenters."""
+    return caller.read_level is Level.DC_EACH_SAFE_QUORUM and bool(router.table.routes[0].remote)
