@@ -224,6 +224,41 @@ def test_node_that_is_being_removed_is_not_to_be_started() -> None:
     assert "start only nodes that the new list has" in down["advice"]
 
 
+def asked_once(simulation: Simulation, name: str) -> dict[str, Any]:
+    """The first document of a node, while the cluster runs."""
+
+    async def ask() -> dict[str, Any]:
+        async def run() -> None:
+            while True:
+                await trio.sleep(0.01)
+                simulation.run_for(0.01)
+
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(run)
+            found = await observer(simulation, name).document()
+            nursery.cancel_scope.cancel()
+        return found
+
+    return trio.run(ask, clock=trio.testing.MockClock(autojump_threshold=0))
+
+
+def test_first_document_waits_for_the_report_of_a_far_node() -> None:
+    simulation = two_datacenters()
+    simulation.network.distances.update({(A, FAR): 0.3, (FAR, A): 0.3})
+    simulation.nodes[FAR].front.troubles.reasons["reload_failed"] = lambda: "a mistake"
+
+    assert [one["kind"] for one in asked_once(simulation, A)["problems"]] == ["reload_failed"]
+
+
+def test_node_without_a_report_does_not_count_as_well() -> None:
+    simulation = two_datacenters()
+    simulation.nodes[FAR].engine.broadcasts.listen_late(AskReport, lambda acceptor, call, answer: None)
+
+    (problem,) = asked_once(simulation, A)["problems"]
+
+    assert (problem["severity"], problem["text"]) == ("warning", f"{A} has no current report from {FAR}")
+
+
 def test_version_without_reports_counts_as_another_one() -> None:
     simulation = started()
     simulation.nodes[B].engine.broadcasts.listen(AskReport, lambda *_: None)

@@ -188,6 +188,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "The client was told OK, but some or all keys are still there.",
             f"{_LOG} Repeat flush_all.",
         ),
+        "reports_missing": Advice(
+            WARNING,
+            "{name} has no current report from {nodes}",
+            "Problems there are not shown. The network may be congested, or the nodes overloaded.",
+            "Ask one of those nodes, or try again.",
+        ),
         "users_differ": Advice(
             WARNING,
             "{name} has other users or passwords than {nodes}",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import trio
@@ -45,14 +45,16 @@ class Observer:
         for name in self._datacenters:
             datacenters.append(self._availability(name).all())
             await trio.lowlevel.checkpoint()  # with many tokens it takes time: clients come first
-        result = self._seen(self.reports.fresh, datacenters)
+        result = self._seen(self.reports.fresh, datacenters, self.reports.missing)
         heard = self.reports.heard
         result["slow_commands"] = document.slow_commands_of(heard)
         result["events"] = merged({name: one.report.events for name, one in heard.items()})
         return result
 
-    def _seen(self, reports: Mapping[str, Report], datacenters: list[dict[str, Any]]) -> dict[str, Any]:
-        """Build the document from these reports."""
+    def _seen(
+        self, reports: Mapping[str, Report], datacenters: list[dict[str, Any]], missing: Sequence[str] = ()
+    ) -> dict[str, Any]:
+        """Build the document from these reports. `missing` names the nodes that owe one."""
         server, engine = self.server, self.server.engine
         result: dict[str, Any] = {
             "format": document.FORMAT,
@@ -71,9 +73,10 @@ class Observer:
         for datacenter in datacenters:
             datacenter["lag_seconds"] = document.lag_of(result["nodes"], datacenter["name"])
         troubles = {name: report.troubles for name, report in reports.items()}
-        if others := document.with_other_users(engine.node.name, reports):
-            differ = Trouble("users_differ", result["time"], others)
-            troubles[engine.node.name] = [*troubles[engine.node.name], differ]
+        own = engine.node.name
+        seen_here = {"users_differ": document.with_other_users(own, reports), "reports_missing": [*missing]}
+        found = [Trouble(kind, result["time"], nodes) for kind, nodes in seen_here.items() if nodes]
+        troubles[own] = [*troubles[own], *found]
         listed = frozenset([node.name for node in server.settings.nodes if node.may_be_first])
         engines = [server.settings.engine_of(node) for node in server.settings.nodes]
         has_servers = any([name in kinds.SERVED for name in engines])

@@ -30,7 +30,9 @@ _SHARED = frozenset(
     {"rings_differ", "peers_behind", "slots_moving", "move_stuck", "nodes_refuse", "seeds_unmet"}
 )
 """Several nodes report the same problem: the worst is shown."""
-_OF_OTHERS = frozenset({"hints_lost", "tombstones_held", "peers_behind", "slots_moving", "move_stuck"})
+_OF_OTHERS = frozenset(
+    {"reports_missing", "hints_lost", "tombstones_held", "peers_behind", "slots_moving", "move_stuck"}
+)
 """These are not about the node that reports them."""
 _STORAGE = frozenset({"disk_full", "storage_fails", "memory_full"})
 _JOINING_S = 60.0

@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 EVERY_S = 2.0
 WAIT_S = 0.4
 """How long a document waits for reports."""
+FIRST_WAIT_S = 2.5
+"""The same if a node has no current one. A call to a sleeping peer takes about six round trips."""
 FRESH_S = 10.0
 """An older report does not count as current."""
 _SLACK_S = 0.1
@@ -60,12 +62,16 @@ class Reports:
     """All of those have answered."""
 
     async def ask(self) -> None:
-        """Request new reports if they are due, and wait up to WAIT_S for them."""
+        """Request new reports if they are due, and wait a while for them."""
         self.turn(self._send)
         if self._awaited:
-            with trio.move_on_after(WAIT_S):
-                await self._have.wait()
-            self._awaited.clear()
+            awaited, have = self._awaited, self._have
+            try:
+                with trio.move_on_after(FIRST_WAIT_S if awaited.intersection(self.missing) else WAIT_S):
+                    await have.wait()
+            finally:
+                awaited.clear()
+                have.set()
             self.turn(self.look)
 
     def look(self) -> None:
@@ -84,11 +90,18 @@ class Reports:
             if heard.when_s >= since_s and not (name in peers and peers[name].liveness is Liveness.DOWN)
         }
 
+    @property
+    def missing(self) -> list[str]:
+        """The peers that are up and were asked, but of whose problems nothing current is known."""
+        peers, lacking = self.server.engine.roster.peers, self._waiting - self.older - self.fresh.keys()
+        return sorted([name for name in lacking if name in peers and peers[name].is_up])
+
     def _send(self) -> None:
         """Send the requests that are due. Runs in a turn."""
         self.look()
         engine = self.server.engine
-        if self._asked_s is not None and engine.turn.mono_s - self._asked_s < EVERY_S - _SLACK_S:
+        is_recent = self._asked_s is not None and engine.turn.mono_s - self._asked_s < EVERY_S - _SLACK_S
+        if is_recent or self._awaited:
             return
         members = engine.table.view.nodes
         self.heard = {name: heard for name, heard in self.heard.items() if name in members}

@@ -14,7 +14,10 @@ SAMPLE = json.loads(Path(__file__).with_name("sample.json").read_text(encoding="
 
 
 def document_of(subject: Subject) -> dict[str, Any]:
-    return trio.run(observer_of(subject).document)
+    """Made between two rounds of questions, which the peers here would not answer."""
+    observer = observer_of(subject)
+    observer.reports._asked_s = subject.engine.turn.mono_s
+    return trio.run(observer.document)
 
 
 def kind_of(value: Any) -> str:

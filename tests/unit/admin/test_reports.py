@@ -81,7 +81,7 @@ def test_an_older_node_answers_with_nothing_and_stays_unknown() -> None:
     assert document["status"] == "ok"
 
 
-def test_silent_node_is_awaited_once_and_briefly() -> None:
+def test_silent_node_is_awaited_once() -> None:
     subject = make()
     times: list[float] = []
 
@@ -96,7 +96,7 @@ def test_silent_node_is_awaited_once_and_briefly() -> None:
 
     trio.run(ask, clock=trio.testing.MockClock(autojump_threshold=0))
     first_s, second_s = times
-    assert 0 < first_s <= 0.5
+    assert 2 < first_s < 3  # the command line waits for three seconds
     assert second_s == 0
 
 
