@@ -72,6 +72,8 @@ def test_a_short_wait_for_a_stream_sees_the_entries_of_another_datacenter(stream
     cluster.client("d2r1n1", QUORUM)("XADD $a 1-1 a b")
 
     assert reader(f"XREAD BLOCK 1 STREAMS {streams}") == [[cluster.keys["$a"], [[b"1-1", [b"a", b"b"]]]]]
+    cluster.client("d2r1n1", QUORUM)("XADD $a 2-1 a b")
+    assert reader("XREAD BLOCK 500 STREAMS $a $") is None
 
 
 @pytest.mark.parametrize(("read", "expected"), [("GET $a", b"new"), ("MGET $a", [b"new"])])

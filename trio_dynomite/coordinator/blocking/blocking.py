@@ -170,10 +170,8 @@ class Blocked(Request):
             self.is_checking = True
             check_groups(self.blocking.router, self.args, (self.read_level, self.write_level), self._checked)
         elif self.row.name == "xread" and reads_everywhere(self.blocking.router, self):
-            keys = self.row.keys(self.args)
-            if set(self.args[-len(keys) :]) != {b"$"}:  # a primary that finds nothing asks nobody
-                self.is_checking = True
-                compare(self.blocking.router, keys, self.read_level, self._checked)
+            self.is_checking = True  # a primary that finds nothing asks nobody
+            compare(self.blocking.router, self.row.keys(self.args), self.read_level, self._checked)
         self._go_on()
         if self.reply is None:
             self.place = self.owner.block()
