@@ -37,6 +37,8 @@ _OF_OTHERS = frozenset(
 _STORAGE = frozenset({"disk_full", "storage_fails", "memory_full"})
 _JOINING_S = 60.0
 """A node that has found no other to copy from after this time needs an operator."""
+_TAKEOVER_S = 5.0
+"""If writes still fail this long after a node has failed, no takeover will help."""
 _NAMES_MAX = 5
 
 _UNREACHABLE = "The nodes are down, or the network to them is. In that case they still serve their clients."
@@ -135,19 +137,24 @@ def _unavailable(
         if not lost:
             continue
         names = dict.fromkeys(name for part in lost for name in part["replicas"])
-        missing = [name for name in names if not _serves(nodes[name])]
+        needs_all = datacenter["write_consistency"] == Level.DC_EACH_SAFE_QUORUM.name
+        far = [name for name in nodes if needs_all and nodes[name]["datacenter"] != datacenter["name"]]
+        missing = [name for name in (*names, *far) if not _serves(nodes[name])]
         full = {name: one.since for name in names for one in troubles.get(name, ()) if one.kind in _STORAGE}
         since = max([*(nodes[name]["since"] for name in missing), *full.values()], default=document["time"])
         where = f" in {datacenter['name']}" if len(document["datacenters"]) > 1 else ""
         needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
         here = [node for node in nodes.values() if node["datacenter"] == datacenter["name"]]
-        is_whole = "no_quorum" not in [one.kind for name in names for one in troubles.get(name, ())]
+        reported = [one for name in names for one in troubles.get(name, ())]
+        is_whole = "no_quorum" not in [one.kind for one in reported]
         if where and not any([node["liveness"] == "up" for node in here]):
             text, details = f"No node{where} can be reached", (_UNREACHABLE, *_start(missing))
         elif full and all([part["is_readable"] for part in lost]):
             missing = list(dict.fromkeys([*full, *missing]))
             text, details = f"Writes fail{where}", (_NO_ROOM, f"Make room on {words.names(list(full))}.", "")
-        elif is_whole and all([part["is_readable"] and part["serving"] >= needed for part in lost]):
+        elif all([part["is_readable"] and part["serving"] >= needed for part in lost]) and (
+            is_whole and document["time"] - since < _TAKEOVER_S and not _is_cut(reported, nodes)
+        ):
             text, details = f"Some writes wait{where}", (_TAKEOVER, "", "")
         else:
             text = f"Clients{where} get NOREPLICAS"
@@ -155,6 +162,12 @@ def _unavailable(
             way_out = (_EDITED, "") if settings.is_edited else way_out
             details = _needs(datacenter, lost, nodes.values()), *way_out
         yield _problem("keys_unavailable", CRITICAL, missing, since, text, *details)
+
+
+def _is_cut(reported: Iterable[Trouble], nodes: Mapping[str, Mapping[str, Any]]) -> bool:
+    """Whether a replica cannot reach a node that runs."""
+    unreached = [name for one in reported if one.kind == "link_down" for name in one.nodes]
+    return any([nodes[name]["liveness"] == "up" for name in unreached if name in nodes])
 
 
 def _serves(node: Mapping[str, Any]) -> bool:

@@ -102,9 +102,18 @@ def test_nodes_that_run_are_not_to_be_started(other: dict[str, Any], advice: str
 
 
 def test_writes_that_wait_for_a_new_primary_do_not_fail() -> None:
-    nodes = [node("a1", "a"), node("b1", "b"), node("c1", "c", liveness="limbo")]
+    nodes = [node("a1", "a"), node("b1", "b"), node("c1", "c", liveness="limbo", since=NOW - 1)]
     problem = only(find_problems(document(nodes, is_writable=False), {}, SETTINGS), "keys_unavailable")
     assert problem["text"] == "Some writes wait"
+
+
+@pytest.mark.parametrize(("last", "unreached"), [(down("c1", "c"), []), (node("c1", "c"), ["c1"])])
+def test_writes_that_fail_for_long_are_no_takeover(last: dict[str, Any], unreached: list[str]) -> None:
+    told = document([node("a1", "a"), node("b1", "b"), last], is_writable=False)
+    troubles = {"b1": [Trouble("link_down", nodes=unreached)]}
+    assert (
+        only(find_problems(told, troubles, SETTINGS), "keys_unavailable")["text"] == "Clients get NOREPLICAS"
+    )
 
 
 def test_a_node_that_is_down_and_what_is_kept_for_it() -> None:
