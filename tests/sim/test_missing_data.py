@@ -596,6 +596,90 @@ def test_node_in_memory_tells_added_nodes_of_the_former_ones_with_disks(restarts
     assert values(simulation, added[1], Level.DC_QUORUM) == {VALUE}
 
 
+def test_new_rack_does_not_end_the_wait_for_a_stopped_disk() -> None:
+    simulation = racks_with_seeds("abcd", on_disks="c")
+    fill(simulation, "a")
+    stop_all(simulation)
+    start(simulation, *"ab")
+    simulation.run_for(4.0)
+
+    start(simulation, "d")
+    simulation.run_for(8.0)
+
+    assert all([reason(simulation, name) for name in "abd"])
+    start(simulation, "c")
+    simulation.run_for(8.0)
+    assert values(simulation, "d", Level.DC_QUORUM) == {VALUE}
+
+
+@pytest.mark.parametrize("change", ["reordered", "deleted"])
+@pytest.mark.parametrize("gap_s", [0.0, 4.0])
+def test_former_replica_that_was_in_memory_is_no_source(change: str, gap_s: float) -> None:
+    simulation, other = Simulation(layout((1, 2)), seed=1), "d1r2n2"
+    for name in SECOND, other:
+        simulation.nodes[name].disk = SimDisk(Random(name))
+    simulation.start()
+    fill(simulation, A)
+    simulation.run_for(2.0)  # until no write would be in doubt
+    stop_all(simulation)
+    first, second, third = simulation.settings.nodes
+    edit(simulation, (first, third, second) if change == "reordered" else (first, third))
+
+    start(simulation, other)
+    simulation.run_for(gap_s)
+    start(simulation, A)
+    simulation.run_for(8.0)
+
+    assert all([SECOND in reason(simulation, name) for name in (A, other)])
+
+
+@pytest.mark.parametrize("restarts", [0, 1])
+def test_node_that_gets_a_disk_in_a_full_stop_still_waits_for_the_others(restarts: int) -> None:
+    simulation = racks_with_seeds("abc", on_disks="c")
+    fill(simulation, "a")
+    stop_all(simulation)
+    for name in "ab":
+        simulation.nodes[name].disk = SimDisk(Random(name))
+
+    for _ in range(1 + restarts):
+        stop_all(simulation)
+        start(simulation, *"ab")
+        simulation.run_for(6.0)
+
+    assert "their replicas do not answer (c)" in reason(simulation, "a")
+
+
+def test_nodes_in_memory_wait_for_a_deleted_one_with_the_only_disk_until_the_loss_is_accepted() -> None:
+    simulation = Simulation(layout((1, 1, 1)), seed=1)
+    simulation.nodes[THIRD].disk = SimDisk(Random(1))
+    simulation.start()
+    fill(simulation, A)
+    stop_all(simulation)
+    edit(simulation, simulation.settings.nodes[:2])
+
+    for name in A, SECOND:
+        start(simulation, name)
+        simulation.run_for(4.0)
+
+    assert f"not in [[nodes]] ({THIRD})" in reason(simulation, A)
+    accept_loss(simulation, A)
+    assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
+
+
+def test_listed_nodes_in_memory_learn_that_a_peer_has_got_a_disk() -> None:
+    simulation = filled(1, 1, 1, on_disks=False)
+    simulation.crash(THIRD)
+    simulation.nodes[THIRD].disk = SimDisk(Random(1))
+    start(simulation, THIRD)
+    simulation.run_for(3.0)
+    stop_all(simulation)
+
+    start(simulation, A, SECOND)
+    simulation.run_for(8.0)
+
+    assert f"their replicas do not answer ({THIRD})" in reason(simulation, A)
+
+
 def test_nodes_in_memory_forget_their_cluster_when_the_last_disk_has_left() -> None:
     simulation = racks_with_seeds("abc", on_disks="c")
     simulation.crash("c")

@@ -40,7 +40,13 @@ from trio_dynomite.node.leftovers import (
 from trio_dynomite.storage import last_run
 from trio_dynomite.storage.files import free_bytes
 from trio_dynomite.storage.folder import EXTERNAL, read_damage, write_damage
-from trio_dynomite.storage.members_file import copy_members, drop_stray_members, remember_members
+from trio_dynomite.storage.members_file import (
+    copy_members,
+    drop_remembered,
+    drop_stray_members,
+    remember_members,
+    remembered_members,
+)
 from trio_dynomite.storage.start import BEHIND, COMPLETE, WRITTEN
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
@@ -84,8 +90,9 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
         if not is_cache(settings):
             boot = last_run.boot_id()
             store.start = store.start.after(last, members, engine=engine, place=place_of(settings), boot=boot)
+            store.start = store.start.remembering(remembered_members(path))
             if not uses_files(settings):
-                store.start = store.start.remembering(remember_members(path, store, log_event))
+                remember_members(path, store, log_event)
         return store
 
     return make_store
@@ -99,6 +106,8 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool, witness: int =
             path.mkdir(parents=True, exist_ok=True)
     if is_cache(settings):  # a full stop now begins another cluster
         drop_stray_members(path)
+    elif engine == kinds.ROCKSDB:  # it has the members now
+        drop_remembered(path)
     if has_stopped and uses_files(settings):
         state = COMPLETE
     elif engine == kinds.ROCKSDB:

@@ -77,6 +77,8 @@ class History(Fields):
     """In a WELCOME: the ranges of a ring before the caller's."""
     deleted_far: tuple[str, ...] = ()
     """The nodes of deleted datacenters, for which the sender keeps tombstones (`peers/unlisted.py`)."""
+    is_emptied: bool = False
+    """The sender knows that data was lost, and has yet to copy its ranges."""
 
 
 class Expectation(Fields):

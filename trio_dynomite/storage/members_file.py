@@ -28,8 +28,8 @@ def keep_members_in(folder: Path, store: Store, log: Callable[..., None]) -> Non
     store.on_members = keep
 
 
-def remember_members(folder: Path, store: Store, log: Callable[..., None]) -> bytes:
-    """Keep the members of a store without files in `folder`, while other nodes keep data. Return the last.
+def remember_members(folder: Path, store: Store, log: Callable[..., None]) -> None:
+    """Keep the members of a store without files in `folder`, while other nodes keep data.
 
     Otherwise, this node would begin another cluster if it is the first to start after a full stop. Raises
     ConfigError if the file cannot be read."""
@@ -43,10 +43,25 @@ def remember_members(folder: Path, store: Store, log: Callable[..., None]) -> by
         if is_beside_disks(members):
             _keep_members(folder / MEMBERS, partial(_report, store, log), members)
         else:
+            drop_remembered(folder)
             drop_stray_members(folder)
 
+    if os.path.lexists(folder / MEMBERS):
+        _read_members(folder / MEMBERS, refuse)
     store.on_members = keep
-    return _read_members(folder / MEMBERS, refuse) if os.path.lexists(folder / MEMBERS) else b""
+
+
+def remembered_members(folder: Path) -> bytes:
+    """Return what `remember_members` has kept, even if the node has another engine now."""
+    members = _read_members(folder / MEMBERS, lambda reason: None)
+    return members if is_beside_disks(members) else b""
+
+
+def drop_remembered(folder: Path) -> None:
+    """Delete what `remember_members` has kept."""
+    if remembered_members(folder):
+        with suppress(OSError):
+            (folder / MEMBERS).unlink()
 
 
 def _report(store: Store, log: Callable[..., None], reason: str) -> None:

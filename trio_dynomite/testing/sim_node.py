@@ -145,7 +145,7 @@ class SimNode:
     directory: SimDirectory | None = None
     """Its notes on that disk or server; None if it starts as from the directory of an older version."""
     remembered: bytes = b""
-    """Its file of members, if it has neither a disk nor a server."""
+    """Its file of members, which matters while it has no disk but other nodes have one."""
     reply_gate: ReplyGate = field(factory=ReplyGate)
     """Sends replies to clients."""
     lanes: Lanes = field(factory=Lanes)
@@ -240,8 +240,7 @@ class SimNode:
             make = partial(self.server.open_store, has_core=self.has_core)
         elif self.disk is not None:
             make = partial(self.disk.open_store, make)
-        else:
-            make = partial(self._remembering, make)
+        make = partial(self._remembering, make)
         return make if self.directory is None else partial(self.directory.open_store, make)
 
     def _remembering(self, make: Callable[[Partitioner], Store], partitioner: Partitioner) -> Store:

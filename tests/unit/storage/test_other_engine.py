@@ -202,6 +202,26 @@ def test_members_are_outdated_by_a_run_that_keeps_no_data(tmp_path: Path, has_sn
     assert store_maker(before, NODE)(SLOTS).members == (MEMBERS if has_snapshot else b"")
 
 
+@pytest.mark.parametrize("storage", [Storage(snapshot_every=1.0), Storage(engine="redis")])
+def test_members_are_remembered_after_a_change_of_the_engine(tmp_path: Path, storage: Storage) -> None:
+    members = encode_members("demo", NODE, [], is_beside_disks=True)
+    store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS).keep_members(members)
+
+    store = store_maker(with_storage(3, evolve(storage, path=str(tmp_path))), NODE)(SLOTS)
+
+    assert (store.start.has_lost_data, store.last_members) == (True, members)
+
+
+def test_members_are_forgotten_with_the_last_disk_although_an_old_snapshot_is_left(tmp_path: Path) -> None:
+    store = store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS)
+    store.keep_members(encode_members("demo", NODE, [], is_beside_disks=True))
+    (tmp_path / NODE / "snapshot").touch()
+
+    store.keep_members(MEMBERS)
+
+    assert not (tmp_path / NODE / "members").exists()
+
+
 def test_node_in_memory_refuses_a_damaged_file_of_members(tmp_path: Path) -> None:
     (tmp_path / NODE).mkdir()
     (tmp_path / NODE / "members").write_bytes(b"damaged")

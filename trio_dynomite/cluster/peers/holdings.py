@@ -83,7 +83,9 @@ class Holdings:
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     is_emptied: bool = False
-    """There is no `ring` because data was lost. So this is no cold start, even if the peers are empty."""
+    """There is no `ring`, and this node or a peer has lost data. So this is no cold start."""
+    emptied_peers: set[str] = field(factory=set)
+    """The peers that said the same when they connected. They have nothing of their former ranges."""
     is_guess: bool = False
     """The node may be wiped or restored: it has begun `ring` without seeds that it still lacks."""
     may_predate_moves: bool = False
@@ -135,9 +137,10 @@ class Holdings:
                 self.elders.update([node.name for node in mates if node is not me])
 
     def remember(self, former: View, view: View) -> None:
-        """Note the ring of data that was lost, for the nodes that an edit has added since."""
+        """Note the ring of data that was lost, which shows an edit since."""
         self.former_ring = former
-        self.former_ranges.update(self.ranges_before(view.ring))
+        if former.ring != view.ring:
+            self.former_ranges.update(ranges_of(former))
 
     def stored(self) -> dict[str, Any]:
         """The holdings in the form that `recall` reads."""
@@ -187,6 +190,11 @@ class Holdings:
             if slots[0] <= part.slots[-1] and part.slots[0] <= slots[-1]
         ]
         return [names for names in formers if names != part.replicas]
+
+    def hear_if_emptied(self, name: str, *, is_emptied: bool) -> None:
+        """Note what a peer says. If this node began to serve empty, that peer would trust it."""
+        (self.emptied_peers.add if is_emptied else self.emptied_peers.discard)(name)
+        self.is_emptied |= is_emptied and self.ring is None
 
     def note_read(self, name: str, withheld: set[int]) -> None:
         """Note a complete sync with a peer."""

@@ -28,7 +28,7 @@ from trio_dynomite.cluster.peers.holdings import is_left_out
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
 from trio_dynomite.cluster.peers.seeds import address_of
 from trio_dynomite.membership.member import decode_member
-from trio_dynomite.membership.stored import founders_of
+from trio_dynomite.membership.stored import founders_of, is_beside_disks
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
 
@@ -97,7 +97,7 @@ class Identity:
             now_ms = roster.turn.now_ms
             roster.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
-        roster.holdings.is_emptied &= self.is_durable or roster.members.is_beside_disks
+        roster.holdings.is_emptied &= self.is_durable or is_beside_disks(store.start.members)
         if roster.holdings.is_emptied and (ring := roster.members.last_ring) is not None:
             roster.holdings.remember(ring, roster.own.view)
         if not (is_copy or roster.members.is_open):

@@ -65,7 +65,7 @@ def _finish(roster: Roster) -> None:
     roster.unsaved.copied(lambda: any(len(records[slot]) for part in missing for slot in part.slots))
     if roster.own.state is not NodeState.NORMAL:
         roster.coordinator.set_state(NodeState.NORMAL)
-        if roster.store.start.has_lost_data:  # without seeds, the former members were left until now
+        if roster.store.start.has_lost_data:  # what the stored members tell of that is outdated now
             roster.members.keep()
     else:
         roster.coordinator.routes_changed()
@@ -223,7 +223,8 @@ def _why_missing(roster: Roster, part: Missing) -> str:
             formers -= {part.guessed}
         if not formers:
             return f"this node has the data of {part.guessed}, which has no records of them"
-        return _why_shed(roster, formers & read) if formers & read else _why_moved(roster, sorted(formers))
+        sources = (formers & read) - roster.holdings.emptied_peers
+        return _why_shed(roster, sources) if sources else _why_moved(roster, sorted(formers - read))
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
     if awaited := _elders(roster, part):
@@ -248,7 +249,8 @@ def _why_missing(roster: Roster, part: Missing) -> str:
 
 def _why_unread(roster: Roster, part: Missing, read: set[str]) -> str:
     """Why a part cannot be served, because no node was read that had one of the former ranges in it."""
-    unread = [sorted(names) for names in roster.holdings.formers_of(part) if names and not names & read]
+    sources = read - roster.holdings.emptied_peers
+    unread = [sorted(names - read) for names in roster.holdings.formers_of(part) if not names & sources]
     return next(filter(None, [_why_moved(roster, names) for names in unread]), "")
 
 
@@ -304,10 +306,12 @@ def _is_often_behind(roster: Roster) -> bool:
 def _why_moved(roster: Roster, formers: list[str]) -> str:
     """Why a range cannot be served without one of the nodes that had it. CLUSTER FORGET accepts its loss."""
     peers = [roster.peers[name] for name in formers if name in roster.peers]
-    if not peers and not roster.members.is_open:
-        return f"the nodes that had them are not in [[nodes]] ({', '.join(formers)})"
-    awaited = [peer.name for peer in peers if may_have_data(roster, peer)]
-    return f"the nodes that have them do not answer ({', '.join(awaited)})" if awaited else ""
+    if awaited := [peer.name for peer in peers if may_have_data(roster, peer)]:
+        return f"the nodes that have them do not answer ({', '.join(awaited)})"
+    deleted = [] if roster.members.is_open else [name for name in formers if name not in roster.peers]
+    if deleted and (roster.identity.durable_nodes or roster.holdings.is_emptied or not peers):
+        return f"the nodes that had them are not in [[nodes]] ({', '.join(deleted)})"
+    return ""
 
 
 def _log_progress(roster: Roster) -> None:

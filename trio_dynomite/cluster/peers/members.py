@@ -30,7 +30,12 @@ from trio_dynomite.cluster.peers.seeds import SOURCE, Address, Seeds, address_of
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
 from trio_dynomite.membership.ring import as_owner, is_on_ring, is_token_taken, overruled, why_not_beside
-from trio_dynomite.membership.stored import decode_members, encode_members, plan_of_other_cluster
+from trio_dynomite.membership.stored import (
+    decode_members,
+    encode_members,
+    is_beside_disks,
+    plan_of_other_cluster,
+)
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged, Share
 from trio_dynomite.protocol.frames import PROTOCOL, Ability
@@ -285,6 +290,8 @@ class Members:
             self._recall(owner, stored, plan)
         elif self.is_open and is_first:
             self._withhold_tokens([])
+        elif is_beside_disks(data):
+            self._note_durability(decode_members(data, self.roster.settings.cluster)[1])
         self.keep()
         self.on_plan()
 
@@ -311,6 +318,13 @@ class Members:
         roster = self.roster
         has_lost_data = roster.store.start.has_lost_data and not (self.is_open or roster.has_served)
         return has_lost_data and bool(roster.store.last_members)
+
+    def _note_durability(self, told: Iterable[Member]) -> None:
+        """Without seeds, note who keeps its data. Engines change, and this node's file may not know."""
+        for member in told:
+            known = self.known.get(member.name)
+            if known is not None and known is not self.own and member.is_durable is not None:
+                self._put(evolve(known, is_durable=member.is_durable))
 
     def replaced(self) -> list[str]:
         """The stored members that the file lacks, if it has new nodes instead. Ask before `begin`."""
@@ -391,14 +405,10 @@ class Members:
             return  # or the next start would be sure that there are no others
         if self._has_begun and roster.store.capabilities.can_list and not self._keeps_last_list:
             cluster, plan, founders = roster.settings.cluster, self.plans.stored(), roster.identity.founders
-            members = encode_members(
-                cluster,
-                self.own.name,
-                self.known.values(),
-                plan,
-                founders,
-                is_beside_disks=self.is_beside_disks,
-            )
+            # A node that has just got a disk must remember its loss until it has copied.
+            has_lost = is_beside_disks(roster.store.start.members) and not roster.has_served
+            known, is_beside = self.known.values(), has_lost or self._is_beside_disks
+            members = encode_members(cluster, self.own.name, known, plan, founders, is_beside_disks=is_beside)
             roster.store.keep_members(members)
 
     @property
@@ -446,13 +456,14 @@ class Members:
         identity, member = self.roster.identity, self.known.get(name)
         if name in identity.durable_nodes or (self.is_open and identity.is_durable):
             return True
-        if member is None or not self.is_open:
+        if member is None:
             return False
-        is_older = member.is_durable is None and bool(member.incarnation) and name not in self.suggested
-        return member.is_durable or is_older
+        if member.is_durable is not None:
+            return member.is_durable
+        return self.is_open and bool(member.incarnation) and name not in self.suggested
 
     @property
-    def is_beside_disks(self) -> bool:
+    def _is_beside_disks(self) -> bool:
         """Whether this node's data ends with it, but another member may keep its own."""
         present = [name for name, one in self.known.items() if one.status is not Status.FORGOTTEN]
         return not self.roster.identity.is_durable and any(map(self.keeps_data, present))
@@ -732,6 +743,11 @@ class Members:
                 if asks and member.tokens and member.state is NodeState.NORMAL:
                     self._withhold_if_unused()
                 self.hear([member])
+            elif not self.is_open:
+                was_beside_disks = self._is_beside_disks
+                self._note_durability([member])
+                if was_beside_disks != self._is_beside_disks:
+                    self.keep()
         return None
 
     def _why_not(self, member: Member) -> str | None:

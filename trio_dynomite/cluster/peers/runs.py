@@ -89,7 +89,7 @@ class Runs:
         """This node's history; for a caller, also what this node knows of that one.
 
         `ring` is the caller's, if it needs to know the ranges before that."""
-        history = History(self._runs_ms, self.holdings.is_behind)
+        history = History(self._runs_ms, self.holdings.is_behind, is_emptied=self.holdings.is_emptied)
         if caller is not None:
             history.saw_later_run = caller.name in self._lost_ms
             history.elders = self._elders_of(caller, members)
@@ -110,6 +110,7 @@ class Runs:
         self._note_runs(name, history)
         holdings.is_behind |= self._has_lost_writes(history) and not holdings.has_caught_up
         holdings.elders.update(history.elders)
+        holdings.hear_if_emptied(name, is_emptied=history.is_emptied)
         was_wiped = history.saw_later_run and self._began_empty  # it may have begun alone since
         # Another datacenter shares no quorums.
         if was_deleted := is_near and self._ran_without_us(name, history):
@@ -161,4 +162,4 @@ class Runs:
 
     def _known_of(self, name: str) -> object:
         holdings, met = self.holdings, (self._met_ms.get(name), self._lost_ms.get(name))
-        return met, holdings.is_behind, len(holdings.elders), len(holdings.former_ranges)
+        return met, holdings.is_behind, holdings.is_emptied, len(holdings.elders), len(holdings.former_ranges)
