@@ -40,11 +40,14 @@ def remember_members(folder: Path, store: Store, log: Callable[..., None]) -> No
 
     def keep(members: bytes) -> None:
         store.members_failure = ""
-        if is_beside_disks(members):
-            _keep_members(folder / MEMBERS, partial(_report, store, log), members)
-        else:
+        if not is_beside_disks(members):
             drop_remembered(folder)
             drop_stray_members(folder)
+            return
+        try:
+            write_members(folder / MEMBERS, members)
+        except OSError as why:  # the former file stays, since nothing has newer members
+            _report(store, log, str(why))
 
     if os.path.lexists(folder / MEMBERS):
         _read_members(folder / MEMBERS, refuse)

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from attrs import evolve
@@ -12,7 +13,7 @@ from trio_dynomite.membership.stored import encode_members
 from trio_dynomite.model import Endpoint
 from trio_dynomite.node.leftovers import problem_of_all
 from trio_dynomite.node.store_factory import note_run, store_maker
-from trio_dynomite.storage import last_run
+from trio_dynomite.storage import last_run, members_file
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.topology.partitioner import make
 
@@ -220,6 +221,17 @@ def test_members_are_forgotten_with_the_last_disk_although_an_old_snapshot_is_le
     store.keep_members(MEMBERS)
 
     assert not (tmp_path / NODE / "members").exists()
+
+
+def test_remembered_members_stay_if_the_disk_is_full(tmp_path: Path, monkeypatch) -> None:
+    make = store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)
+    store, members = make(SLOTS), encode_members("demo", NODE, [], is_beside_disks=True)
+    store.keep_members(members)
+    monkeypatch.setattr(members_file, "write_whole", Mock(side_effect=OSError("No space left")))
+
+    store.keep_members(members)
+
+    assert (store.members_failure, make(SLOTS).last_members) == ("No space left", members)
 
 
 def test_node_in_memory_refuses_a_damaged_file_of_members(tmp_path: Path) -> None:
