@@ -596,17 +596,18 @@ def test_node_in_memory_tells_added_nodes_of_the_former_ones_with_disks(restarts
     assert values(simulation, added[1], Level.DC_QUORUM) == {VALUE}
 
 
-def test_new_rack_does_not_end_the_wait_for_a_stopped_disk() -> None:
+@pytest.mark.parametrize(("first", "second"), [("ab", "d"), ("d", "ab")])
+def test_new_rack_does_not_end_the_wait_for_a_stopped_disk(first: str, second: str) -> None:
     simulation = racks_with_seeds("abcd", on_disks="c")
     fill(simulation, "a")
     stop_all(simulation)
-    start(simulation, *"ab")
+    start(simulation, *first)
     simulation.run_for(4.0)
 
-    start(simulation, "d")
+    start(simulation, *second)
     simulation.run_for(8.0)
 
-    assert all([reason(simulation, name) for name in "abd"])
+    assert all([reason(simulation, name) for name in {*"ab", *second}])
     start(simulation, "c")
     simulation.run_for(8.0)
     assert values(simulation, "d", Level.DC_QUORUM) == {VALUE}
@@ -664,6 +665,48 @@ def test_nodes_in_memory_wait_for_a_deleted_one_with_the_only_disk_until_the_los
     assert f"not in [[nodes]] ({THIRD})" in reason(simulation, A)
     accept_loss(simulation, A)
     assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
+
+
+def with_disks(racks: tuple[int, ...], on_disks: list[str], listed: tuple[NodeSettings, ...]) -> Simulation:
+    """Only the listed nodes run, and have the keys."""
+    simulation = Simulation(layout(racks), seed=1)
+    for name in on_disks:
+        simulation.nodes[name].disk = SimDisk(Random(name))
+    edit(simulation, listed)
+    start(simulation, *[node.name for node in listed])
+    simulation.run_for(4.0)
+    fill(simulation, A)
+    simulation.run_for(2.0)
+    return simulation
+
+
+def test_nodes_in_memory_that_have_copied_their_former_ranges_again_are_a_source() -> None:
+    simulation, added = with_disks((2, 2, 1), [THIRD], layout((1, 1, 1)).nodes), [B, "d1r2n2"]
+    edit(simulation, layout((2, 2)).nodes)
+    start(simulation, *added)
+    simulation.run_for(4.0)
+
+    for name in A, SECOND:
+        simulation.crash(name)
+        start(simulation, name)
+        simulation.run_for(6.0)
+
+    assert values(simulation, B, Level.DC_QUORUM) == {VALUE}
+
+
+def test_node_that_serves_without_its_former_range_is_no_source_for_a_peer_that_restarts() -> None:
+    first, second, _, last = nodes = layout((2, 2)).nodes
+    simulation = with_disks((2, 2), [SECOND, last.name], nodes)
+    stop_all(simulation)
+    edit(simulation, (second, first, last))
+    start(simulation, A, B, last.name)
+    simulation.run_for(6.0)
+
+    simulation.crash(last.name)
+    start(simulation, last.name)
+    simulation.run_for(6.0)
+
+    assert f"not in [[nodes]] ({SECOND})" in reason(simulation, last.name)
 
 
 def test_listed_nodes_in_memory_learn_that_a_peer_has_got_a_disk() -> None:

@@ -429,6 +429,8 @@ class Slots(Message):
     """Packed cutoffs, each with the equal slots of this page that have it. Only after `wants_cutoffs`."""
     former_ranges: _FormerRanges = ()
     """For a node that still copies: the ranges of all former rings that the sender waits for."""
+    is_no_source: bool = False
+    """The sender has lost the data of its former ranges, and has not got it back."""
 
 
 # Forwarded requests

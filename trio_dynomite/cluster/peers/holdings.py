@@ -84,8 +84,10 @@ class Holdings:
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     is_emptied: bool = False
     """There is no `ring`, and this node or a peer has lost data. So this is no cold start."""
-    emptied_peers: set[str] = field(factory=set)
-    """The peers that said the same when they connected. They have nothing of their former ranges."""
+    lacks_former_range: bool = False
+    """It was emptied, and has begun to serve without a source for one of its former ranges."""
+    no_sources: set[str] = field(factory=set)
+    """The peers that had not got their lost data back when they were last read."""
     is_guess: bool = False
     """The node may be wiped or restored: it has begun `ring` without seeds that it still lacks."""
     may_predate_moves: bool = False
@@ -191,10 +193,10 @@ class Holdings:
         ]
         return [names for names in formers if names != part.replicas]
 
-    def hear_if_emptied(self, name: str, *, is_emptied: bool) -> None:
-        """Note what a peer says. If this node began to serve empty, that peer would trust it."""
-        (self.emptied_peers.add if is_emptied else self.emptied_peers.discard)(name)
-        self.is_emptied |= is_emptied and self.ring is None
+    @property
+    def is_no_source(self) -> bool:
+        """Whether the new owners of this node's former ranges must not rely on it."""
+        return self.is_emptied or (self.lacks_former_range and bool(self.former_ranges))
 
     def note_read(self, name: str, withheld: set[int]) -> None:
         """Note a complete sync with a peer."""
@@ -210,6 +212,9 @@ class Holdings:
 
     def complete(self, view: View) -> None:
         """Note that the data has all of this node's ranges in `view`."""
+        if self.is_emptied:
+            sources, formers = self.read - self.no_sources, self._former_holders()
+            self.lacks_former_range = any([self.me in names and not names & sources for _, names in formers])
         self.owner, self.ring, self._missing, self.is_emptied = self.me, view, None, False
 
     def missing(self, view: View) -> list[Missing]:

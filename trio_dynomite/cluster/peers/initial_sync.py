@@ -211,7 +211,8 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         roster.holdings.read - withholding,
         [roster.peers[name] for name in sorted(part.replicas)],
     )
-    if serving := [peer for peer in replicas if peer.name in read and peer.is_serving and peer.has_all_data]:
+    serving = [peer for peer in replicas if peer.name in read and peer.is_serving and peer.has_all_data]
+    if serving := _trusted(roster, serving, part.replicas - read):
         # With another `[[nodes]]`, a peer has all data of other ranges.
         has_part = roster.members.is_open or any(peer.has_same_ring for peer in serving)
         return "" if has_part else _why_unread(roster, part, read)
@@ -223,7 +224,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
             formers -= {part.guessed}
         if not formers:
             return f"this node has the data of {part.guessed}, which has no records of them"
-        sources = (formers & read) - roster.holdings.emptied_peers
+        sources = (formers & read) - roster.holdings.no_sources
         return _why_shed(roster, sources) if sources else _why_moved(roster, sorted(formers - read))
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
@@ -247,9 +248,16 @@ def _why_missing(roster: Roster, part: Missing) -> str:
     return ""
 
 
+def _trusted(roster: Roster, serving: list[Peer], unread: frozenset[str]) -> list[Peer]:
+    """Leave out replicas that may have begun empty since this node lost its data, while a disk is unread."""
+    known = roster.members.known_before_loss if serving and roster.holdings.is_emptied else frozenset()
+    is_disk_unread = any(map(roster.members.keeps_data, unread & known))
+    return [peer for peer in serving if peer.name in known or not is_disk_unread]
+
+
 def _why_unread(roster: Roster, part: Missing, read: set[str]) -> str:
     """Why a part cannot be served, because no node was read that had one of the former ranges in it."""
-    sources = read - roster.holdings.emptied_peers
+    sources = read - roster.holdings.no_sources
     unread = [sorted(names - read) for names in roster.holdings.formers_of(part) if not names & sources]
     return next(filter(None, [_why_moved(roster, names) for names in unread]), "")
 

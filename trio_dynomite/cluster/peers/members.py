@@ -89,6 +89,8 @@ class Members:
     """Called with a new peer, to connect to it."""
     on_left: Callable[[Peer], None] = lambda peer: None
     """Called with a peer that has left the cluster."""
+    known_before_loss: frozenset[str] = frozenset()
+    """The stored members, if this node has lost its data."""
     _has_begun: bool = False
     _lacks_members: bool = False
     """The data is of an older version, which did not store the members."""
@@ -275,6 +277,9 @@ class Members:
         self._put(evolve(self.own, is_durable=self.roster.identity.is_durable))
         store = self.roster.store
         data = store.last_members
+        if data and store.start.has_lost_data and is_first:
+            known_before = decode_members(data, self.roster.settings.cluster)[1]
+            self.known_before_loss = frozenset([one.name for one in known_before])
         has_run = store.is_restored or (store.capabilities.can_list and bool(self.roster.identity.founders))
         self._lacks_members = self.is_open and has_run and not data
         self._had_others = self._lacks_members and (
@@ -743,11 +748,9 @@ class Members:
                 if asks and member.tokens and member.state is NodeState.NORMAL:
                     self._withhold_if_unused()
                 self.hear([member])
-            elif not self.is_open:
-                was_beside_disks = self._is_beside_disks
+            elif not self.is_open and member.is_durable not in (None, self.known[member.name].is_durable):
                 self._note_durability([member])
-                if was_beside_disks != self._is_beside_disks:
-                    self.keep()
+                self.keep()
         return None
 
     def _why_not(self, member: Member) -> str | None:

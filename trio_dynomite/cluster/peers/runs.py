@@ -110,7 +110,8 @@ class Runs:
         self._note_runs(name, history)
         holdings.is_behind |= self._has_lost_writes(history) and not holdings.has_caught_up
         holdings.elders.update(history.elders)
-        holdings.hear_if_emptied(name, is_emptied=history.is_emptied)
+        # If this node began to serve empty, that peer would trust it.
+        holdings.is_emptied |= history.is_emptied and holdings.ring is None
         was_wiped = history.saw_later_run and self._began_empty  # it may have begun alone since
         # Another datacenter shares no quorums.
         if was_deleted := is_near and self._ran_without_us(name, history):

@@ -174,6 +174,8 @@ class Sync:
         self.token, self.primaries, self.ring = page.view_number, page.primaries, page.ring
         self.roster.latecomers.hear([(self.roster.node.name, page.unknown_until), *page.latecomers])
         self.withheld.update(page.withheld)
+        no_sources = self.roster.holdings.no_sources
+        (no_sources.add if page.is_no_source else no_sources.discard)(self.peer.name)
         if self.roster.holdings.ring is None:  # `identity.keep` stores them with its first ring
             self.roster.holdings.former_ranges.update(page.former_ranges)
         if self._parts is not None:
