@@ -97,6 +97,7 @@ class Cluster:
         ports = (_CLIENT_PORT, _PEER_PORT, _ADMIN_PORT)
         node = LocalNode(f"node{number}", datacenter, rack, *ports, self.directory, parent_fd)
         node.host, node.prefix = self.lab.address(number), self.lab.prefix(number)
+        node.variables["TRIO_DYNOMITE__STORAGE__PATH"] = str(self.directory / "data")  # for its members
         disk = self._disk(node) if rack == "rack3" or self.are_all_on_disk else None
         return Host(number, node, disk, self._clock(node))
 
