@@ -10,6 +10,10 @@ import xxhash
 from attrs import field, frozen
 
 _ID_MAX = 0xFFFF_FF00
+Replicas = tuple[tuple[str, tuple[str, ...]], ...]
+"""Each datacenter, with the names of its replicas."""
+FormerRange = tuple[int, int, Replicas]
+"""A range of an earlier ring: its first slot, its last slot and its replicas."""
 
 
 class Level(enum.IntEnum):

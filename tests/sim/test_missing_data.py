@@ -596,9 +596,10 @@ def test_node_in_memory_tells_added_nodes_of_the_former_ones_with_disks(restarts
     assert values(simulation, added[1], Level.DC_QUORUM) == {VALUE}
 
 
+@pytest.mark.parametrize("on_disks", ["c", "cd"])
 @pytest.mark.parametrize(("first", "second"), [("ab", "d"), ("d", "ab")])
-def test_new_rack_does_not_end_the_wait_for_a_stopped_disk(first: str, second: str) -> None:
-    simulation = racks_with_seeds("abcd", on_disks="c")
+def test_new_rack_does_not_end_the_wait_for_a_stopped_disk(first: str, second: str, on_disks: str) -> None:
+    simulation = racks_with_seeds("abcd", on_disks)
     fill(simulation, "a")
     stop_all(simulation)
     start(simulation, *first)
@@ -607,7 +608,9 @@ def test_new_rack_does_not_end_the_wait_for_a_stopped_disk(first: str, second: s
     start(simulation, *second)
     simulation.run_for(8.0)
 
-    assert all([reason(simulation, name) for name in {*"ab", *second}])
+    for names in "ab", "d", "abd":
+        assert all([reason(simulation, name) for name in "abd"])
+        restart(simulation, *names)
     start(simulation, "c")
     simulation.run_for(8.0)
     assert values(simulation, "d", Level.DC_QUORUM) == {VALUE}
@@ -694,19 +697,74 @@ def test_nodes_in_memory_that_have_copied_their_former_ranges_again_are_a_source
     assert values(simulation, B, Level.DC_QUORUM) == {VALUE}
 
 
-def test_node_that_serves_without_its_former_range_is_no_source_for_a_peer_that_restarts() -> None:
+@pytest.mark.parametrize("gets_disks", [False, True])
+def test_node_that_serves_without_its_former_range_is_no_source_after_restarts(gets_disks: bool) -> None:
     first, second, _, last = nodes = layout((2, 2)).nodes
     simulation = with_disks((2, 2), [SECOND, last.name], nodes)
     stop_all(simulation)
     edit(simulation, (second, first, last))
+    for name in (A, B) if gets_disks else ():
+        simulation.nodes[name].disk = SimDisk(Random(name))
     start(simulation, A, B, last.name)
     simulation.run_for(6.0)
 
-    simulation.crash(last.name)
-    start(simulation, last.name)
-    simulation.run_for(6.0)
+    for name in last.name, A, B, last.name:
+        restart(simulation, name)
 
-    assert f"not in [[nodes]] ({SECOND})" in reason(simulation, last.name)
+        assert f"not in [[nodes]] ({SECOND})" in reason(simulation, last.name)
+
+
+@pytest.mark.parametrize("restarts", [0, 1])
+def test_node_that_has_begun_empty_stops_serving_when_it_meets_older_nodes(restarts: int) -> None:
+    nodes = layout((1, 1, 2)).nodes
+    added = nodes[-1].name
+    simulation = with_disks((1, 1, 2), [THIRD, added], nodes[:-1])
+    stop_all(simulation)
+    edit(simulation, nodes)
+    start(simulation, added)
+    simulation.run_for(4.0)
+    for _ in range(restarts):
+        restart(simulation, added)
+    assert not reason(simulation, added)
+
+    start(simulation, A, SECOND)
+    simulation.run_for(5.0)
+
+    assert all([THIRD in reason(simulation, name) for name in (A, SECOND, added)])
+    assert simulation.ask(added, Level.DC_ONE, b"SET", KEYS[0], b"new", b"NX").startswith(b"-NOREPLICAS")
+    start(simulation, THIRD)
+    assert values(simulation, added) == {VALUE}
+
+
+def test_node_that_has_begun_empty_keeps_its_own_writes_when_it_copies() -> None:
+    simulation = filled(1, 1, 1)
+    simulation.run_for(2.0)
+    stop_all(simulation)
+    simulation.nodes[A].disk.restore(None)
+    start(simulation, A)
+    simulation.run_for(4.0)
+    assert simulation.ask(A, Level.DC_ONE, b"SET", b"alone", b"v") == OK
+
+    start(simulation, SECOND, THIRD)
+    simulation.run_for(0.03)  # until they have met
+
+    assert values(simulation, A) == {VALUE}
+    simulation.run_for(1.0)
+    assert simulation.ask(THIRD, Level.DC_ONE, b"GET", b"alone") == VALUE
+
+
+@pytest.mark.parametrize("gap_s", [0.5, 4.0])
+def test_nodes_of_a_cold_start_serve_without_a_break(gap_s: float) -> None:
+    simulation = Simulation(layout((1, 1, 1)), seed=1)
+    simulation.give_disks()
+
+    for name in simulation.nodes:
+        start(simulation, name)
+        simulation.run_for(gap_s)
+    simulation.run_for(5.0)
+
+    assert not [note for note in simulation.notes if "data.began_early" in note]
+    assert values(simulation, A, Level.DC_QUORUM) == {ABSENT}
 
 
 def test_listed_nodes_in_memory_learn_that_a_peer_has_got_a_disk() -> None:

@@ -6,7 +6,7 @@ import msgspec
 from attrs import evolve
 
 from trio_dynomite.membership.member import Member, decode_member, encode_member
-from trio_dynomite.model import NodeState
+from trio_dynomite.model import FormerRange, NodeState
 
 
 class _Stored(msgspec.Struct, frozen=True):
@@ -18,6 +18,8 @@ class _Stored(msgspec.Struct, frozen=True):
     plan: bytes = b""
     founders: tuple[int, ...] = ()
     is_beside_disks: bool = False
+    former_ranges: tuple[FormerRange, ...] = ()
+    """As in `Holdings`, which are lost with the data."""
 
 
 _decoder = msgspec.msgpack.Decoder(_Stored)
@@ -31,12 +33,12 @@ def encode_members(
     founders: Iterable[int] = (),
     *,
     is_beside_disks: bool = False,
+    former_ranges: Iterable[FormerRange] = (),
 ) -> bytes:
     """Encode the members that `node` knows, forgotten ones too. Their states end with their processes."""
     packed = [encode_member(evolve(member, state=NodeState.UNKNOWN)) for member in members]
-    return msgspec.msgpack.encode(
-        _Stored(cluster, node, packed, plan, tuple(sorted(founders)), is_beside_disks)
-    )
+    ids, ranges = tuple(sorted(founders)), tuple(sorted(former_ranges))
+    return msgspec.msgpack.encode(_Stored(cluster, node, packed, plan, ids, is_beside_disks, ranges))
 
 
 def is_beside_disks(data: bytes) -> bool:
@@ -48,6 +50,11 @@ def founders_of(data: bytes, cluster: str) -> tuple[int, ...]:
     """Return the founders of the cluster that the members belong to, if it has this name."""
     stored = _decoder.decode(data)
     return stored.founders if stored.cluster == cluster else ()
+
+
+def former_ranges_of(data: bytes) -> tuple[FormerRange, ...]:
+    """Return the former ranges that were stored with the members."""
+    return _decoder.decode(data).former_ranges
 
 
 def plan_of_other_cluster(data: bytes, cluster: str) -> bytes:

@@ -17,7 +17,7 @@ from attrs import frozen
 from msgspec.structs import astuple
 
 from trio_dynomite.errors import ProtocolError
-from trio_dynomite.model import Level, NodeState
+from trio_dynomite.model import FormerRange, Level, NodeState
 from trio_dynomite.protocol.frames import Kind, encode_body, frame
 
 T = TypeVar("T")
@@ -57,10 +57,6 @@ class Message(Fields):
 # Connections
 
 
-_FormerRanges = tuple[tuple[int, int, tuple[tuple[str, tuple[str, ...]], ...]], ...]
-"""Each is a `FormerRange` of `peers/holdings.py`."""
-
-
 class History(Fields):
     """What shows whether a node's data has all that the node once acknowledged (`peers/runs.py`)."""
 
@@ -73,7 +69,7 @@ class History(Fields):
     """In a WELCOME: the sender has known a run of the caller that the caller's data does not."""
     elders: tuple[str, ...] = ()
     """In a WELCOME: the nodes of the sender's former ring, if the caller was not in it."""
-    former_ranges: _FormerRanges = ()
+    former_ranges: tuple[FormerRange, ...] = ()
     """In a WELCOME: the ranges of a ring before the caller's."""
     deleted_far: tuple[str, ...] = ()
     """The nodes of deleted datacenters, for which the sender keeps tombstones (`peers/unlisted.py`)."""
@@ -427,7 +423,7 @@ class Slots(Message):
     """`unknown_until` of each member that has one (`peers/latecomers.py`)."""
     equal_cutoffs: tuple[tuple[bytes, list[int]], ...] = ()
     """Packed cutoffs, each with the equal slots of this page that have it. Only after `wants_cutoffs`."""
-    former_ranges: _FormerRanges = ()
+    former_ranges: tuple[FormerRange, ...] = ()
     """For a node that still copies: the ranges of all former rings that the sender waits for."""
     is_no_source: bool = False
     """The sender has lost the data of its former ranges, and has not got it back."""

@@ -12,11 +12,9 @@ from types import MappingProxyType
 import xxhash
 from attrs import evolve, field, frozen
 
-from trio_dynomite.model import Node
+from trio_dynomite.model import Node, Replicas
 from trio_dynomite.topology.partitioner import Partitioner
 from trio_dynomite.topology.ring import Rack, Ring
-
-Replicas = tuple[tuple[str, tuple[str, ...]], ...]
 
 
 @frozen(cache_hash=True)

@@ -23,14 +23,13 @@ import msgspec
 from attrs import define, field, frozen
 
 from trio_dynomite.membership.member import Member, decode_member, encode_member
-from trio_dynomite.topology.view import Placement, Replicas, View
+from trio_dynomite.membership.ring import is_on_ring, nodes_of
+from trio_dynomite.membership.stored import decode_members, former_ranges_of
+from trio_dynomite.model import FormerRange, Node
+from trio_dynomite.topology.view import Placement, View
 
 if TYPE_CHECKING:
-    from trio_dynomite.model import Node
     from trio_dynomite.storage.store import Store
-
-FormerRange = tuple[int, int, Replicas]
-"""The first slot, the last slot and the replicas in each datacenter."""
 
 
 def ranges_of(view: View) -> list[FormerRange]:
@@ -84,10 +83,12 @@ class Holdings:
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     is_emptied: bool = False
     """There is no `ring`, and this node or a peer has lost data. So this is no cold start."""
-    lacks_former_range: bool = False
-    """It was emptied, and has begun to serve without a source for one of its former ranges."""
+    may_be_early: bool = False
+    """The data began empty, while nodes were away that may have an older cluster."""
+    first_ring: int = 0
+    """The number of `ring`, if the data began empty with it, and has nothing of the rings before."""
     no_sources: set[str] = field(factory=set)
-    """The peers that had not got their lost data back when they were last read."""
+    """The peers that lacked their former ranges when they were last read."""
     is_guess: bool = False
     """The node may be wiped or restored: it has begun `ring` without seeds that it still lacks."""
     may_predate_moves: bool = False
@@ -126,23 +127,32 @@ class Holdings:
             nodes = [decode_member(packed).node for packed in stored["ring"]]
             self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
             self.former_ring, self.is_guess, self.is_emptied = self.ring, stored.get("is_guess", False), False
+            self.may_be_early, self.first_ring = (
+                stored.get("may_be_early", False),
+                stored.get("first_ring", 0),
+            )
             self.may_predate_moves = store.start.may_lack_writes or stored.get("may_predate_moves", False)
             self.former_ranges.update(self.ranges_before(view.ring))
         elif stored is None and store.is_restored:
             own = {slot for part in self.missing(view) for slot in part.slots}
             used = {slot for slot, records in enumerate(store.records) if len(records)}
             if used <= own:
-                self.complete(view)
+                self.owner, self.ring, self._missing, self.is_emptied = self.me, view, None, False
             else:
                 me = view.nodes[self.me]
                 mates = [n for n in view.nodes.values() if (n.datacenter, n.rack) == (me.datacenter, me.rack)]
                 self.elders.update([node.name for node in mates if node is not me])
 
-    def remember(self, former: View, view: View) -> None:
-        """Note the ring of data that was lost, which shows an edit since."""
-        self.former_ring = former
-        if former.ring != view.ring:
-            self.former_ranges.update(ranges_of(former))
+    def remember(self, last_members: bytes, cluster: str, view: View) -> None:
+        """Note the rings of data that was lost, which show edits since. A plan shows these by itself."""
+        owner, members, plan = decode_members(last_members, cluster)
+        fits = all([is_on_ring(member, view.partitioner.ring_size) for member in members])
+        if plan or owner != self.me or not (fits and any([node.tokens for node in nodes_of(members)])):
+            return
+        self.former_ring = View.of(nodes_of(members), view.partitioner)
+        self.former_ranges.update(former_ranges_of(last_members))
+        if self.former_ring.ring != view.ring:
+            self.former_ranges.update(ranges_of(self.former_ring))
 
     def stored(self) -> dict[str, Any]:
         """The holdings in the form that `recall` reads."""
@@ -155,7 +165,8 @@ class Holdings:
             return both | {"elders": sorted(self.elders), "has_lost_data": self.is_emptied}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         doubts = {"is_guess": self.is_guess, "may_predate_moves": self.may_predate_moves}
-        return both | doubts | {"owner": self.owner, "ring": ring}
+        origin = {"may_be_early": self.may_be_early, "first_ring": self.first_ring}
+        return both | doubts | origin | {"owner": self.owner, "ring": ring}
 
     def ranges_before(self, ring: int) -> list[FormerRange]:
         """The ranges of the last ring that this node remembers, other than the one with this number."""
@@ -193,10 +204,14 @@ class Holdings:
         ]
         return [names for names in formers if names != part.replicas]
 
+    def is_no_source(self, ring: int) -> bool:
+        """Whether a node with this ring must not rely on this one for the ranges of a former ring."""
+        return self.is_emptied or ring == self.first_ring != 0
+
     @property
-    def is_no_source(self) -> bool:
-        """Whether the new owners of this node's former ranges must not rely on it."""
-        return self.is_emptied or (self.lacks_former_range and bool(self.former_ranges))
+    def sources(self) -> set[str]:
+        """The peers that were read, and had their former ranges."""
+        return self.read - self.no_sources
 
     def note_read(self, name: str, withheld: set[int]) -> None:
         """Note a complete sync with a peer."""
@@ -212,10 +227,19 @@ class Holdings:
 
     def complete(self, view: View) -> None:
         """Note that the data has all of this node's ranges in `view`."""
-        if self.is_emptied:
-            sources, formers = self.read - self.no_sources, self._former_holders()
-            self.lacks_former_range = any([self.me in names and not names & sources for _, names in formers])
+        if self.ring is None:
+            formers = [names for _, names in self._former_holders() if self.me in names]
+            has_formers = bool(formers) and all([names & self.sources for names in formers])
+            self.first_ring = 0 if has_formers else view.ring
+        elif view.ring != self.first_ring:
+            self.first_ring = 0
         self.owner, self.ring, self._missing, self.is_emptied = self.me, view, None, False
+
+    def take_back(self) -> None:
+        """Note that the data has no range completely after all."""
+        self.ring = self.former_ring = self._missing = None
+        self.may_be_early, self.first_ring = False, 0
+        self.former_ranges.clear()
 
     def missing(self, view: View) -> list[Missing]:
         """The parts of this node's ranges in `view` that the data lacks."""

@@ -25,6 +25,7 @@ import msgspec
 from attrs import define
 
 from trio_dynomite.cluster.peers.holdings import is_left_out
+from trio_dynomite.cluster.peers.initial_sync import begin_again
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
 from trio_dynomite.cluster.peers.seeds import address_of
 from trio_dynomite.membership.member import decode_member
@@ -98,8 +99,9 @@ class Identity:
             roster.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
         roster.holdings.is_emptied &= self.is_durable or is_beside_disks(store.start.members)
-        if roster.holdings.is_emptied and (ring := roster.members.last_ring) is not None:
-            roster.holdings.remember(ring, roster.own.view)
+        if roster.holdings.is_emptied and store.last_members:
+            roster.holdings.remember(store.last_members, self._cluster_name, roster.own.view)
+        roster.members.keep()
         if not (is_copy or roster.members.is_open):
             roster.unlisted.recall(kept, roster.own.view.nodes, roster.turn.mono_s)
             if self._awaits_deleted:
@@ -143,6 +145,7 @@ class Identity:
         stored |= self.roster.unlisted.stored(self.roster.turn.mono_s)
         if self.run and (identity := _encode(stored)) != store.identity:
             store.keep_identity(identity)
+        self.roster.members.keep_former_ranges()
 
     @property
     def _cluster_name(self) -> str:
@@ -192,6 +195,18 @@ class Identity:
     def _running(self) -> Iterator[Node]:
         return (peer.node for peer in self.roster.peers.values() if peer.is_up)
 
+    def note_age(self, name: str, claim: Claim) -> None:
+        """Note whether the node `name` has an older cluster than the one that this node may have begun.
+
+        It has if it has lost data that this node never met, or has founders that this node never met."""
+        roster = self.roster
+        if not roster.holdings.may_be_early:
+            return
+        has_lost = claim.history is not None and claim.history.is_emptied and not roster.runs.has_met(name)
+        met = {self.data, *[peer.data for peer in roster.peers.values()]}
+        if has_lost or (claim.founders and claim.founders.isdisjoint(met)):
+            begin_again(roster, name)
+
     def _note_history(self, peer: Peer, history: History | None) -> None:
         if history is None:
             return
@@ -209,6 +224,7 @@ class Identity:
 
     def welcome(self, peer: Peer, claim: Claim, report: Report) -> list[Any] | None:
         """Accept the identity of a caller, and return the one for the answer."""
+        self.note_age(peer.name, claim)
         self.join(claim.founders)
         self._note_history(peer, claim.history)
         # With seeds, members stay in the ring until they are forgotten, which accepts a loss. But a file can
@@ -316,6 +332,7 @@ class Identity:
         """Note the identity of a peer that accepted this node; drop connections of other processes with its
         name."""
         self._note_if_deleted(peer)
+        self.note_age(peer.name, claim)
         peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
         self._note_history(peer, claim.history)
         for acceptor in list(self.roster.acceptors):
@@ -333,6 +350,8 @@ class Identity:
                 self.roster.log("peer.refuses", peer=peer.name, reason=reason)
             peer.refusal = reason
             if self.roster.members.is_unknown_to(peer):
+                if not self.roster.runs.has_met(peer.name):
+                    begin_again(self.roster, peer.name)
                 self.roster.holdings.elders.add(peer.name)
                 self.keep()
             self._note_if_deleted(peer)
@@ -393,7 +412,7 @@ class Identity:
     def join(self, founders: Founders) -> None:
         """Adopt the founders of another node of the cluster, if they are the ones that all nodes adopt."""
         if self.run and founders and (not self.founders or sorted(founders) < sorted(self.founders)):
-            self.founders = founders
+            self.founders, self.roster.holdings.may_be_early = founders, False
             self.keep()
             self.roster.members.keep()
             self.roster.log("cluster.identified", cluster=f"{self.cluster:016x}")
@@ -409,6 +428,7 @@ class Identity:
         """Process a peer's new founders."""
         foreign = self.why_foreign(claim)
         if foreign is None:
+            self.note_age(acceptor.name, claim)
             self.join(claim.founders)
         else:
             acceptor.pipe.close(foreign)
@@ -433,7 +453,7 @@ class Identity:
         """The data ids of the nodes that can found the cluster now; empty without a majority."""
         roster = self.roster
         members = roster.members
-        if (roster.store.other_data or roster.holdings.is_emptied) and not roster.has_served:
+        if roster.holdings.is_emptied or (roster.store.other_data and not roster.has_served):
             return []  # its former data may name founders, whose nodes would be refused
         here = {peer.name: peer.data for peer in roster.peers.values() if peer.is_up and peer.data}
         if not here or any(peer.refusal for peer in roster.peers.values()):

@@ -58,6 +58,8 @@ def _finish(roster: Roster) -> None:
         is_unsure = roster.members.may_lack_others or (may_be_backup and _may_lack_owners(roster))
         is_unsure |= roster.holdings.ring is None and _may_lack_most(roster)
         roster.holdings.is_guess |= roster.identity.is_durable and is_unsure
+    if roster.holdings.ring is None:
+        roster.holdings.may_be_early = _may_be_early(roster)
     roster.holdings.complete(roster.own.view)
     check_quorums(roster)
     roster.identity.keep()
@@ -70,6 +72,28 @@ def _finish(roster: Roster) -> None:
     else:
         roster.coordinator.routes_changed()
         roster.report_state()
+
+
+def _may_be_early(roster: Roster) -> bool:
+    """Whether a node that begins to serve knows no cluster, and has not read all that may have one."""
+    members = roster.members
+    if roster.identity.founders or roster.settings.accepts_loss or not roster.store.capabilities.can_list:
+        return False
+    return bool(roster.peers.keys() - roster.holdings.read or members.unmet_seeds or members.lacks_list)
+
+
+def begin_again(roster: Roster, name: str) -> None:
+    """Stop serving, since `name` shows that this node's start was no cold start. It copies like a new one."""
+    if not roster.holdings.may_be_early or roster.settings.accepts_loss:
+        return
+    roster.log("data.began_early", peer=name)
+    roster.holdings.take_back()
+    roster.own.has_all_data = False
+    roster.identity.keep()
+    roster.syncs.start_over()
+    roster.ring_changed()
+    if roster.own.state is NodeState.NORMAL:
+        roster.coordinator.set_state(NodeState.WRITES_ONLY)
 
 
 def check_quorums(roster: Roster) -> None:
@@ -211,8 +235,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         roster.holdings.read - withholding,
         [roster.peers[name] for name in sorted(part.replicas)],
     )
-    serving = [peer for peer in replicas if peer.name in read and peer.is_serving and peer.has_all_data]
-    if serving := _trusted(roster, serving, part.replicas - read):
+    if serving := [peer for peer in replicas if peer.name in read and peer.is_serving and peer.has_all_data]:
         # With another `[[nodes]]`, a peer has all data of other ranges.
         has_part = roster.members.is_open or any(peer.has_same_ring for peer in serving)
         return "" if has_part else _why_unread(roster, part, read)
@@ -224,7 +247,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
             formers -= {part.guessed}
         if not formers:
             return f"this node has the data of {part.guessed}, which has no records of them"
-        sources = (formers & read) - roster.holdings.no_sources
+        sources = formers & read & roster.holdings.sources
         return _why_shed(roster, sources) if sources else _why_moved(roster, sorted(formers - read))
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
@@ -248,16 +271,9 @@ def _why_missing(roster: Roster, part: Missing) -> str:
     return ""
 
 
-def _trusted(roster: Roster, serving: list[Peer], unread: frozenset[str]) -> list[Peer]:
-    """Leave out replicas that may have begun empty since this node lost its data, while a disk is unread."""
-    known = roster.members.known_before_loss if serving and roster.holdings.is_emptied else frozenset()
-    is_disk_unread = any(map(roster.members.keeps_data, unread & known))
-    return [peer for peer in serving if peer.name in known or not is_disk_unread]
-
-
 def _why_unread(roster: Roster, part: Missing, read: set[str]) -> str:
     """Why a part cannot be served, because no node was read that had one of the former ranges in it."""
-    sources = read - roster.holdings.no_sources
+    sources = read & roster.holdings.sources
     unread = [sorted(names - read) for names in roster.holdings.formers_of(part) if not names & sources]
     return next(filter(None, [_why_moved(roster, names) for names in unread]), "")
 
@@ -367,10 +383,7 @@ def _may_begin(roster: Roster, unheard: list[Peer]) -> bool:
 
 
 def _is_silent(roster: Roster, peer: Peer) -> bool:
-    """Whether a peer that was not read may be running."""
-    return peer.is_open or not (peer.was_refused or _is_unmade(roster, peer))
-
-
-def _is_unmade(roster: Roster, peer: Peer) -> bool:
-    """Whether its host does not exist yet. If it is connected to this node, only the name is unknown."""
-    return peer.is_unnamed and not any(acceptor.peer is peer for acceptor in roster.acceptors)
+    """Whether a peer that was not read may be running. It is if it is connected to this node."""
+    if peer.is_open or not (peer.was_refused or peer.is_unnamed):
+        return True
+    return any(acceptor.peer is peer for acceptor in roster.acceptors)

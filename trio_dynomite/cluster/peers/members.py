@@ -36,7 +36,7 @@ from trio_dynomite.membership.stored import (
     is_beside_disks,
     plan_of_other_cluster,
 )
-from trio_dynomite.model import Node, NodeState
+from trio_dynomite.model import FormerRange, Node, NodeState
 from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged, Share
 from trio_dynomite.protocol.frames import PROTOCOL, Ability
 from trio_dynomite.storage.authors import has_other_authors
@@ -89,9 +89,8 @@ class Members:
     """Called with a new peer, to connect to it."""
     on_left: Callable[[Peer], None] = lambda peer: None
     """Called with a peer that has left the cluster."""
-    known_before_loss: frozenset[str] = frozenset()
-    """The stored members, if this node has lost its data."""
     _has_begun: bool = False
+    _kept_ranges: set[FormerRange] = field(factory=set)
     _lacks_members: bool = False
     """The data is of an older version, which did not store the members."""
     _had_others: bool = False
@@ -272,14 +271,13 @@ class Members:
     # Across restarts
 
     def begin(self, *, had_no_seeds: bool) -> None:
-        """Read the members from the open store. Without seeds, the configuration replaces them."""
+        """Read the members from the open store. Without seeds, the configuration replaces them.
+
+        They are not stored yet, since the holdings may need the former ones."""
         is_first, self._has_begun = not self._has_begun, True
         self._put(evolve(self.own, is_durable=self.roster.identity.is_durable))
         store = self.roster.store
         data = store.last_members
-        if data and store.start.has_lost_data and is_first:
-            known_before = decode_members(data, self.roster.settings.cluster)[1]
-            self.known_before_loss = frozenset([one.name for one in known_before])
         has_run = store.is_restored or (store.capabilities.can_list and bool(self.roster.identity.founders))
         self._lacks_members = self.is_open and has_run and not data
         self._had_others = self._lacks_members and (
@@ -297,7 +295,6 @@ class Members:
             self._withhold_tokens([])
         elif is_beside_disks(data):
             self._note_durability(decode_members(data, self.roster.settings.cluster)[1])
-        self.keep()
         self.on_plan()
 
     @property
@@ -305,24 +302,6 @@ class Members:
         """The ring of data that names none. Older versions needed tokens to divide a rack with seeds."""
         view, nodes = self.roster.own.view, self.roster.settings.without_seeds
         return View.of(nodes, view.partitioner) if nodes and self._lacks_members else view
-
-    @property
-    def last_ring(self) -> View | None:
-        """The ring of the last `[[nodes]]` with which this node has served, if it has lost its data since."""
-        if not self._keeps_last_list:
-            return None
-        owner, stored, plan = decode_members(self.roster.store.last_members, self.roster.settings.cluster)
-        if plan or owner != self.own.name or not all([is_on_ring(one, self._ring_size) for one in stored]):
-            return None
-        nodes = [one.node for one in stored if one.status is not Status.FORGOTTEN]
-        return View.of(nodes, self.roster.own.view.partitioner) if nodes else None
-
-    @property
-    def _keeps_last_list(self) -> bool:
-        """Whether only the stored members can tell of an edit of `[[nodes]]`, so that they must stay."""
-        roster = self.roster
-        has_lost_data = roster.store.start.has_lost_data and not (self.is_open or roster.has_served)
-        return has_lost_data and bool(roster.store.last_members)
 
     def _note_durability(self, told: Iterable[Member]) -> None:
         """Without seeds, note who keeps its data. Engines change, and this node's file may not know."""
@@ -408,13 +387,25 @@ class Members:
         roster = self.roster
         if self._lacks_members and len(self.known) == 1:
             return  # or the next start would be sure that there are no others
-        if self._has_begun and roster.store.capabilities.can_list and not self._keeps_last_list:
-            cluster, plan, founders = roster.settings.cluster, self.plans.stored(), roster.identity.founders
+        if self._has_begun and roster.store.capabilities.can_list:
             # A node that has just got a disk must remember its loss until it has copied.
             has_lost = is_beside_disks(roster.store.start.members) and not roster.has_served
-            known, is_beside = self.known.values(), has_lost or self._is_beside_disks
-            members = encode_members(cluster, self.own.name, known, plan, founders, is_beside_disks=is_beside)
+            self._kept_ranges = set(roster.holdings.former_ranges)
+            members = encode_members(
+                roster.settings.cluster,
+                self.own.name,
+                self.known.values(),
+                self.plans.stored(),
+                roster.identity.founders,
+                is_beside_disks=has_lost or self._is_beside_disks,
+                former_ranges=self._kept_ranges,
+            )
             roster.store.keep_members(members)
+
+    def keep_former_ranges(self) -> None:
+        """Store the members if the former ranges have changed, which must outlive the data, too."""
+        if self._kept_ranges != self.roster.holdings.former_ranges:
+            self.keep()
 
     @property
     def may_lack_others(self) -> bool:

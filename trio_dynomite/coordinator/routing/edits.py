@@ -25,11 +25,11 @@ from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.topology.view import Placement, View
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.holdings import FormerRange
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.model import FormerRange
 
 _KEEPS_TOMBSTONES = int(Ability.KEEPS_TOMBSTONES)
 
@@ -108,7 +108,7 @@ class Edits:
         ring = holdings.ring
         if ring is None and holdings.is_behind:  # it has lost its data, and is still copying
             is_served = any([peer.is_serving and peer.has_same_ring for peer in roster.peers.values()])
-            ring = self.table.view if is_served else None
+            ring = self.table.view if is_served else holdings.former_ring
         if ring is None or not self._waits_for_formers:
             return
         before = {name for part in ring.ranges for name in part.placement.all}
@@ -170,7 +170,7 @@ class Edits:
 
         The last answer before it serves decides `Holdings.unread`."""
         roster = self.roster
-        if roster.has_served:
+        if roster.has_served and roster.holdings.ring is not None:
             return ""
         deleted = self._deleted_majorities()
         if deleted and roster.settings.writes_quorums and roster.identity.is_durable:
