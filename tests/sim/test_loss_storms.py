@@ -85,6 +85,7 @@ class Story:
 
     def edit(self, nodes: Nodes) -> None:
         self.nodes = nodes
+        self.outdated.clear()
         self.simulation.note("all")("EDIT", nodes=self.listed)
 
     def give_file(self, node: SimNode) -> None:
@@ -216,14 +217,17 @@ def test_last_copy_is_awaited_after_a_full_stop(seed: int) -> None:
             if name not in story.keepers:
                 story.lose_data(name)
         after = edited(rng, racks, widths, files)
-        story.new |= {own.name for own in after if own not in before}
+        story.new |= {own.name for own in nodes if own not in before}
         story.unaware |= story.new
-        story.outdated = {own.name for own in before if own in after and rng.random() < 0.15}
         story.edit(after)
+        story.outdated = {own.name for own in before if own in after and rng.random() < 0.15}
         for _ in range(rng.randrange(3, 10)):
             story.step()
             if story.is_split:
                 return
+            if files == LISTED and rng.random() < 0.1:
+                story.stop(*story.up)
+                story.edit(after := edited(rng, racks, widths, files))
         if deleted := [own for own in before if own not in after and own.name in story.keepers]:
             story.stop(*story.up)
             story.edit([*after, *deleted])

@@ -555,11 +555,23 @@ def test_nodes_in_memory_wait_for_those_with_disks_after_a_full_stop(on_disks: s
     assert values(simulation, "a", Level.DC_QUORUM) == {VALUE}
 
 
-def test_listed_nodes_in_memory_wait_for_one_with_a_disk_until_the_loss_is_accepted() -> None:
-    simulation = Simulation(layout((1, 1, 1)), seed=1)
-    simulation.nodes[THIRD].disk = SimDisk(Random(1))
-    simulation.start()
+def with_disks(
+    racks: tuple[int, ...], on_disks: list[str], listed: tuple[NodeSettings, ...] = ()
+) -> Simulation:
+    """The listed nodes run, by default all, and have the keys."""
+    simulation = Simulation(layout(racks), seed=1)
+    for name in on_disks:
+        simulation.nodes[name].disk = SimDisk(Random(name))
+    edit(simulation, listed or simulation.settings.nodes)
+    start(simulation, *[node.name for node in listed])
+    simulation.run_for(4.0)
     fill(simulation, A)
+    simulation.run_for(2.0)  # until no write would be in doubt
+    return simulation
+
+
+def test_listed_nodes_in_memory_wait_for_one_with_a_disk_until_the_loss_is_accepted() -> None:
+    simulation = with_disks((1, 1, 1), [THIRD])
     stop_all(simulation)
 
     start(simulation, A, SECOND)
@@ -572,16 +584,9 @@ def test_listed_nodes_in_memory_wait_for_one_with_a_disk_until_the_loss_is_accep
 
 @pytest.mark.parametrize("restarts", [0, 1])
 def test_node_in_memory_tells_added_nodes_of_the_former_ones_with_disks(restarts: int) -> None:
-    simulation, added = Simulation(layout((2, 2, 1)), seed=1), [B, "d1r2n2"]
-    nodes = simulation.settings.nodes
-    for name in SECOND, THIRD:
-        simulation.nodes[name].disk = SimDisk(Random(name))
-    edit(simulation, layout((1, 1, 1)).nodes)
-    start(simulation, A, SECOND, THIRD)
-    simulation.run_for(4.0)
-    fill(simulation, A)
+    simulation, added = with_disks((2, 2, 1), [SECOND, THIRD], layout((1, 1, 1)).nodes), [B, "d1r2n2"]
     stop_all(simulation)
-    edit(simulation, nodes)
+    edit(simulation, simulation.settings.nodes)
     for _ in range(restarts):
         start(simulation, A)
         simulation.run_for(4.0)
@@ -619,12 +624,8 @@ def test_new_rack_does_not_end_the_wait_for_a_stopped_disk(first: str, second: s
 @pytest.mark.parametrize("change", ["reordered", "deleted"])
 @pytest.mark.parametrize("gap_s", [0.0, 4.0])
 def test_former_replica_that_was_in_memory_is_no_source(change: str, gap_s: float) -> None:
-    simulation, other = Simulation(layout((1, 2)), seed=1), "d1r2n2"
-    for name in SECOND, other:
-        simulation.nodes[name].disk = SimDisk(Random(name))
-    simulation.start()
-    fill(simulation, A)
-    simulation.run_for(2.0)  # until no write would be in doubt
+    other = "d1r2n2"
+    simulation = with_disks((1, 2), [SECOND, other])
     stop_all(simulation)
     first, second, third = simulation.settings.nodes
     edit(simulation, (first, third, second) if change == "reordered" else (first, third))
@@ -654,10 +655,7 @@ def test_node_that_gets_a_disk_in_a_full_stop_still_waits_for_the_others(restart
 
 
 def test_nodes_in_memory_wait_for_a_deleted_one_with_the_only_disk_until_the_loss_is_accepted() -> None:
-    simulation = Simulation(layout((1, 1, 1)), seed=1)
-    simulation.nodes[THIRD].disk = SimDisk(Random(1))
-    simulation.start()
-    fill(simulation, A)
+    simulation = with_disks((1, 1, 1), [THIRD])
     stop_all(simulation)
     edit(simulation, simulation.settings.nodes[:2])
 
@@ -668,19 +666,6 @@ def test_nodes_in_memory_wait_for_a_deleted_one_with_the_only_disk_until_the_los
     assert f"not in [[nodes]] ({THIRD})" in reason(simulation, A)
     accept_loss(simulation, A)
     assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
-
-
-def with_disks(racks: tuple[int, ...], on_disks: list[str], listed: tuple[NodeSettings, ...]) -> Simulation:
-    """Only the listed nodes run, and have the keys."""
-    simulation = Simulation(layout(racks), seed=1)
-    for name in on_disks:
-        simulation.nodes[name].disk = SimDisk(Random(name))
-    edit(simulation, listed)
-    start(simulation, *[node.name for node in listed])
-    simulation.run_for(4.0)
-    fill(simulation, A)
-    simulation.run_for(2.0)
-    return simulation
 
 
 def test_nodes_in_memory_that_have_copied_their_former_ranges_again_are_a_source() -> None:

@@ -426,7 +426,7 @@ class Slots(Message):
     former_ranges: tuple[FormerRange, ...] = ()
     """For a node that still copies: the ranges of all former rings that the sender waits for."""
     is_no_source: bool = False
-    """The sender has lost the data of its former ranges, and has not got it back."""
+    """The sender has lost the data of its former ranges, or its data began after them."""
 
 
 # Forwarded requests

@@ -5,6 +5,9 @@ ranges that it lacks after `[[nodes]]` was edited, after it got another node's b
 stopped while it copied. It does not serve them before it has read a node that has them. Without seeds, a node
 that starts empty learns the former ring from its peers.
 
+A node that starts empty and alone cannot tell that from a cold start. If it meets an older cluster later, it
+takes its ring back. So it does not matter which of them starts first.
+
 Data can also have all ranges and be **behind**: a snapshot of a killed node, a backup, an old copy of a disk.
 The store knows some of these cases (`storage/start.py`). Peers see the others, and a node that has lost
 all its data, because they remember when its last run began (`runs.py`).
@@ -127,17 +130,15 @@ class Holdings:
             nodes = [decode_member(packed).node for packed in stored["ring"]]
             self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
             self.former_ring, self.is_guess, self.is_emptied = self.ring, stored.get("is_guess", False), False
-            self.may_be_early, self.first_ring = (
-                stored.get("may_be_early", False),
-                stored.get("first_ring", 0),
-            )
+            self.may_be_early = stored.get("may_be_early", False)
+            self.first_ring = stored.get("first_ring", 0)
             self.may_predate_moves = store.start.may_lack_writes or stored.get("may_predate_moves", False)
             self.former_ranges.update(self.ranges_before(view.ring))
         elif stored is None and store.is_restored:
             own = {slot for part in self.missing(view) for slot in part.slots}
             used = {slot for slot, records in enumerate(store.records) if len(records)}
             if used <= own:
-                self.owner, self.ring, self._missing, self.is_emptied = self.me, view, None, False
+                self._hold(view)
             else:
                 me = view.nodes[self.me]
                 mates = [n for n in view.nodes.values() if (n.datacenter, n.rack) == (me.datacenter, me.rack)]
@@ -233,6 +234,9 @@ class Holdings:
             self.first_ring = 0 if has_formers else view.ring
         elif view.ring != self.first_ring:
             self.first_ring = 0
+        self._hold(view)
+
+    def _hold(self, view: View) -> None:
         self.owner, self.ring, self._missing, self.is_emptied = self.me, view, None, False
 
     def take_back(self) -> None:

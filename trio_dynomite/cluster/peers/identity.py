@@ -198,7 +198,7 @@ class Identity:
     def note_age(self, name: str, claim: Claim) -> None:
         """Note whether the node `name` has an older cluster than the one that this node may have begun.
 
-        It has if it has lost data that this node never met, or has founders that this node never met."""
+        It has if this node has not met it before it lost its data, or has met none of its founders."""
         roster = self.roster
         if not roster.holdings.may_be_early:
             return
