@@ -93,8 +93,9 @@ def test_an_emptied_collection_is_forgotten_before_its_expiry_time(racks: tuple[
 
 
 def test_expiry_of_an_emptied_collection_aborts_no_transaction() -> None:
-    simulation, replies = a_cluster([1]), list[Any]()
+    simulation, replies = a_cluster([1], grace_s=2.0), list[Any]()
     do(simulation, [b"SADD", b"s", b"a"], [b"EXPIRE", b"s", b"9000"], [b"SREM", b"s", b"a"])
+    simulation.run_for(0.9)  # a cutoff after the WATCH would abort it
     (node,) = simulation.nodes.values()
     client, store = Connection.open(node, Level.DC_QUORUM), node.engine.store
     client.send([[b"WATCH", b"s"]], [replies.append])

@@ -3,10 +3,9 @@
 import pytest
 
 from tests.unit.coordinator.lone_node import Lone, lone_node
-from trio_dynomite.coordinator.requests.internal_commands import has_changed, version
-from trio_dynomite.data.stamp import cutoff_at
+from trio_dynomite.coordinator.requests.versions import has_changed, version
+from trio_dynomite.data.stamp import cutoff_at, milliseconds
 from trio_dynomite.storage.tombstones import raise_cutoff
-from trio_dynomite.testing.sim_node import EPOCH_MS
 
 KEY = b"k"
 
@@ -27,8 +26,10 @@ def changes(lone: Lone, *requests: list[bytes]) -> bool:
 
 
 def collect(lone: Lone) -> None:
-    store = lone.engine.keyspace.store
-    raise_cutoff(store, store.slot_of(KEY), cutoff_at(EPOCH_MS + 3_600_000))
+    """Collect the tombstones of all writes so far."""
+    keyspace = lone.engine.keyspace
+    lone.turn()
+    raise_cutoff(keyspace.store, keyspace.store.slot_of(KEY), cutoff_at(milliseconds(keyspace.clock.last)))
 
 
 def test_a_flush_changes_what_was_there_and_nothing_else(lone: Lone) -> None:
@@ -52,15 +53,36 @@ def test_created_key_counts_as_changed_even_if_deleted_again(lone: Lone) -> None
     assert not changes(lone, [b"HGET", KEY, b"f"])
 
 
-def test_a_tombstone_that_is_collected_is_no_change(lone: Lone) -> None:
+def test_collection_of_earlier_deletions_is_no_change(lone: Lone) -> None:
+    keyspace = lone.engine.keyspace
     lone.ask(b"SET", KEY, b"v")
     lone.ask(b"DEL", KEY)
-    seen = version(lone.engine.keyspace, KEY)
-    assert seen
-    collect(lone)
-    assert version(lone.engine.keyspace, KEY) == 0
-    assert not has_changed(lone.engine.keyspace, KEY, seen)
+    lone.turn()
+    cutoff = cutoff_at(milliseconds(keyspace.clock.last))
+    lone.turn()
+    seen = version(keyspace, KEY)
+
+    raise_cutoff(keyspace.store, keyspace.store.slot_of(KEY), cutoff)
+
+    assert not sum(keyspace.store.dead)
+    assert not has_changed(keyspace, KEY, seen)
     assert changes(lone, [b"SET", KEY, b"v"])
+
+
+@pytest.mark.parametrize("has_tombstone", [False, True])
+def test_later_write_is_a_change_although_its_tombstone_was_collected(
+    lone: Lone, has_tombstone: bool
+) -> None:
+    keyspace, lock = lone.engine.keyspace, [[b"SET", KEY, b"v", b"NX"], [b"DEL", KEY]]
+    changes(lone, *lock * has_tombstone)
+    seen = version(keyspace, KEY)
+    changes(lone, *lock)
+
+    collect(lone)
+
+    assert not sum(keyspace.store.dead)
+    assert has_changed(keyspace, KEY, seen)
+    assert not changes(lone, [b"GET", KEY]), "the next attempt succeeds"
 
 
 def test_expiry_changes_the_version_once(lone: Lone) -> None:

@@ -148,7 +148,7 @@ def _why_patterns_are_refused(router: Router, row: Row, args: list[bytes]) -> st
 
 
 def versions(router: Router, keys: list[bytes], caller: Caller) -> bytes | None:
-    """Return the version of each key as an array of integers, 0 for an absent key.
+    """Return the version of each key as an array of integers.
 
     Until its transaction, the caller reads from primaries, since another copy may be older than the version.
     """

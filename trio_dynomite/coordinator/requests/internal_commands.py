@@ -22,10 +22,9 @@ from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
 from trio_dynomite.commands.table import TABLE, find, lookup
 from trio_dynomite.commands.uses import USES
+from trio_dynomite.coordinator.requests.versions import has_changed, version
 from trio_dynomite.data.databases import name_of
-from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import pack_record
-from trio_dynomite.data.record import digest, is_live, newest
 from trio_dynomite.data.uses import Use
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL_ARRAY, OK, array, bulk, error, integer
@@ -66,27 +65,6 @@ class Reach:
         """Count the failed commands, once this run is known to be the last."""
         for count in self.errors:
             count()
-
-
-def version(ks: Any, key: bytes) -> int:
-    """Return a number that changes with every write to `key`. It is odd while the key exists.
-
-    For an absent key it is made from the time of the deletion, so a key that was written and deleted again
-    has changed. It is 0 once the tombstone is gone."""
-    store = ks.store
-    slot = store.slot_of(key)
-    record = store.get(slot, key)
-    if is_live(record, ks.now_ms):
-        return mixed(digest(record)) | 1
-    stamp = newest(record)
-    # `end_expiry` stamps just behind the cutoff, and is a part of the collection.
-    return mixed(stamp) & ~1 if stamp > store.absent_at[slot] + 1 else 0
-
-
-def has_changed(ks: Any, key: bytes, seen: int) -> bool:
-    """Whether `key` has changed since it had the version `seen`. Collecting a tombstone is no change."""
-    now = version(ks, key)
-    return now != seen and (now != 0 or seen & 1 == 1)
 
 
 def _versions(ks: Any, args: list[bytes]) -> bytes:
