@@ -108,6 +108,20 @@ def test_repair_now_names_who_was_left_out_and_who_stays_unequal(
     ]
 
 
+@pytest.mark.parametrize(
+    ("kind", "engine", "code"),
+    [("disk_full", "rocksdb", 1), ("memory_full", "redis", 1), ("memory_full", "memory", 0)],
+)
+def test_repair_now_fails_if_a_replica_cannot_store(typed: Typed, kind: str, engine: str, code: int) -> None:
+    nodes = node("n1", replicas=[]), node("n2", rack="b", engine=engine, replicas=[])
+    told = document(*nodes) | {"problems": [{"kind": kind, "nodes": ["n2"]}]}
+
+    with serving({"/api/cluster": told, "/api/repair": {}}) as admin:
+        ended, _, errors = typed("repair", "now", "--at", admin.at)
+
+    assert (ended, errors.startswith("n2 cannot store")) == (code, bool(code))
+
+
 def test_repair_now_ends_although_comparisons_go_on(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
     seconds = count()
     monkeypatch.setattr(repair, "time", SimpleNamespace(monotonic=seconds.__next__, sleep=lambda _: None))
