@@ -80,7 +80,7 @@ class Story:
 
     @property
     def is_split(self) -> bool:
-        """Whether new nodes have founded a cluster. They may, if they are most of it, and reach no other."""
+        """Whether new nodes have founded a cluster. They may, if they are most of the nodes."""
         return len(self.clusters - {0}) > 1
 
     def edit(self, nodes: Nodes) -> None:

@@ -738,6 +738,55 @@ def test_node_that_has_begun_empty_keeps_its_own_writes_when_it_copies() -> None
     assert simulation.ask(THIRD, Level.DC_ONE, b"GET", b"alone") == VALUE
 
 
+def test_new_rack_with_most_of_the_disks_begins_no_cluster() -> None:
+    nodes, added = layout((1, 1, 1, 2)).nodes, ["d1r4n1", "d1r4n2"]
+    simulation = with_disks((1, 1, 1, 2), [THIRD, *added], nodes[:3])
+    stop_all(simulation)
+    edit(simulation, nodes)
+    for names in added, [A, SECOND]:
+        start(simulation, *names)
+        simulation.run_for(8.0)
+    assert all([reason(simulation, name) for name in (A, SECOND, *added)])
+
+    start(simulation, THIRD)
+
+    assert values(simulation, added[0]) == {VALUE}
+
+
+def test_node_in_memory_does_not_wait_for_disks_that_have_never_run() -> None:
+    simulation = Simulation(layout((1, 1, 1)), seed=1)
+    for name in A, THIRD:
+        simulation.nodes[name].disk = SimDisk(Random(name))
+    for name in SECOND, A:
+        stop_all(simulation)
+        start(simulation, name)
+        simulation.run_for(4.0)
+    assert simulation.ask(A, Level.DC_ONE, b"SET", KEYS[0], b"v") == OK
+
+    start(simulation, SECOND)
+
+    assert values(simulation, SECOND) == {VALUE, ABSENT}
+
+
+def test_later_node_that_has_lost_its_data_does_not_interrupt_a_cluster_without_an_id() -> None:
+    simulation = nobody_yet()
+    for name in "abcde":
+        simulation.add(a_node(name, f"rack of {name}"), [*"abce"]).disk = SimDisk(Random(name))
+    simulation.nodes["d"].disk = None
+    start(simulation, *"abc")
+    simulation.run_for(6.0)
+    simulation.crash("c")
+    start(simulation, "d")
+    simulation.run_for(6.0)
+    stop_all(simulation)
+
+    start(simulation, *"cd")
+    simulation.run_for(6.0)
+
+    assert (reason(simulation, "c"), simulation.nodes["c"].engine.roster.identity.cluster) == ("", 0)
+    assert not [note for note in simulation.notes if "data.began_early" in note]
+
+
 @pytest.mark.parametrize("gap_s", [0.5, 4.0])
 def test_nodes_of_a_cold_start_serve_without_a_break(gap_s: float) -> None:
     simulation = Simulation(layout((1, 1, 1)), seed=1)

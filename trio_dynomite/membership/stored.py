@@ -19,7 +19,8 @@ class _Stored(msgspec.Struct, frozen=True):
     founders: tuple[int, ...] = ()
     is_beside_disks: bool = False
     former_ranges: tuple[FormerRange, ...] = ()
-    """As in `Holdings`, which are lost with the data."""
+    since_ms: int = 0
+    """These two are as in `Holdings` and `Runs`, which are lost with the data."""
 
 
 _decoder = msgspec.msgpack.Decoder(_Stored)
@@ -34,11 +35,14 @@ def encode_members(
     *,
     is_beside_disks: bool = False,
     former_ranges: Iterable[FormerRange] = (),
+    since_ms: int = 0,
 ) -> bytes:
     """Encode the members that `node` knows, forgotten ones too. Their states end with their processes."""
     packed = [encode_member(evolve(member, state=NodeState.UNKNOWN)) for member in members]
     ids, ranges = tuple(sorted(founders)), tuple(sorted(former_ranges))
-    return msgspec.msgpack.encode(_Stored(cluster, node, packed, plan, ids, is_beside_disks, ranges))
+    return msgspec.msgpack.encode(
+        _Stored(cluster, node, packed, plan, ids, is_beside_disks, ranges, since_ms)
+    )
 
 
 def is_beside_disks(data: bytes) -> bool:
@@ -55,6 +59,11 @@ def founders_of(data: bytes, cluster: str) -> tuple[int, ...]:
 def former_ranges_of(data: bytes) -> tuple[FormerRange, ...]:
     """Return the former ranges that were stored with the members."""
     return _decoder.decode(data).former_ranges
+
+
+def since_ms_of(data: bytes) -> int:
+    """Return the age of the cluster that was stored with the members."""
+    return _decoder.decode(data).since_ms
 
 
 def plan_of_other_cluster(data: bytes, cluster: str) -> bytes:

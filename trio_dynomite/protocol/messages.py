@@ -75,6 +75,8 @@ class History(Fields):
     """The nodes of deleted datacenters, for which the sender keeps tombstones (`peers/unlisted.py`)."""
     is_emptied: bool = False
     """The sender knows that data was lost, and has yet to copy its ranges."""
+    since_ms: int = 0
+    """When the oldest data began that the sender knows of, also through others; 0 for an older version's."""
 
 
 class Expectation(Fields):

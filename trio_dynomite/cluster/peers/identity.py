@@ -25,11 +25,11 @@ import msgspec
 from attrs import define
 
 from trio_dynomite.cluster.peers.holdings import is_left_out
-from trio_dynomite.cluster.peers.initial_sync import begin_again
+from trio_dynomite.cluster.peers.initial_sync import are_any_away, begin_again
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
 from trio_dynomite.cluster.peers.seeds import address_of
 from trio_dynomite.membership.member import decode_member
-from trio_dynomite.membership.stored import founders_of, is_beside_disks
+from trio_dynomite.membership.stored import founders_of, is_beside_disks, since_ms_of
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
 
@@ -47,6 +47,8 @@ LATER_S = 1.0
 """How long other nodes wait for the one with the lowest id to found the cluster."""
 _FOREIGN_S = 60.0
 """A refused node that has not called for this time has stopped."""
+_ONE_START_MS = 1000
+"""Nodes whose data began so close together are of one cold start, although they have missed each other."""
 _UNMET = "this node has yet to meet its own cluster"
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 Founders = frozenset[int]
@@ -62,7 +64,7 @@ class Identity:
     data: int = 0
     founders: Founders = frozenset()
     durable_nodes: Collection[str] = ()
-    """Names of nodes whose data outlives them. If there are any, a majority of these founds the cluster."""
+    """Names of nodes whose data outlives them. If there are any, the founders are a majority of these."""
     on_taken: Callable[[str], None] = lambda reason: None
     """Called when another node with this name is running."""
     is_taken: bool = False
@@ -97,6 +99,8 @@ class Identity:
         if self.run:
             now_ms = roster.turn.now_ms
             roster.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
+            if store.start.has_lost_data:
+                roster.runs.since_ms = since_ms_of(store.last_members) if store.last_members else 0
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
         roster.holdings.is_emptied &= self.is_durable or is_beside_disks(store.start.members)
         if roster.holdings.is_emptied and store.last_members:
@@ -145,7 +149,7 @@ class Identity:
         stored |= self.roster.unlisted.stored(self.roster.turn.mono_s)
         if self.run and (identity := _encode(stored)) != store.identity:
             store.keep_identity(identity)
-        self.roster.members.keep_former_ranges()
+        self.roster.members.keep_past()
 
     @property
     def _cluster_name(self) -> str:
@@ -195,21 +199,21 @@ class Identity:
     def _running(self) -> Iterator[Node]:
         return (peer.node for peer in self.roster.peers.values() if peer.is_up)
 
-    def note_age(self, name: str, claim: Claim) -> None:
-        """Note whether the node `name` has an older cluster than the one that this node may have begun.
-
-        It has if this node has not met it before it lost its data, or has met none of its founders."""
-        roster = self.roster
-        if not roster.holdings.may_be_early:
-            return
-        has_lost = claim.history is not None and claim.history.is_emptied and not roster.runs.has_met(name)
-        met = {self.data, *[peer.data for peer in roster.peers.values()]}
-        if has_lost or (claim.founders and claim.founders.isdisjoint(met)):
-            begin_again(roster, name)
+    def _note_age(self, peer: Peer, since_ms: int) -> None:
+        """Note since when a peer knows the cluster. If that is longer, this node made no cold start."""
+        runs = self.roster.runs
+        if since_ms < runs.since_ms - _ONE_START_MS:
+            begin_again(self.roster, peer.name)
+        if since_ms < runs.since_ms:
+            runs.since_ms = since_ms
+            self.keep()
 
     def _note_history(self, peer: Peer, history: History | None) -> None:
         if history is None:
+            self._note_age(peer, 0)
             return
+        if history.runs_ms:
+            self._note_age(peer, history.since_ms)
         is_near = peer.node.datacenter == self.roster.node.datacenter
         is_news = self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
         for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):
@@ -217,6 +221,8 @@ class Identity:
         # Data that has lived through the edit knows the datacenter itself, or has given it up.
         if self._awaits_deleted and (self.roster.holdings.ring is None or history.saw_later_run):
             is_news |= self.roster.unlisted.inherit(history.deleted_far, self.roster.own.view.nodes)
+        if self.roster.holdings.may_be_early and not are_any_away(self.roster, self.roster.runs.has_met):
+            self.roster.holdings.may_be_early, is_news = False, True
         if is_news:
             self.keep()
 
@@ -224,7 +230,6 @@ class Identity:
 
     def welcome(self, peer: Peer, claim: Claim, report: Report) -> list[Any] | None:
         """Accept the identity of a caller, and return the one for the answer."""
-        self.note_age(peer.name, claim)
         self.join(claim.founders)
         self._note_history(peer, claim.history)
         # With seeds, members stay in the ring until they are forgotten, which accepts a loss. But a file can
@@ -332,7 +337,6 @@ class Identity:
         """Note the identity of a peer that accepted this node; drop connections of other processes with its
         name."""
         self._note_if_deleted(peer)
-        self.note_age(peer.name, claim)
         peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
         self._note_history(peer, claim.history)
         for acceptor in list(self.roster.acceptors):
@@ -350,8 +354,6 @@ class Identity:
                 self.roster.log("peer.refuses", peer=peer.name, reason=reason)
             peer.refusal = reason
             if self.roster.members.is_unknown_to(peer):
-                if not self.roster.runs.has_met(peer.name):
-                    begin_again(self.roster, peer.name)
                 self.roster.holdings.elders.add(peer.name)
                 self.keep()
             self._note_if_deleted(peer)
@@ -412,7 +414,7 @@ class Identity:
     def join(self, founders: Founders) -> None:
         """Adopt the founders of another node of the cluster, if they are the ones that all nodes adopt."""
         if self.run and founders and (not self.founders or sorted(founders) < sorted(self.founders)):
-            self.founders, self.roster.holdings.may_be_early = founders, False
+            self.founders = founders
             self.keep()
             self.roster.members.keep()
             self.roster.log("cluster.identified", cluster=f"{self.cluster:016x}")
@@ -428,7 +430,6 @@ class Identity:
         """Process a peer's new founders."""
         foreign = self.why_foreign(claim)
         if foreign is None:
-            self.note_age(acceptor.name, claim)
             self.join(claim.founders)
         else:
             acceptor.pipe.close(foreign)
@@ -463,7 +464,7 @@ class Identity:
             return list(here.values()) if members.seeds.are_among(here) else []
         electors = set(self.durable_nodes or members.known)
         voices = [data for name, data in here.items() if name in electors]
-        return voices if 2 * len(voices) > len(electors) else []
+        return voices if 2 * len(voices) > len(electors) and 2 * len(here) > len(members.known) else []
 
 
 def _two(name: str, yours: int, own: int) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from trio_dynomite.cluster.peers.peer import Liveness
@@ -58,8 +59,12 @@ def _finish(roster: Roster) -> None:
         is_unsure = roster.members.may_lack_others or (may_be_backup and _may_lack_owners(roster))
         is_unsure |= roster.holdings.ring is None and _may_lack_most(roster)
         roster.holdings.is_guess |= roster.identity.is_durable and is_unsure
-    if roster.holdings.ring is None:
-        roster.holdings.may_be_early = _may_be_early(roster)
+    if (
+        roster.holdings.ring is None
+        and roster.store.capabilities.can_list
+        and not roster.settings.accepts_loss
+    ):
+        roster.holdings.may_be_early = are_any_away(roster, roster.holdings.read.__contains__)
     roster.holdings.complete(roster.own.view)
     check_quorums(roster)
     roster.identity.keep()
@@ -74,22 +79,19 @@ def _finish(roster: Roster) -> None:
         roster.report_state()
 
 
-def _may_be_early(roster: Roster) -> bool:
-    """Whether a node that begins to serve knows no cluster, and has not read all that may have one."""
+def are_any_away(roster: Roster, was_here: Callable[[str], bool]) -> bool:
+    """Whether there are peers or seeds of which this node knows nothing."""
     members = roster.members
-    if roster.identity.founders or roster.settings.accepts_loss or not roster.store.capabilities.can_list:
-        return False
-    return bool(roster.peers.keys() - roster.holdings.read or members.unmet_seeds or members.lacks_list)
+    return not all(map(was_here, roster.peers)) or bool(members.unmet_seeds) or members.lacks_list
 
 
 def begin_again(roster: Roster, name: str) -> None:
-    """Stop serving, since `name` shows that this node's start was no cold start. It copies like a new one."""
+    """Copy like a new node, if this one has begun empty without the older cluster that `name` knows."""
     if not roster.holdings.may_be_early or roster.settings.accepts_loss:
         return
     roster.log("data.began_early", peer=name)
     roster.holdings.take_back()
     roster.own.has_all_data = False
-    roster.identity.keep()
     roster.syncs.start_over()
     roster.ring_changed()
     if roster.own.state is NodeState.NORMAL:

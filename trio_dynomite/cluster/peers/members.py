@@ -90,7 +90,7 @@ class Members:
     on_left: Callable[[Peer], None] = lambda peer: None
     """Called with a peer that has left the cluster."""
     _has_begun: bool = False
-    _kept_ranges: set[FormerRange] = field(factory=set)
+    _kept_past: tuple[set[FormerRange], int] | None = None
     _lacks_members: bool = False
     """The data is of an older version, which did not store the members."""
     _had_others: bool = False
@@ -390,7 +390,7 @@ class Members:
         if self._has_begun and roster.store.capabilities.can_list:
             # A node that has just got a disk must remember its loss until it has copied.
             has_lost = is_beside_disks(roster.store.start.members) and not roster.has_served
-            self._kept_ranges = set(roster.holdings.former_ranges)
+            self._kept_past = set(roster.holdings.former_ranges), roster.runs.since_ms
             members = encode_members(
                 roster.settings.cluster,
                 self.own.name,
@@ -398,13 +398,14 @@ class Members:
                 self.plans.stored(),
                 roster.identity.founders,
                 is_beside_disks=has_lost or self._is_beside_disks,
-                former_ranges=self._kept_ranges,
+                former_ranges=roster.holdings.former_ranges,
+                since_ms=roster.runs.since_ms,
             )
             roster.store.keep_members(members)
 
-    def keep_former_ranges(self) -> None:
-        """Store the members if the former ranges have changed, which must outlive the data, too."""
-        if self._kept_ranges != self.roster.holdings.former_ranges:
+    def keep_past(self) -> None:
+        """Store the members if the former ranges or the cluster's age have changed, which go with them."""
+        if self._kept_past != (self.roster.holdings.former_ranges, self.roster.runs.since_ms):
             self.keep()
 
     @property
@@ -460,9 +461,12 @@ class Members:
 
     @property
     def _is_beside_disks(self) -> bool:
-        """Whether this node's data ends with it, but another member may keep its own."""
-        present = [name for name, one in self.known.items() if one.status is not Status.FORGOTTEN]
-        return not self.roster.identity.is_durable and any(map(self.keeps_data, present))
+        """Whether this node's data ends with it, but another member has run, and may keep its own."""
+        roster = self.roster
+        present = [one for one in self.known.values() if one.status is not Status.FORGOTTEN]
+        if roster.runs.since_ms and not roster.identity.founders:  # a file may list nodes that never ran
+            present = [one for one in present if one.incarnation or one.is_durable]
+        return not roster.identity.is_durable and any([self.keeps_data(one.name) for one in present])
 
     @property
     def unmet_seeds(self) -> list[Address]:

@@ -73,7 +73,6 @@ class Question:
                 others = roster.members.known.keys() - {answer.name}
                 self.failure = why_not(self.certificate, (answer.name, self.address[0]), others)
             if self.failure is None:
-                roster.identity.note_age(answer.name, claim)
                 roster.identity.join(claim.founders)
                 self.failure = roster.members.answered(self.address, answer.name, answer.members, answer.plan)
         elif isinstance(answer, Refuse | Goodbye):

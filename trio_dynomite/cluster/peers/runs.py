@@ -37,6 +37,8 @@ class Runs:
     """Peers that have met a run of this node which its data does not know."""
     unlisted_ms: int = 0
     """Until when other nodes may have run with a `[[nodes]]` from which this node was deleted."""
+    since_ms: int = 0
+    """As in `History`."""
     _restored_ms: int = 0
     """When this run began, if it found data."""
     _runs_ms: tuple[int, ...] = ()
@@ -54,6 +56,7 @@ class Runs:
         earlier_ms = stored.get("runs_ms", [0]) if is_own else [0]
         self._runs_ms = (*earlier_ms, max(now_ms, earlier_ms[-1] + 1))[-_RUNS_MAX:]
         self._restored_ms = now_ms if is_restored else 0
+        self.since_ms = stored.get("since_ms", 0) if stored or is_restored else now_ms
         self._met_ms = dict(stored.get("peers_started_ms", {}))
         self._lost_ms = dict(stored.get("peers_lost_ms", {}))
 
@@ -61,7 +64,8 @@ class Runs:
         """The runs of this node and these peers, in the form that `begin` reads."""
         met_ms = {name: self._met_ms[name] for name in peers if name in self._met_ms}
         lost_ms = {name: ms for name, ms in self._lost_ms.items() if name in peers}
-        return {"runs_ms": self._runs_ms, "peers_started_ms": met_ms, "peers_lost_ms": lost_ms}
+        own = {"runs_ms": self._runs_ms, "since_ms": self.since_ms}
+        return own | {"peers_started_ms": met_ms, "peers_lost_ms": lost_ms}
 
     def forget(self, name: str) -> None:
         """Forget the runs under a name, which a new member has now."""
@@ -90,6 +94,7 @@ class Runs:
 
         `ring` is the caller's, if it needs to know the ranges before that."""
         history = History(self._runs_ms, self.holdings.is_behind, is_emptied=self.holdings.is_emptied)
+        history.since_ms = self.since_ms
         if caller is not None:
             history.saw_later_run = caller.name in self._lost_ms
             history.elders = self._elders_of(caller, members)
