@@ -227,7 +227,7 @@ def test_last_copy_is_awaited_after_a_full_stop(seed: int) -> None:
                 return
             if files == LISTED and rng.random() < 0.1:
                 story.stop(*story.up)
-                story.edit(after := edited(rng, racks, widths, files))
+                story.edit(after := list(dict.fromkeys(edited(rng, racks, widths, files) + after)))
         if deleted := [own for own in before if own not in after and own.name in story.keepers]:
             story.stop(*story.up)
             story.edit([*after, *deleted])

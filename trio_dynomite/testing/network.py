@@ -22,7 +22,7 @@ VOID = "(void)"
 """Stands for the node at an address without a machine, where not even a refusal comes back."""
 
 
-@define(eq=False)
+@define(eq=False, repr=False)
 class Timeline:
     """Schedules events in virtual time."""
 

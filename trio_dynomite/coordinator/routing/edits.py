@@ -106,7 +106,7 @@ class Edits:
         if not roster.has_served:
             self._begun.clear()  # its new routes inherit nothing
         ring = holdings.ring
-        if ring is None and holdings.is_behind:  # it has lost its data, and is still copying
+        if ring is None and (holdings.is_behind or holdings.is_emptied):  # it is still copying lost data
             is_served = any([peer.is_serving and peer.has_same_ring for peer in roster.peers.values()])
             ring = self.table.view if is_served else holdings.former_ring
         if ring is None or not self._waits_for_formers:
