@@ -787,6 +787,47 @@ def test_later_node_that_has_lost_its_data_does_not_interrupt_a_cluster_without_
     assert not [note for note in simulation.notes if "data.began_early" in note]
 
 
+@pytest.mark.parametrize("first_keys", [0, 3])
+def test_older_node_with_fewer_keys_does_not_interrupt_the_others(first_keys: int) -> None:
+    simulation = Simulation(layout((1, 1, 1)), seed=1)
+    simulation.give_disks()
+    start(simulation, A)
+    simulation.run_for(4.0)
+    for key in KEYS[:first_keys]:
+        assert simulation.ask(A, Level.DC_ONE, b"SET", key, b"v") == OK
+    stop_all(simulation)
+    start(simulation, SECOND, THIRD)
+    simulation.run_for(4.0)
+    fill(simulation, SECOND)
+
+    start(simulation, A)
+
+    assert values(simulation, A) == {VALUE}
+    assert not [note for note in simulation.notes if "data.began_early" in note]
+
+
+def test_wiped_node_that_is_its_own_only_seed_copies_when_its_cluster_calls() -> None:
+    simulation = nobody_yet()
+    for name in "abc":
+        simulation.add(a_node(name, f"rack of {name}"), ["a"]).disk = SimDisk(Random(name))
+    start(simulation)
+    simulation.run_for(8.0)
+    fill(simulation, "a")
+    stop_all(simulation)
+    simulation.nodes["a"].disk.restore(None)
+    start(simulation, "a")
+    simulation.run_for(4.0)
+
+    start(simulation, "b", "c")
+    for _ in range(2000):
+        if any([peer.is_open for peer in simulation.nodes["a"].engine.roster.peers.values()]):
+            break
+        simulation.run_for(0.001)
+
+    assert reason(simulation, "a")
+    assert values(simulation, "a") == {VALUE}
+
+
 @pytest.mark.parametrize("gap_s", [0.5, 4.0])
 def test_nodes_of_a_cold_start_serve_without_a_break(gap_s: float) -> None:
     simulation = Simulation(layout((1, 1, 1)), seed=1)

@@ -77,6 +77,8 @@ class History(Fields):
     """The sender knows that data was lost, and has yet to copy its ranges."""
     since_ms: int = 0
     """When the oldest data began that the sender knows of, also through others; 0 for an older version's."""
+    keys: int = 0
+    """How many keys the sender has, if the two were apart."""
 
 
 class Expectation(Fields):

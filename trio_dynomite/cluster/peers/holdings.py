@@ -5,8 +5,8 @@ ranges that it lacks after `[[nodes]]` was edited, after it got another node's b
 stopped while it copied. It does not serve them before it has read a node that has them. Without seeds, a node
 that starts empty learns the former ring from its peers.
 
-A node that starts empty and alone cannot tell that from a cold start. If it meets an older cluster later, it
-takes its ring back. So it does not matter which of them starts first.
+A node that starts empty and alone cannot tell that from a cold start. If it then meets an older node that has
+more keys, or has lost its data, it takes its ring back, and copies as if it had started last.
 
 Data can also have all ranges and be **behind**: a snapshot of a killed node, a backup, an old copy of a disk.
 The store knows some of these cases (`storage/start.py`). Peers see the others, and a node that has lost
@@ -86,8 +86,8 @@ class Holdings:
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     is_emptied: bool = False
     """There is no `ring`, and this node or a peer has lost data. So this is no cold start."""
-    may_be_early: bool = False
-    """The data began empty, while nodes were away that may have an older cluster."""
+    began_ms: int = 0
+    """`Runs.since_ms` when the node began to serve without a ring, until it has met all others."""
     first_ring: int = 0
     """The number of `ring`, if the data began empty with it, and has nothing of the rings before."""
     no_sources: set[str] = field(factory=set)
@@ -130,7 +130,7 @@ class Holdings:
             nodes = [decode_member(packed).node for packed in stored["ring"]]
             self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
             self.former_ring, self.is_guess, self.is_emptied = self.ring, stored.get("is_guess", False), False
-            self.may_be_early = stored.get("may_be_early", False)
+            self.began_ms = stored.get("began_ms", 0)
             self.first_ring = stored.get("first_ring", 0)
             self.may_predate_moves = store.start.may_lack_writes or stored.get("may_predate_moves", False)
             self.former_ranges.update(self.ranges_before(view.ring))
@@ -166,7 +166,7 @@ class Holdings:
             return both | {"elders": sorted(self.elders), "has_lost_data": self.is_emptied}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         doubts = {"is_guess": self.is_guess, "may_predate_moves": self.may_predate_moves}
-        origin = {"may_be_early": self.may_be_early, "first_ring": self.first_ring}
+        origin = {"began_ms": self.began_ms, "first_ring": self.first_ring}
         return both | doubts | origin | {"owner": self.owner, "ring": ring}
 
     def ranges_before(self, ring: int) -> list[FormerRange]:
@@ -242,7 +242,7 @@ class Holdings:
     def take_back(self) -> None:
         """Note that the data has no range completely after all."""
         self.ring = self.former_ring = self._missing = None
-        self.may_be_early, self.first_ring = False, 0
+        self.began_ms = self.first_ring = 0
         self.former_ranges.clear()
 
     def missing(self, view: View) -> list[Missing]:

@@ -25,13 +25,14 @@ import msgspec
 from attrs import define
 
 from trio_dynomite.cluster.peers.holdings import is_left_out
-from trio_dynomite.cluster.peers.initial_sync import are_any_away, begin_again
+from trio_dynomite.cluster.peers.initial_sync import begin_again
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
 from trio_dynomite.cluster.peers.seeds import address_of
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.membership.stored import founders_of, is_beside_disks, since_ms_of
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
+from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
@@ -47,8 +48,8 @@ LATER_S = 1.0
 """How long other nodes wait for the one with the lowest id to found the cluster."""
 _FOREIGN_S = 60.0
 """A refused node that has not called for this time has stopped."""
-_ONE_START_MS = 1000
-"""Nodes whose data began so close together are of one cold start, although they have missed each other."""
+_OLDER_VERSION = History(keys=1)
+"""What is assumed of a peer that tells no history."""
 _UNMET = "this node has yet to meet its own cluster"
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 Founders = frozenset[int]
@@ -191,6 +192,9 @@ class Identity:
             return None
         history = self.roster.runs.history(caller, self.roster.own.view.nodes, ring)
         history.deleted_far, expects = tuple(self.roster.unlisted.awaited), None
+        peer = self.roster.peers.get(caller.name if caller else callee or "")
+        if peer is not None and not peer.is_up:
+            history.keys = self._keys
         if callee is not None:
             away = (peer.node for peer in self.roster.peers.values() if not peer.is_up)
             expects = expectation(callee, self.roster.members.seeds.all, away, self._running())
@@ -199,21 +203,36 @@ class Identity:
     def _running(self) -> Iterator[Node]:
         return (peer.node for peer in self.roster.peers.values() if peer.is_up)
 
-    def _note_age(self, peer: Peer, since_ms: int) -> None:
-        """Note since when a peer knows the cluster. If that is longer, this node made no cold start."""
-        runs = self.roster.runs
-        if since_ms < runs.since_ms - _ONE_START_MS:
-            begin_again(self.roster, peer.name)
-        if since_ms < runs.since_ms:
-            runs.since_ms = since_ms
+    def _note_age(self, peer: Peer, history: History) -> None:
+        """Note how old a peer's cluster is. If this node has begun empty since, it may have to copy."""
+        roster = self.roster
+        runs, holdings = roster.runs, roster.holdings
+        before = runs.since_ms, holdings.began_ms
+        # The side with fewer keys gives way, since its clients miss these until the other has them.
+        is_older = history.since_ms < holdings.began_ms and not self.has_met(peer)
+        if is_older and (history.is_emptied or history.keys > self._keys):
+            begin_again(roster, peer.name)
+        elif holdings.began_ms and self._has_met_all_but(peer):
+            holdings.began_ms = 0
+        runs.since_ms = min(runs.since_ms, history.since_ms)
+        if before != (runs.since_ms, holdings.began_ms):
             self.keep()
 
+    def _has_met_all_but(self, peer: Peer) -> bool:
+        others = (one for one in self.roster.peers.values() if one is not peer)
+        members = self.roster.members
+        return all(map(self.has_met, others)) and not (members.unmet_seeds or members.lacks_list)
+
+    @property
+    def _keys(self) -> int:
+        store = self.roster.store
+        return store.key_count(0, SLOTS - 1) if store.capabilities.can_list else 0
+
     def _note_history(self, peer: Peer, history: History | None) -> None:
+        if history is None or history.runs_ms:  # else its store is not open
+            self._note_age(peer, history or _OLDER_VERSION)
         if history is None:
-            self._note_age(peer, 0)
             return
-        if history.runs_ms:
-            self._note_age(peer, history.since_ms)
         is_near = peer.node.datacenter == self.roster.node.datacenter
         is_news = self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
         for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):
@@ -221,8 +240,6 @@ class Identity:
         # Data that has lived through the edit knows the datacenter itself, or has given it up.
         if self._awaits_deleted and (self.roster.holdings.ring is None or history.saw_later_run):
             is_news |= self.roster.unlisted.inherit(history.deleted_far, self.roster.own.view.nodes)
-        if self.roster.holdings.may_be_early and not are_any_away(self.roster, self.roster.runs.has_met):
-            self.roster.holdings.may_be_early, is_news = False, True
         if is_news:
             self.keep()
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from trio_dynomite.cluster.peers.peer import Liveness
@@ -59,12 +58,8 @@ def _finish(roster: Roster) -> None:
         is_unsure = roster.members.may_lack_others or (may_be_backup and _may_lack_owners(roster))
         is_unsure |= roster.holdings.ring is None and _may_lack_most(roster)
         roster.holdings.is_guess |= roster.identity.is_durable and is_unsure
-    if (
-        roster.holdings.ring is None
-        and roster.store.capabilities.can_list
-        and not roster.settings.accepts_loss
-    ):
-        roster.holdings.may_be_early = are_any_away(roster, roster.holdings.read.__contains__)
+    if roster.holdings.ring is None and not roster.settings.accepts_loss:
+        roster.holdings.began_ms = roster.runs.since_ms
     roster.holdings.complete(roster.own.view)
     check_quorums(roster)
     roster.identity.keep()
@@ -79,15 +74,9 @@ def _finish(roster: Roster) -> None:
         roster.report_state()
 
 
-def are_any_away(roster: Roster, was_here: Callable[[str], bool]) -> bool:
-    """Whether there are peers or seeds of which this node knows nothing."""
-    members = roster.members
-    return not all(map(was_here, roster.peers)) or bool(members.unmet_seeds) or members.lacks_list
-
-
 def begin_again(roster: Roster, name: str) -> None:
-    """Copy like a new node, if this one has begun empty without the older cluster that `name` knows."""
-    if not roster.holdings.may_be_early or roster.settings.accepts_loss:
+    """Copy like a new node, since this one has begun without the older cluster that `name` knows."""
+    if roster.settings.accepts_loss or not roster.store.capabilities.can_list:
         return
     roster.log("data.began_early", peer=name)
     roster.holdings.take_back()
