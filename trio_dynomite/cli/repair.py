@@ -29,7 +29,6 @@ _COMPARISONS = 3
 """So many of each pair may extend a round. Those in the background never stop."""
 _ROUNDS = 3
 _PAIRS_SHOWN = 5
-_FAILING = ("disk_full", "storage_fails")
 
 Pair = tuple[str, str]
 
@@ -99,22 +98,12 @@ def _compare(options: Namespace, slots: tuple[int, int] | None) -> int:
             sys.stderr.write(f"{node['name']} was not compared: it {state_phrase(node)}.\n")
     if late:
         raise RefusedError(f"not found equal in {_ROUNDS} rounds: {_pairs(late)}", FAILED)
-    if names := _unable_to_store(document):
+    # Comparisons also count what a node holds in memory. Older versions do not tell if it is stored.
+    serving = [node for node in document["nodes"] if sign(node) == SERVES]
+    if names := [node["name"] for node in serving if not node.get("stores", True)]:
         said = f"{words.names(names)} cannot store, and may have the last writes only in memory: see status"
         raise RefusedError(said, FAILED)
     return DONE
-
-
-def _unable_to_store(document: Document) -> list[str]:
-    """The nodes whose storage refuses writes. Comparisons also count what they hold in memory."""
-    on_servers = {node["name"] for node in document["nodes"] if node["engine"] == "redis"}
-    names = {
-        name
-        for one in document["problems"]
-        for name in one["nodes"]
-        if one["kind"] in _FAILING or (one["kind"] == "memory_full" and name in on_servers)
-    }
-    return sorted(names)
 
 
 def _wait(options: Namespace, began: float, ask: Callable[[], None]) -> tuple[Document, list[Pair]]:

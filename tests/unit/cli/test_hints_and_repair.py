@@ -108,18 +108,13 @@ def test_repair_now_names_who_was_left_out_and_who_stays_unequal(
     ]
 
 
-@pytest.mark.parametrize(
-    ("kind", "engine", "code"),
-    [("disk_full", "rocksdb", 1), ("memory_full", "redis", 1), ("memory_full", "memory", 0)],
-)
-def test_repair_now_fails_if_a_replica_cannot_store(typed: Typed, kind: str, engine: str, code: int) -> None:
-    nodes = node("n1", replicas=[]), node("n2", rack="b", engine=engine, replicas=[])
-    told = document(*nodes) | {"problems": [{"kind": kind, "nodes": ["n2"]}]}
+def test_repair_now_fails_if_a_replica_cannot_store(typed: Typed) -> None:
+    told = document(node("n1", replicas=[]), node("n2", rack="b", replicas=[], stores=False))
 
     with serving({"/api/cluster": told, "/api/repair": {}}) as admin:
-        ended, _, errors = typed("repair", "now", "--at", admin.at)
+        code, _, errors = typed("repair", "now", "--at", admin.at)
 
-    assert (ended, errors.startswith("n2 cannot store")) == (code, bool(code))
+    assert (code, errors.partition(",")[0]) == (1, "n2 cannot store")
 
 
 def test_repair_now_ends_although_comparisons_go_on(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
