@@ -21,7 +21,7 @@ from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
 
 FIRST, SEEDS = int(os.environ.get("SIM_FIRST", "0")), int(os.environ.get("LOSS_SEEDS", "8"))
-KEYS, VALUE = [b"key:%d" % number for number in range(16)], b"$1\r\nv\r\n"
+KEYS, VALUE = [b"k%dx" % number for number in range(16)], b"$1\r\nv\r\n"
 MEMORY, SNAPSHOTS, SERVER, DISK = "memory", "snapshots", "server", "disk"
 LISTED, LISTED_SEEDS, TOKENS, JOINS = "listed", "listed seeds", "tokens", "joins"
 """What the files name. With the last two, each has only its own node."""
@@ -80,8 +80,10 @@ class Story:
 
     @property
     def is_split(self) -> bool:
-        """Whether new nodes have founded a cluster. They may, if they are most of the nodes."""
-        return len(self.clusters - {0}) > 1
+        """Whether new nodes have begun a cluster of their own, with an id or a plan."""
+        rosters = [self.simulation.nodes[name].engine.roster for name in self.unaware.intersection(self.up)]
+        has_plan = any([one.members.plans.plan and not one.identity.founders for one in rosters])
+        return has_plan or len(self.clusters - {0}) > 1
 
     def edit(self, nodes: Nodes) -> None:
         self.nodes = nodes

@@ -9,6 +9,7 @@ from attrs import evolve
 
 from tests.sim.joining import a_node, nobody_yet, wait_serving
 from trio_dynomite.admin.health import why_not_ready
+from trio_dynomite.admin.states import enter
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal
@@ -721,7 +722,8 @@ def test_node_that_has_begun_empty_stops_serving_when_it_meets_older_nodes(resta
     assert values(simulation, added) == {VALUE}
 
 
-def test_node_that_has_begun_empty_keeps_its_own_writes_when_it_copies() -> None:
+def wiped_and_first() -> Simulation:
+    """A serves alone, and has one key. The others are stopped, and have all other keys."""
     simulation = filled(1, 1, 1)
     simulation.run_for(2.0)
     stop_all(simulation)
@@ -729,6 +731,41 @@ def test_node_that_has_begun_empty_keeps_its_own_writes_when_it_copies() -> None
     start(simulation, A)
     simulation.run_for(4.0)
     assert simulation.ask(A, Level.DC_ONE, b"SET", b"alone", b"v") == OK
+    return simulation
+
+
+@pytest.mark.parametrize("restarts", [0, 1])
+def test_empty_node_waits_for_a_replica_that_has_crashed_before_it_was_read(restarts: int) -> None:
+    simulation = wiped_and_first()
+    start(simulation, SECOND)
+    while not reason(simulation, A):
+        simulation.run_for(0.0001)
+    simulation.crash(SECOND)
+
+    simulation.run_for(5.0)
+    for _ in range(restarts):
+        restart(simulation, A)
+
+    assert reason(simulation, A).endswith(f"their replicas do not answer ({SECOND}, {THIRD})")
+    start(simulation, THIRD)
+    assert values(simulation, A) == {VALUE}
+
+
+def test_drained_node_that_has_begun_empty_gives_its_writes_and_copies_when_it_resumes() -> None:
+    simulation = wiped_and_first()
+    node = simulation.nodes[A]
+    node.turn(lambda: enter(node.engine, NodeState.STANDBY))
+
+    start(simulation, SECOND, THIRD)
+    simulation.run_for(5.0)
+
+    assert simulation.ask(SECOND, Level.DC_ONE, b"GET", b"alone") == VALUE
+    node.turn(lambda: enter(node.engine, NodeState.NORMAL))
+    assert values(simulation, A) == {VALUE}
+
+
+def test_node_that_has_begun_empty_keeps_its_own_writes_when_it_copies() -> None:
+    simulation = wiped_and_first()
 
     start(simulation, SECOND, THIRD)
     simulation.run_for(0.03)  # until they have met
@@ -1549,8 +1586,11 @@ def test_wiped_node_learns_of_deleted_replicas_and_remembers_them() -> None:
 
     stop_all(simulation)
     start(simulation, A)
+    simulation.run_for(4.5)
 
-    assert_waits_for_deleted_nodes(simulation, A)
+    roster = simulation.nodes[A].engine.roster
+    assert reason(simulation, A)
+    assert roster.holdings.deleted(roster.own.view) == {B, "d1r2n2"}
 
 
 def test_removal_of_the_only_replica_needs_an_accepted_loss() -> None:

@@ -84,6 +84,8 @@ class Holdings:
     """`unread` at the start."""
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
+    seen_with_keys: set[str] = field(factory=set)
+    """Peers that had keys when this node met them without a `ring`. Their ranges have no cold start."""
     is_emptied: bool = False
     """There is no `ring`, and this node or a peer has lost data. So this is no cold start."""
     began_ms: int = 0
@@ -122,6 +124,7 @@ class Holdings:
         self.is_emptied = store.start.has_lost_data or bool(stored and stored.get("has_lost_data"))
         if stored:
             self.former_ranges |= msgspec.convert(stored.get("former_ranges", ()), set[FormerRange])
+            self.seen_with_keys.update(stored.get("seen_with_keys", ()))
             self.unread = list(stored.get("unread", ()))
             self.unread_before = frozenset(self.unread)
         if store.is_superseded:
@@ -163,7 +166,8 @@ class Holdings:
             "unread": self.unread,
         }
         if self.ring is None:
-            return both | {"elders": sorted(self.elders), "has_lost_data": self.is_emptied}
+            peers = {"elders": sorted(self.elders), "seen_with_keys": sorted(self.seen_with_keys)}
+            return both | peers | {"has_lost_data": self.is_emptied}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         doubts = {"is_guess": self.is_guess, "may_predate_moves": self.may_predate_moves}
         origin = {"began_ms": self.began_ms, "first_ring": self.first_ring}

@@ -18,6 +18,7 @@ same founders.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -48,8 +49,8 @@ LATER_S = 1.0
 """How long other nodes wait for the one with the lowest id to found the cluster."""
 _FOREIGN_S = 60.0
 """A refused node that has not called for this time has stopped."""
-_OLDER_VERSION = History(keys=1)
-"""What is assumed of a peer that tells no history."""
+_OLDER_VERSION = History(keys=sys.maxsize)
+"""What is assumed of a peer that tells no history: it is older, and has more keys."""
 _UNMET = "this node has yet to meet its own cluster"
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 Founders = frozenset[int]
@@ -207,7 +208,7 @@ class Identity:
         """Note how old a peer's cluster is. If this node has begun empty since, it may have to copy."""
         roster = self.roster
         runs, holdings = roster.runs, roster.holdings
-        before = runs.since_ms, holdings.began_ms
+        before = runs.since_ms, holdings.began_ms, len(holdings.seen_with_keys)
         # The side with fewer keys gives way, since its clients miss these until the other has them.
         is_older = history.since_ms < holdings.began_ms and not self.has_met(peer)
         if is_older and (history.is_emptied or history.keys > self._keys):
@@ -215,7 +216,9 @@ class Identity:
         elif holdings.began_ms and self._has_met_all_but(peer):
             holdings.began_ms = 0
         runs.since_ms = min(runs.since_ms, history.since_ms)
-        if before != (runs.since_ms, holdings.began_ms):
+        if history.keys and holdings.ring is None:
+            holdings.seen_with_keys.add(peer.name)
+        if before != (runs.since_ms, holdings.began_ms, len(holdings.seen_with_keys)):
             self.keep()
 
     def _has_met_all_but(self, peer: Peer) -> bool:

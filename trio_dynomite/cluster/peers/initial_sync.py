@@ -24,6 +24,7 @@ def warm_up(roster: Roster, waited_s: float) -> None:
 
     A node that already serves does the same for the slots that it got when the ring changed."""
     _log_progress(roster)
+    roster.own.has_all_data &= roster.holdings.ring is not None  # it was drained in `begin_again`
     unheard = [peer for peer in roster.peers.values() if _may_know(roster, peer)]
     if knows_formers(roster):
         unheard = roster.coordinator.needed_among(unheard)
@@ -80,7 +81,8 @@ def begin_again(roster: Roster, name: str) -> None:
         return
     roster.log("data.began_early", peer=name)
     roster.holdings.take_back()
-    roster.own.has_all_data = False
+    if roster.own.state is not NodeState.STANDBY:  # or its peers would not read what it has taken alone
+        roster.own.has_all_data = False
     roster.syncs.start_over()
     roster.ring_changed()
     if roster.own.state is NodeState.NORMAL:
@@ -254,7 +256,8 @@ def _why_missing(roster: Roster, part: Missing) -> str:
     is_emptied = roster.holdings.is_emptied
     if is_emptied and not roster.store.start.members and (unmet := roster.members.unmet_seeds):
         return f"seeds that may have them do not answer ({', '.join([joined(*seed) for seed in unmet])})"
-    is_awaited, spared = (may_have_data, 0) if is_emptied else (_is_silent, len(replicas) // 2)
+    had_data = is_emptied or not roster.holdings.seen_with_keys.isdisjoint(part.replicas - read)
+    is_awaited, spared = (may_have_data, 0) if had_data else (_is_silent, len(replicas) // 2)
     silent = [peer for peer in replicas if peer.name not in read and is_awaited(roster, peer)]
     # A cold start spares machines that are off. A replica that hangs has started before, and may have data.
     if len(silent) > spared or any([peer.hangs for peer in silent]):
