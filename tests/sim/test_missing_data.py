@@ -751,6 +751,24 @@ def test_empty_node_waits_for_a_replica_that_has_crashed_before_it_was_read(rest
     assert values(simulation, A) == {VALUE}
 
 
+@pytest.mark.parametrize("order", [(A, B), (B, A)])
+def test_wiped_node_waits_for_its_replica_once_a_node_of_another_range_remembers_it(order) -> None:
+    simulation = filled(2, 2)
+    stop_all(simulation)
+    simulation.nodes[A].disk.restore(None)
+    for name in order:
+        start(simulation, name)
+        simulation.run_for(5.0)
+    assert reason(simulation, A).endswith(f"their replicas do not answer ({SECOND})")
+    simulation.crash(B)
+    restart(simulation, A)
+    assert reason(simulation, A)
+
+    start(simulation, B, SECOND, "d1r2n2")
+
+    assert values(simulation, A) == {VALUE}
+
+
 def test_drained_node_that_has_begun_empty_gives_its_writes_and_copies_when_it_resumes() -> None:
     simulation = wiped_and_first()
     node = simulation.nodes[A]

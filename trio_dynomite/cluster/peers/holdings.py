@@ -85,7 +85,8 @@ class Holdings:
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     seen_with_keys: set[str] = field(factory=set)
-    """Peers that had keys when this node met them without a `ring`. Their ranges have no cold start."""
+    """Peers that had keys when this node met them without a `ring`, and itself if they know that it was
+    wiped. Their ranges have no cold start."""
     is_emptied: bool = False
     """There is no `ring`, and this node or a peer has lost data. So this is no cold start."""
     began_ms: int = 0

@@ -18,7 +18,6 @@ same founders.
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -49,8 +48,8 @@ LATER_S = 1.0
 """How long other nodes wait for the one with the lowest id to found the cluster."""
 _FOREIGN_S = 60.0
 """A refused node that has not called for this time has stopped."""
-_OLDER_VERSION = History(keys=sys.maxsize)
-"""What is assumed of a peer that tells no history: it is older, and has more keys."""
+_OLDER_VERSION = History(keys=1)
+"""What is assumed of a peer that tells no history. It may be empty, so a node with keys does not give way."""
 _UNMET = "this node has yet to meet its own cluster"
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 Founders = frozenset[int]
@@ -218,6 +217,8 @@ class Identity:
         runs.since_ms = min(runs.since_ms, history.since_ms)
         if history.keys and holdings.ring is None:
             holdings.seen_with_keys.add(peer.name)
+        if history.saw_later_run and self.is_durable and peer.name in holdings.seen_with_keys:
+            holdings.seen_with_keys.add(roster.node.name)
         if before != (runs.since_ms, holdings.began_ms, len(holdings.seen_with_keys)):
             self.keep()
 

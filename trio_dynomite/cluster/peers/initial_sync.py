@@ -256,7 +256,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
     is_emptied = roster.holdings.is_emptied
     if is_emptied and not roster.store.start.members and (unmet := roster.members.unmet_seeds):
         return f"seeds that may have them do not answer ({', '.join([joined(*seed) for seed in unmet])})"
-    had_data = is_emptied or not roster.holdings.seen_with_keys.isdisjoint(part.replicas - read)
+    had_data = is_emptied or bool(roster.holdings.seen_with_keys & {roster.node.name, *part.replicas - read})
     is_awaited, spared = (may_have_data, 0) if had_data else (_is_silent, len(replicas) // 2)
     silent = [peer for peer in replicas if peer.name not in read and is_awaited(roster, peer)]
     # A cold start spares machines that are off. A replica that hangs has started before, and may have data.
