@@ -669,6 +669,20 @@ def test_nodes_in_memory_wait_for_a_deleted_one_with_the_only_disk_until_the_los
     assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
 
 
+def test_node_in_memory_forgets_a_wrong_list_that_it_has_never_served_with() -> None:
+    first, second, third = layout((3,)).nodes
+    simulation = with_disks((3,), [A], (first, second))
+    right = simulation.nodes[B].settings
+    simulation.nodes[B].settings = evolve(right, nodes=(second, third))
+    restart(simulation, B)
+    assert reason(simulation, B)
+
+    simulation.nodes[B].settings = right
+    restart(simulation, B)
+
+    assert values(simulation, B) == {VALUE, ABSENT}
+
+
 def test_nodes_in_memory_that_have_copied_their_former_ranges_again_are_a_source() -> None:
     simulation, added = with_disks((2, 2, 1), [THIRD], layout((1, 1, 1)).nodes), [B, "d1r2n2"]
     edit(simulation, layout((2, 2)).nodes)

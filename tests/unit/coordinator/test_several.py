@@ -205,8 +205,9 @@ def test_a_transaction_runs_at_once_or_not_at_all(cluster: Simulation) -> None:
 
 
 def version_of(cluster: Simulation, name: str, key: bytes) -> int:
+    """The half of an absent key's version that does not depend on the time."""
     reply = in_turn(cluster, name, lambda node, client: versions(node.engine, [key], client))
-    return int(reply.removeprefix(b"*1\r\n:"))
+    return int(reply.removeprefix(b"*1\r\n:")) % (1 << 32)
 
 
 def test_a_key_that_came_and_went_has_changed(cluster: Simulation) -> None:

@@ -387,6 +387,9 @@ class Members:
         roster = self.roster
         if self._lacks_members and len(self.known) == 1:
             return  # or the next start would be sure that there are no others
+        has_lost_data = roster.store.start.has_lost_data and bool(roster.store.last_members)
+        if has_lost_data and not (self.is_open or roster.has_served):
+            return  # or `[[nodes]]` that it has never served with would count as a former ring
         if self._has_begun and roster.store.capabilities.can_list:
             # A node that has just got a disk must remember its loss until it has copied.
             has_lost = is_beside_disks(roster.store.start.members) and not roster.has_served
