@@ -17,28 +17,32 @@ _HALF = 1 << 32
 def version(ks: Any, key: bytes) -> int:
     """Return the version that `key` has now."""
     slot = ks.store.slot_of(key)
-    record = ks.store.get(slot, key)
-    if is_live(record, ks.now_ms):
-        return mixed(digest(record)) | 1
-    deleted = _deleted(ks, key) or ks.store.cutoffs[slot]
-    return milliseconds(ks.clock.last) % _HALF * _HALF + (mixed(deleted) % _HALF & ~1)
+    return _version(ks, slot, ks.store.get(slot, key))
 
 
 def has_changed(ks: Any, key: bytes, seen: int) -> bool:
     """Whether `key` may have been written since it had the version `seen`."""
-    now = version(ks, key)
+    slot = ks.store.slot_of(key)
+    record = ks.store.get(slot, key)
+    now = _version(ks, slot, record)
     if (now | seen) & 1:
         return now != seen
     if now % _HALF == seen % _HALF:
         return False
     now_ms = milliseconds(ks.clock.last)
     seen_ms = now_ms - (now_ms - seen // _HALF) % _HALF
-    return bool(_deleted(ks, key)) or milliseconds(ks.store.cutoffs[ks.store.slot_of(key)]) >= seen_ms
+    return bool(_deleted(ks, slot, record)) or milliseconds(ks.store.cutoffs[slot]) >= seen_ms
 
 
-def _deleted(ks: Any, key: bytes) -> int:
+def _version(ks: Any, slot: int, record: Any) -> int:
+    if is_live(record, ks.now_ms):
+        return mixed(digest(record)) | 1
+    deleted = _deleted(ks, slot, record) or ks.store.cutoffs[slot]
+    return milliseconds(ks.clock.last) % _HALF * _HALF + (mixed(deleted) % _HALF & ~1)
+
+
+def _deleted(ks: Any, slot: int, record: Any) -> int:
     """Return the stamp of an absent key's tombstone; 0 if there is none."""
-    slot = ks.store.slot_of(key)
-    stamp = newest(ks.store.get(slot, key))
+    stamp = newest(record)
     # `end_expiry` stamps just behind the cutoff, and is a part of the collection.
     return stamp if stamp > ks.store.absent_at[slot] + 1 else 0
