@@ -6,6 +6,7 @@ from attrs import define, field
 
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Cluster, Repair, Settings, Timeouts
+from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.sim_node import PEER_PORT
 from trio_dynomite.testing.simulation import Simulation
@@ -118,3 +119,16 @@ def diverged(simulation: Simulation) -> list[str]:
         if any(record != known[0] for record in known):
             found.append(f"{key!r}: {dict(zip(names, known, strict=True))}")
     return found
+
+
+def read_together(
+    simulation: Simulation, name: str, level: Level, keys: list[bytes], *, step_s: float = 0.002
+) -> set[bytes]:
+    """The replies to a GET of each key. Each has a client of its own, since it may wait for its deadline."""
+    replies, end_s = list[bytes](), simulation.timeline.now_s + 6.0
+    for key in keys:
+        simulation.call(name, level, [b"GET", key], replies.append, Lanes())
+    while len(replies) < len(keys):
+        assert simulation.timeline.now_s < end_s, f"{name} does not reply"
+        simulation.run_for(step_s)
+    return set(replies)

@@ -9,10 +9,9 @@ import random
 import pytest
 from attrs import define, evolve, field
 
-from tests.sim.joining import wait_serving
+from tests.sim.joining import read_together, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.nodes import NodeSettings
-from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.model import Level
 from trio_dynomite.testing.disk import SimDirectory, SimDisk
 from trio_dynomite.testing.layouts import layout
@@ -127,14 +126,7 @@ class Story:
         self.simulation.note(name)("LOSES", is_wiped=name in self.new, has_disk=bool(node.disk))
 
     def replies(self, name: str, level: Level) -> set[bytes]:
-        simulation, replies = self.simulation, list[bytes]()
-        for key in KEYS:
-            simulation.call(name, level, [b"GET", key], replies.append, Lanes())
-        end_s = simulation.timeline.now_s + 6.0
-        while len(replies) < len(KEYS):
-            assert simulation.timeline.now_s < end_s, f"hang: {name} does not reply"
-            simulation.run_for(0.05)
-        return set(replies)
+        return read_together(self.simulation, name, level, KEYS, step_s=0.05)
 
     def check(self) -> None:
         nodes = self.simulation.nodes
@@ -226,7 +218,7 @@ def test_last_copy_is_awaited_after_a_full_stop(seed: int) -> None:
         for _ in range(rng.randrange(3, 10)):
             story.step()
             if story.is_split:
-                return
+                pytest.skip("the new nodes have begun a cluster of their own")
             if files == LISTED and rng.random() < 0.1:
                 story.stop(*story.up)
                 story.edit(after := list(dict.fromkeys(edited(rng, racks, widths, files) + after)))

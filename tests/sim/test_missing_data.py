@@ -7,7 +7,7 @@ from random import Random
 import pytest
 from attrs import evolve
 
-from tests.sim.joining import a_node, nobody_yet, wait_serving
+from tests.sim.joining import a_node, nobody_yet, read_together, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.admin.states import enter
 from trio_dynomite.config.nodes import NodeSettings
@@ -76,13 +76,7 @@ def values(simulation: Simulation, name: str, level: Level = Level.DC_ONE) -> se
     while reason(simulation, name):
         assert simulation.timeline.now_s < end_s, reason(simulation, name)
         simulation.run_for(0.001)
-    replies, end_s = list[bytes](), simulation.timeline.now_s + 5.0
-    for key in KEYS:  # together, since each may wait for its deadline
-        simulation.call(name, level, [b"GET", key], replies.append)
-    while len(replies) < len(KEYS):
-        assert simulation.timeline.now_s < end_s, f"{name} does not answer"
-        simulation.run_for(0.002)
-    return set(replies)
+    return read_together(simulation, name, level, KEYS)
 
 
 @pytest.mark.parametrize("partitioner", ["slots", "murmur"])
@@ -752,7 +746,9 @@ def wiped_and_first() -> Simulation:
 def test_empty_node_waits_for_a_replica_that_has_crashed_before_it_was_read(restarts: int) -> None:
     simulation = wiped_and_first()
     start(simulation, SECOND)
+    end_s = simulation.timeline.now_s + 1.0
     while not reason(simulation, A):
+        assert simulation.timeline.now_s < end_s, "it goes on serving"
         simulation.run_for(0.0001)
     simulation.crash(SECOND)
 
@@ -763,6 +759,24 @@ def test_empty_node_waits_for_a_replica_that_has_crashed_before_it_was_read(rest
     assert reason(simulation, A).endswith(f"their replicas do not answer ({SECOND}, {THIRD})")
     start(simulation, THIRD)
     assert values(simulation, A) == {VALUE}
+
+
+def test_node_does_not_say_that_it_waits_for_a_replica_that_it_copies_from() -> None:
+    simulation = with_disks((1, 1, 1), [THIRD])
+    stop_all(simulation)
+    start(simulation, A)
+    simulation.run_for(5.0)
+    assert THIRD in reason(simulation, A)
+
+    start(simulation, THIRD)
+    reasons = set()
+    for _ in range(2000):
+        simulation.run_for(0.001)
+        if simulation.nodes[A].engine.roster.syncs:
+            reasons.add(reason(simulation, A))
+
+    assert reasons
+    assert not [one for one in reasons if THIRD in one]
 
 
 @pytest.mark.parametrize("order", [(A, B), (B, A)])

@@ -85,8 +85,9 @@ class Holdings:
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     seen_with_keys: set[str] = field(factory=set)
-    """Peers that had keys when this node met them without a `ring`, and itself if they know that it was
-    wiped. Their ranges have no cold start."""
+    """Peers that had keys when this node met them without a `ring`. Their ranges have no cold start."""
+    is_wiped: bool = False
+    """One of them has met a run of this node that its data does not know. So no range has a cold start."""
     is_emptied: bool = False
     """There is no `ring`, and this node or a peer has lost data. So this is no cold start."""
     began_ms: int = 0
@@ -126,6 +127,7 @@ class Holdings:
         if stored:
             self.former_ranges |= msgspec.convert(stored.get("former_ranges", ()), set[FormerRange])
             self.seen_with_keys.update(stored.get("seen_with_keys", ()))
+            self.is_wiped = stored.get("is_wiped", False)
             self.unread = list(stored.get("unread", ()))
             self.unread_before = frozenset(self.unread)
         if store.is_superseded:
@@ -151,10 +153,12 @@ class Holdings:
     def remember(self, last_members: bytes, cluster: str, view: View) -> None:
         """Note the rings of data that was lost, which show edits since. A plan shows these by itself."""
         owner, members, plan = decode_members(last_members, cluster)
-        fits = all([is_on_ring(member, view.partitioner.ring_size) for member in members])
-        if plan or owner != self.me or not (fits and any([node.tokens for node in nodes_of(members)])):
+        if plan or owner != self.me or not all([is_on_ring(m, view.partitioner.ring_size) for m in members]):
             return
-        self.former_ring = View.of(nodes_of(members), view.partitioner)
+        nodes = nodes_of(members)
+        if not any([node.tokens for node in nodes]):
+            return
+        self.former_ring = View.of(nodes, view.partitioner)
         self.former_ranges.update(former_ranges_of(last_members))
         if self.former_ring.ring != view.ring:
             self.former_ranges.update(ranges_of(self.former_ring))
@@ -168,7 +172,7 @@ class Holdings:
         }
         if self.ring is None:
             peers = {"elders": sorted(self.elders), "seen_with_keys": sorted(self.seen_with_keys)}
-            return both | peers | {"has_lost_data": self.is_emptied}
+            return both | peers | {"has_lost_data": self.is_emptied, "is_wiped": self.is_wiped}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         doubts = {"is_guess": self.is_guess, "may_predate_moves": self.may_predate_moves}
         origin = {"began_ms": self.began_ms, "first_ring": self.first_ring}
@@ -214,10 +218,13 @@ class Holdings:
         """Whether a node with this ring must not rely on this one for the ranges of a former ring."""
         return self.is_emptied or ring == self.first_ring != 0
 
-    @property
-    def sources(self) -> set[str]:
-        """The peers that were read, and had their former ranges."""
-        return self.read - self.no_sources
+    def note_keys(self, name: str, *, has_keys: bool, knows_lost_run: bool) -> bool:
+        """Note what a peer shows of an earlier life of the cluster. Return whether that must be stored."""
+        before = len(self.seen_with_keys), self.is_wiped
+        if has_keys and self.ring is None:
+            self.seen_with_keys.add(name)
+        self.is_wiped |= knows_lost_run and name in self.seen_with_keys
+        return before != (len(self.seen_with_keys), self.is_wiped)
 
     def note_read(self, name: str, withheld: set[int]) -> None:
         """Note a complete sync with a peer."""
@@ -235,7 +242,7 @@ class Holdings:
         """Note that the data has all of this node's ranges in `view`."""
         if self.ring is None:
             formers = [names for _, names in self._former_holders() if self.me in names]
-            has_formers = bool(formers) and all([names & self.sources for names in formers])
+            has_formers = bool(formers) and all([names & (self.read - self.no_sources) for names in formers])
             self.first_ring = 0 if has_formers else view.ring
         elif view.ring != self.first_ring:
             self.first_ring = 0

@@ -203,11 +203,13 @@ class Identity:
     def _running(self) -> Iterator[Node]:
         return (peer.node for peer in self.roster.peers.values() if peer.is_up)
 
-    def _note_age(self, peer: Peer, history: History) -> None:
-        """Note how old a peer's cluster is. If this node has begun empty since, it may have to copy."""
+    def _note_age(self, peer: Peer, history: History) -> bool:
+        """Note how old a peer's cluster is. If this node has begun empty since, it may have to copy.
+
+        Return whether anything must be stored."""
         roster = self.roster
         runs, holdings = roster.runs, roster.holdings
-        before = runs.since_ms, holdings.began_ms, len(holdings.seen_with_keys)
+        before = runs.since_ms, holdings.began_ms
         # The side with fewer keys gives way, since its clients miss these until the other has them.
         is_older = history.since_ms < holdings.began_ms and not self.has_met(peer)
         if is_older and (history.is_emptied or history.keys > self._keys):
@@ -215,12 +217,9 @@ class Identity:
         elif holdings.began_ms and self._has_met_all_but(peer):
             holdings.began_ms = 0
         runs.since_ms = min(runs.since_ms, history.since_ms)
-        if history.keys and holdings.ring is None:
-            holdings.seen_with_keys.add(peer.name)
-        if history.saw_later_run and self.is_durable and peer.name in holdings.seen_with_keys:
-            holdings.seen_with_keys.add(roster.node.name)
-        if before != (runs.since_ms, holdings.began_ms, len(holdings.seen_with_keys)):
-            self.keep()
+        knows_lost_run = history.saw_later_run and self.is_durable
+        is_news = holdings.note_keys(peer.name, has_keys=bool(history.keys), knows_lost_run=knows_lost_run)
+        return is_news or before != (runs.since_ms, holdings.began_ms)
 
     def _has_met_all_but(self, peer: Peer) -> bool:
         others = (one for one in self.roster.peers.values() if one is not peer)
@@ -233,12 +232,13 @@ class Identity:
         return store.key_count(0, SLOTS - 1) if store.capabilities.can_list else 0
 
     def _note_history(self, peer: Peer, history: History | None) -> None:
-        if history is None or history.runs_ms:  # else its store is not open
-            self._note_age(peer, history or _OLDER_VERSION)
         if history is None:
+            if self._note_age(peer, _OLDER_VERSION):
+                self.keep()
             return
+        is_news = bool(history.runs_ms) and self._note_age(peer, history)  # without runs, no store is open
         is_near = peer.node.datacenter == self.roster.node.datacenter
-        is_news = self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
+        is_news |= self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
         for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):
             self.roster.conflicts.wiped(node, began_ms)
         # Data that has lived through the edit knows the datacenter itself, or has given it up.

@@ -240,7 +240,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
             formers -= {part.guessed}
         if not formers:
             return f"this node has the data of {part.guessed}, which has no records of them"
-        sources = formers & read & roster.holdings.sources
+        sources = (formers & read) - roster.holdings.no_sources
         return _why_shed(roster, sources) if sources else _why_moved(roster, sorted(formers - read))
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
@@ -256,7 +256,8 @@ def _why_missing(roster: Roster, part: Missing) -> str:
     is_emptied = roster.holdings.is_emptied
     if is_emptied and not roster.store.start.members and (unmet := roster.members.unmet_seeds):
         return f"seeds that may have them do not answer ({', '.join([joined(*seed) for seed in unmet])})"
-    had_data = is_emptied or bool(roster.holdings.seen_with_keys & {roster.node.name, *part.replicas - read})
+    unread_with_keys = roster.holdings.seen_with_keys & (part.replicas - read)
+    had_data = is_emptied or roster.holdings.is_wiped or unread_with_keys
     is_awaited, spared = (may_have_data, 0) if had_data else (_is_silent, len(replicas) // 2)
     silent = [peer for peer in replicas if peer.name not in read and is_awaited(roster, peer)]
     # A cold start spares machines that are off. A replica that hangs has started before, and may have data.
@@ -267,7 +268,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
 
 def _why_unread(roster: Roster, part: Missing, read: set[str]) -> str:
     """Why a part cannot be served, because no node was read that had one of the former ranges in it."""
-    sources = read & roster.holdings.sources
+    sources = read - roster.holdings.no_sources
     unread = [sorted(names - read) for names in roster.holdings.formers_of(part) if not names & sources]
     return next(filter(None, [_why_moved(roster, names) for names in unread]), "")
 

@@ -387,8 +387,7 @@ class Members:
         roster = self.roster
         if self._lacks_members and len(self.known) == 1:
             return  # or the next start would be sure that there are no others
-        has_lost_data = roster.store.start.has_lost_data and bool(roster.store.last_members)
-        if has_lost_data and not (self.is_open or roster.has_served):
+        if self._keeps_last_list:
             return  # or `[[nodes]]` that it has never served with would count as a former ring
         if self._has_begun and roster.store.capabilities.can_list:
             # A node that has just got a disk must remember its loss until it has copied.
@@ -405,6 +404,13 @@ class Members:
                 since_ms=roster.runs.since_ms,
             )
             roster.store.keep_members(members)
+
+    @property
+    def _keeps_last_list(self) -> bool:
+        """Whether this node has lost the data of the stored `[[nodes]]`, and has not served since."""
+        store = self.roster.store
+        has_lost_data = store.start.has_lost_data and bool(store.last_members)
+        return has_lost_data and not (self.is_open or self.roster.has_served)
 
     def keep_past(self) -> None:
         """Store the members if the former ranges or the cluster's age have changed, which go with them."""

@@ -251,6 +251,8 @@ class Roster:
             self.delivery.expect([other for other in self.awake if not other.was_refused])
         peer.was_refused = peer.is_unnamed = peer.hangs = peer.is_wiped_out = False
         peer.expected_until_s = 0.0
+        if peer.name not in self.holdings.read:
+            self.holdings.waits_for = ""  # the initial sync decides again when it has read this peer
         self._become(peer, Liveness.UP, "connected")
         self.conflicts.met(peer.node.id)
         peer.synced, peer.agreed = False, frozenset()
