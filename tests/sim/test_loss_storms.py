@@ -5,6 +5,7 @@ and restart in any order. `LOSS_SEEDS` and `SIM_FIRST` choose the seeds of a lon
 
 import os
 import random
+from itertools import product
 
 import pytest
 from attrs import define, evolve, field
@@ -12,6 +13,8 @@ from attrs import define, evolve, field
 from tests.sim.joining import read_together, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.nodes import NodeSettings
+from trio_dynomite.config.settings import Repair
+from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.model import Level
 from trio_dynomite.testing.disk import SimDirectory, SimDisk
 from trio_dynomite.testing.layouts import layout
@@ -24,6 +27,7 @@ KEYS, VALUE = [b"k%dx" % number for number in range(16)], b"$1\r\nv\r\n"
 MEMORY, SNAPSHOTS, SERVER, DISK = "memory", "snapshots", "server", "disk"
 LISTED, LISTED_SEEDS, TOKENS, JOINS = "listed", "listed seeds", "tokens", "joins"
 """What the files name. With the last two, each has only its own node."""
+REPAIR = Repair(tombstone_grace=1.0)
 Nodes = list[NodeSettings]
 
 
@@ -89,6 +93,16 @@ class Story:
         self.outdated.clear()
         self.simulation.note("all")("EDIT", nodes=self.listed)
 
+    def begin(self, nodes: Nodes) -> None:
+        simulation = self.simulation
+        self.edit(nodes)
+        self.start(*self.down)
+        simulation.run_for(7.0)  # until the cluster has its id
+        wait_serving(simulation, *self.listed)
+        for key in KEYS:
+            assert simulation.ask(nodes[0].name, Level.DC_QUORUM, b"SET", key, b"v") == b"+OK\r\n"
+        simulation.run_for(2.5)
+
     def give_file(self, node: SimNode) -> None:
         cluster = evolve(node.settings.cluster, seeds=None if self.files == LISTED else ())
         named = [own for own in self.nodes if own.name == node.name or self.files in (LISTED, LISTED_SEEDS)]
@@ -128,6 +142,13 @@ class Story:
     def replies(self, name: str, level: Level) -> set[bytes]:
         return read_together(self.simulation, name, level, KEYS, step_s=0.05)
 
+    def leave_tombstones(self) -> None:
+        """Delete other keys in the same slots, so that these get cutoffs."""
+        serving = [name for name in self.up if self.simulation.nodes[name].is_serving]
+        for name, key in product(serving[:1], KEYS):
+            for command in [b"SET", b"{%b}" % key, b"v"], [b"DEL", b"{%b}" % key]:
+                self.simulation.call(name, Level.DC_ONE, command, lambda reply: None, Lanes())
+
     def check(self) -> None:
         nodes = self.simulation.nodes
         for name in self.unaware.intersection(self.up):
@@ -155,6 +176,7 @@ class Story:
         self.clusters |= {self.simulation.nodes[name].engine.roster.identity.cluster for name in self.up}
         if not self.is_split:
             self.check()
+            self.leave_tombstones()
 
     def heal(self) -> None:
         simulation = self.simulation
@@ -180,7 +202,7 @@ def test_last_copy_is_awaited_after_a_full_stop(seed: int) -> None:
     rng = random.Random(seed)
     widths = [rng.choice([1, 1, 2]) for _ in range(rng.choice([2, 3, 3]))]
     files = rng.choice([LISTED, LISTED, LISTED_SEEDS, TOKENS, JOINS])
-    simulation = Simulation(layout([3] * (len(widths) + 1)), seed=seed)
+    simulation = Simulation(layout([3] * (len(widths) + 1), repair=REPAIR), seed=seed)
     nodes = list(simulation.settings.nodes)
     if files == TOKENS:
         nodes = [evolve(node, tokens=(63 - 20 * (at % 3),)) for at, node in enumerate(nodes)]
@@ -198,13 +220,7 @@ def test_last_copy_is_awaited_after_a_full_stop(seed: int) -> None:
     simulation.note("all")("LAYOUT", files=files, engines=engines, widths=widths)
     story = Story(simulation, rng, files, keepers=[own.name for own in racks[kept][: widths[kept]]])
     try:
-        story.edit(before)
-        story.start(*story.down)
-        simulation.run_for(7.0)  # until the cluster has its id
-        wait_serving(simulation, *story.listed)
-        for key in KEYS:
-            assert simulation.ask(before[0].name, Level.DC_QUORUM, b"SET", key, b"v") == b"+OK\r\n"
-        simulation.run_for(2.5)
+        story.begin(before)
         story.stop(*story.up)
         simulation.run_for(0.1)
         for name in story.listed:
@@ -225,6 +241,34 @@ def test_last_copy_is_awaited_after_a_full_stop(seed: int) -> None:
         if deleted := [own for own in before if own not in after and own.name in story.keepers]:
             story.stop(*story.up)
             story.edit([*after, *deleted])
+        story.heal()
+    finally:
+        print(*simulation.notes, sep="\n")
+
+
+@pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS // 2))
+def test_keys_survive_edits_that_some_nodes_miss(seed: int) -> None:
+    rng = random.Random(seed)
+    simulation = Simulation(layout([3] * rng.choice([1, 1, 2, 3]), repair=REPAIR), seed=seed)
+    simulation.give_disks()
+    nodes = simulation.settings.nodes
+    racks = [list(nodes[at : at + 3]) for at in range(0, len(nodes), 3)]
+    widths = [rng.randint(1, 3) for _ in racks]
+    story = Story(simulation, rng, LISTED)
+    try:
+        story.begin([node for rack, width in zip(racks, widths, strict=True) for node in rack[:width]])
+        story.new = set(simulation.nodes).difference(story.listed)
+        story.unaware |= story.new
+        for _ in range(rng.randrange(2, 5)):
+            story.stop(*story.up)
+            at = rng.randrange(len(racks))
+            widths[at] = rng.randint(widths[at], 3)
+            racks[at][: widths[at]] = rng.sample(racks[at][: widths[at]], widths[at])
+            story.edit([node for rack, width in zip(racks, widths, strict=True) for node in rack[:width]])
+            for _ in range(rng.randrange(1, 5)):
+                story.step()
+                if story.is_split:
+                    pytest.skip("the new nodes have begun a cluster of their own")
         story.heal()
     finally:
         print(*simulation.notes, sep="\n")

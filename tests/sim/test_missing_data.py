@@ -551,10 +551,10 @@ def test_nodes_in_memory_wait_for_those_with_disks_after_a_full_stop(on_disks: s
 
 
 def with_disks(
-    racks: tuple[int, ...], on_disks: list[str], listed: tuple[NodeSettings, ...] = ()
+    racks: tuple[int, ...], on_disks: list[str], listed: tuple[NodeSettings, ...] = (), **settings
 ) -> Simulation:
     """The listed nodes run, by default all, and have the keys."""
-    simulation = Simulation(layout(racks), seed=1)
+    simulation = Simulation(layout(racks, **settings), seed=1)
     for name in on_disks:
         simulation.nodes[name].disk = SimDisk(Random(name))
     edit(simulation, listed or simulation.settings.nodes)
@@ -728,6 +728,89 @@ def test_node_that_has_begun_empty_stops_serving_when_it_meets_older_nodes(resta
     assert simulation.ask(added, Level.DC_ONE, b"SET", KEYS[0], b"new", b"NX").startswith(b"-NOREPLICAS")
     start(simulation, THIRD)
     assert values(simulation, added) == {VALUE}
+
+
+def collect_tombstones(simulation: Simulation, name: str) -> None:
+    """Delete other keys in the slots of `KEYS`, and wait until their tombstones may be collected."""
+    for key in KEYS:
+        for command in [b"SET", b"{%b}" % key, b"v"], [b"DEL", b"{%b}" % key]:
+            simulation.call(name, Level.DC_ONE, command, lambda reply: None, Lanes())
+    simulation.run_for(5.0)
+
+
+@pytest.mark.parametrize("own_keys", [0, 200])
+def test_cutoffs_of_an_added_node_that_starts_first_delete_no_older_keys(own_keys: int) -> None:
+    nodes = layout((2,)).nodes
+    simulation = with_disks((2,), [A, B], nodes[:1], repair=Repair(tombstone_grace=0.5))
+    stop_all(simulation)
+    edit(simulation, nodes)
+    start(simulation, B)
+    simulation.run_for(4.0)
+    for number in range(own_keys):
+        simulation.call(B, Level.DC_ONE, [b"SET", b"own:%d" % number, b"v"], lambda reply: None, Lanes())
+    collect_tombstones(simulation, B)
+    assert any(simulation.nodes[B].engine.store.cutoffs)
+
+    start(simulation, A)
+    simulation.run_for(12.0)
+
+    assert values(simulation, A) == {VALUE}
+
+
+@pytest.mark.parametrize("restarts", [0, 1])
+def test_node_that_was_down_during_an_edit_waits_for_the_owners_in_between(restarts: int) -> None:
+    a, b, c = layout((3,)).nodes
+    simulation = with_disks((3,), [A, B, c.name], repair=Repair(tombstone_grace=0.5))
+    for nodes, names in ((b, a, c), [A, B]), ((c, b, a), [A]):
+        stop_all(simulation)
+        edit(simulation, nodes)
+        start(simulation, *names)
+        simulation.run_for(12.0)
+
+    start(simulation, c.name)
+    simulation.run_for(5.0)
+    for _ in range(restarts):
+        restart(simulation, A, c.name)
+
+    assert reason(simulation, c.name).endswith(f"the nodes that have them do not answer ({B})")
+    start(simulation, B)
+    assert values(simulation, c.name) == {VALUE}
+
+
+def test_replicas_that_were_down_during_an_edit_make_no_quorum_without_its_writes() -> None:
+    a, b, c, *others = nodes = layout((3, 1, 1)).nodes
+    simulation = with_disks((3, 1, 1), [node.name for node in nodes])
+    stop_all(simulation)
+    edit(simulation, (b, a, c, *others))
+    start(simulation, A, B, THIRD)
+    simulation.run_for(6.0)
+    written = [key for key in KEYS if simulation.ask(A, Level.DC_QUORUM, b"SET", key, b"new") == OK]
+    assert written
+    stop_all(simulation)
+    edit(simulation, (c, b, a, *others))
+
+    start(simulation, c.name, A, SECOND)
+    simulation.run_for(8.0)
+
+    assert VALUE not in read_together(simulation, SECOND, Level.DC_QUORUM, written)
+    start(simulation, B, THIRD)
+    simulation.run_for(8.0)
+    assert read_together(simulation, SECOND, Level.DC_QUORUM, written) == {NEW}
+
+
+def test_wiped_former_owner_is_no_source() -> None:
+    a, b, c = layout((2, 1)).nodes
+    simulation = filled(2, 1)
+    stop_all(simulation)
+    simulation.nodes[A].disk.restore(None)
+    edit(simulation, (b, a, c))
+    for name in B, A:
+        start(simulation, name)
+        simulation.run_for(5.0)
+
+    assert reason(simulation, B).endswith(f"the nodes that have them do not answer ({SECOND})")
+    start(simulation, SECOND)
+    assert values(simulation, B) == {VALUE}
 
 
 def wiped_and_first() -> Simulation:

@@ -79,6 +79,8 @@ class History(Fields):
     """When the oldest data began that the sender knows of, also through others; 0 for an older version's."""
     keys: int = 0
     """How many keys the sender has, if the two were apart."""
+    unmoved: tuple[FormerRange, ...] = ()
+    """In a WELCOME with `former_ranges`: the sender's `Holdings.unmoved`."""
 
 
 class Expectation(Fields):

@@ -3,7 +3,7 @@
 They are stored with the data, as the last ring in which an initial sync was complete. So a node notices
 ranges that it lacks after `[[nodes]]` was edited, after it got another node's backup, or after it was
 stopped while it copied. It does not serve them before it has read a node that has them. Without seeds, a node
-that starts empty learns the former ring from its peers.
+that starts empty learns the former ring from its peers. So does one that was down during an edit.
 
 A node that starts empty and alone cannot tell that from a cold start. If it then meets an older node that has
 more keys, or has lost its data, it takes its ring back, and copies as if it had started last.
@@ -19,7 +19,7 @@ majority with it.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -39,6 +39,16 @@ def ranges_of(view: View) -> list[FormerRange]:
     """The ranges of a ring."""
     slot_of = view.partitioner.slot_of_position
     return [(slot_of(part.first), slot_of(part.last), part.placement.replicas) for part in view.ranges]
+
+
+def _overlap(first: int, last: int, slots: range) -> bool:
+    return first <= slots[-1] and slots[0] <= last
+
+
+def _holders(ranges: Iterable[FormerRange]) -> Iterator[tuple[range, frozenset[str]]]:
+    """Iterate over the slots of each range, with its replicas in all datacenters."""
+    for first, last, replicas in sorted(ranges):
+        yield range(first, last + 1), frozenset(Placement(replicas).all)
 
 
 def is_left_out(name: str, ranges: Collection[FormerRange]) -> bool:
@@ -78,6 +88,9 @@ class Holdings:
     """`ring` at the start; with seeds, before owners were last added."""
     former_ranges: set[FormerRange] = field(factory=set)
     """The ranges of former rings that peers or the data remember, until their replicas were read."""
+    unmoved: set[FormerRange] = field(factory=set)
+    """The ranges of former `[[nodes]]`, until all new replicas were seen with them. The next edit may come
+    before that, so the last ring alone does not show who has a range."""
     unread: list[str] = field(factory=list)
     """A majority of former replicas that was deleted from `[[nodes]]`, and that this node does without."""
     unread_before: frozenset[str] = frozenset()
@@ -126,6 +139,7 @@ class Holdings:
         self.is_emptied = store.start.has_lost_data or bool(stored and stored.get("has_lost_data"))
         if stored:
             self.former_ranges |= msgspec.convert(stored.get("former_ranges", ()), set[FormerRange])
+            self.unmoved |= msgspec.convert(stored.get("unmoved", ()), set[FormerRange])
             self.seen_with_keys.update(stored.get("seen_with_keys", ()))
             self.is_wiped = stored.get("is_wiped", False)
             self.unread = list(stored.get("unread", ()))
@@ -168,6 +182,7 @@ class Holdings:
         both = {
             "is_behind": self.is_behind,
             "former_ranges": sorted(self.former_ranges),
+            "unmoved": sorted(self.unmoved),
             "unread": self.unread,
         }
         if self.ring is None:
@@ -185,38 +200,50 @@ class Holdings:
             return sorted(self.former_ranges)
         return ranges_of(view)
 
-    def _former_holders(self) -> Iterator[tuple[range, frozenset[str]]]:
-        """Iterate over the slots of each former range, with its replicas in all datacenters."""
-        for first, last, replicas in sorted(self.former_ranges):
-            yield range(first, last + 1), frozenset(Placement(replicas).all)
+    def note_edits(self, ranges: Collection[FormerRange], view: View) -> bool:
+        """Note ranges that a peer remembers, if this node has yet to copy its own. Return if any is new."""
+        if (self.ring is not None and self.ring.ring == view.ring) or self.unmoved.issuperset(ranges):
+            return False
+        self.unmoved.update(ranges)
+        self.former_ranges.update(ranges)
+        return True
+
+    def note_moved(self, view: View, complete: set[str]) -> bool:
+        """Forget the `unmoved` ranges whose new replicas are all `complete`. Return whether there are any."""
+        lacking = [slots for slots, names in _holders(ranges_of(view)) if not names <= complete]
+        moved = {
+            one for one in self.unmoved if not any([_overlap(one[0], one[1], slots) for slots in lacking])
+        }
+        self.unmoved -= moved
+        return bool(moved)
 
     def deleted(self, view: View) -> set[str]:
         """The nodes that `view` lacks, and whose writes this node has not given up."""
-        formers = {name for _, names in self._former_holders() for name in names}
+        formers = {name for _, names in _holders(self.former_ranges) for name in names}
         return formers.union(self.unread) - view.nodes.keys()
 
     def lost_for_others(self) -> set[int]:
         """The slots that this node had in a former ring, if it has started empty.
 
         Their new owners can only get them here: the other former replicas refuse them until they restart."""
-        formers = self._former_holders() if self.ring is None else ()
+        formers = _holders(self.former_ranges) if self.ring is None else ()
         return {slot for slots, names in formers if self.me in names for slot in slots}
 
     def formers_of(self, part: Missing) -> list[frozenset[str]]:
         """The other nodes that had a missing part: a set for each former range in it."""
-        if part.formers is not None:
-            return [part.formers]
+        ranges = self.unmoved | self.former_ranges if part.formers is None else self.unmoved
         # With Dynomite's partitioners, two ranges can share a slot. That only makes the node more careful.
         formers = [
             names - {self.me}
-            for slots, names in self._former_holders()
-            if slots[0] <= part.slots[-1] and part.slots[0] <= slots[-1]
+            for slots, names in _holders(ranges)
+            if _overlap(slots[0], slots[-1], part.slots)
         ]
-        return [names for names in formers if names != part.replicas]
+        others = [names for names in formers if names != part.replicas]
+        return others if part.formers is None else [part.formers, *others]
 
     def is_no_source(self, ring: int) -> bool:
         """Whether a node with this ring must not rely on this one for the ranges of a former ring."""
-        return self.is_emptied or ring == self.first_ring != 0
+        return self.ring is None or ring == self.first_ring != 0
 
     def note_keys(self, name: str, *, has_keys: bool, knows_lost_run: bool) -> bool:
         """Note what a peer shows of an earlier life of the cluster. Return whether that must be stored."""
@@ -241,7 +268,7 @@ class Holdings:
     def complete(self, view: View) -> None:
         """Note that the data has all of this node's ranges in `view`."""
         if self.ring is None:
-            formers = [names for _, names in self._former_holders() if self.me in names]
+            formers = [names for _, names in _holders(self.former_ranges) if self.me in names]
             has_formers = bool(formers) and all([names & (self.read - self.no_sources) for names in formers])
             self.first_ring = 0 if has_formers else view.ring
         elif view.ring != self.first_ring:
@@ -256,6 +283,7 @@ class Holdings:
         self.ring = self.former_ring = self._missing = None
         self.began_ms = self.first_ring = 0
         self.former_ranges.clear()
+        self.unmoved.clear()
 
     def missing(self, view: View) -> list[Missing]:
         """The parts of this node's ranges in `view` that the data lacks."""
@@ -285,5 +313,6 @@ class Holdings:
     def may_get_from(self, name: str, view: View) -> bool:
         """Whether the peer `name` may have missing data, and was not read yet."""
         return name not in self.read and any(
-            part.formers is None or name in part.formers | part.replicas for part in self.missing(view)
+            part.formers is None or name in part.replicas.union(*self.formers_of(part))
+            for part in self.missing(view)
         )

@@ -19,6 +19,7 @@ same founders.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
+from itertools import compress
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -33,6 +34,7 @@ from trio_dynomite.membership.stored import founders_of, is_beside_disks, since_
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
 from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.tombstones import slots_with_garbage
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
@@ -108,6 +110,7 @@ class Identity:
             roster.holdings.remember(store.last_members, self._cluster_name, roster.own.view)
         roster.members.keep()
         if not (is_copy or roster.members.is_open):
+            roster.holdings.unmoved |= roster.holdings.former_ranges
             roster.unlisted.recall(kept, roster.own.view.nodes, roster.turn.mono_s)
             if self._awaits_deleted:
                 roster.unlisted.await_deleted(kept, roster.own.view.nodes, roster.holdings.former_nodes)
@@ -212,6 +215,8 @@ class Identity:
         before = runs.since_ms, holdings.began_ms
         # The side with fewer keys gives way, since its clients miss these until the other has them.
         is_older = history.since_ms < holdings.began_ms and not self.has_met(peer)
+        if is_older:
+            self._note_collection_alone()
         if is_older and (history.is_emptied or history.keys > self._keys):
             begin_again(roster, peer.name)
         elif holdings.began_ms and self._has_met_all_but(peer):
@@ -220,6 +225,14 @@ class Identity:
         knows_lost_run = history.saw_later_run and self.is_durable
         is_news = holdings.note_keys(peer.name, has_keys=bool(history.keys), knows_lost_run=knows_lost_run)
         return is_news or before != (runs.since_ms, holdings.began_ms)
+
+    def _note_collection_alone(self) -> None:
+        """Make the unmet peers latecomers if some cutoffs do not wait for them: they may be former owners."""
+        roster, store = self.roster, self.roster.store
+        unmet = [peer for peer in roster.peers.values() if not self.has_met(peer)]
+        slots = slots_with_garbage(store).union(compress(range(SLOTS), store.cutoffs))
+        if slots.difference(*map(roster.replica.slots_shared_with, unmet)):
+            roster.members.note_late([peer.name for peer in unmet])
 
     def _has_met_all_but(self, peer: Peer) -> bool:
         others = (one for one in self.roster.peers.values() if one is not peer)
@@ -239,6 +252,10 @@ class Identity:
         is_news = bool(history.runs_ms) and self._note_age(peer, history)  # without runs, no store is open
         is_near = peer.node.datacenter == self.roster.node.datacenter
         is_news |= self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
+        if not self.roster.members.is_open:
+            is_news |= self.roster.holdings.note_edits(
+                history.former_ranges + history.unmoved, self.roster.own.view
+            )
         for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):
             self.roster.conflicts.wiped(node, began_ms)
         # Data that has lived through the edit knows the datacenter itself, or has given it up.

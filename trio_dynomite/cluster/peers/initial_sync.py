@@ -8,6 +8,7 @@ from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.cluster.peers.sync import knows_formers
 from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.topology.view import Placement
 
 if TYPE_CHECKING:
@@ -87,6 +88,16 @@ def begin_again(roster: Roster, name: str) -> None:
     roster.ring_changed()
     if roster.own.state is NodeState.NORMAL:
         roster.coordinator.set_state(NodeState.WRITES_ONLY)
+
+
+def check_moves(roster: Roster) -> None:
+    """Forget the former ranges that all their new replicas have copied and stored."""
+    own = roster.own
+    if roster.holdings.unmoved and own.has_all_data:
+        peers = [peer for peer in roster.peers.values() if peer.ring == own.view.ring and peer.has_all_data]
+        complete = {peer.name for peer in peers if not peer.abilities & Ability.UNSAVED}
+        if roster.holdings.note_moved(own.view, complete | {roster.node.name}):
+            roster.identity.keep()
 
 
 def check_quorums(roster: Roster) -> None:
@@ -241,7 +252,8 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         if not formers:
             return f"this node has the data of {part.guessed}, which has no records of them"
         sources = (formers & read) - roster.holdings.no_sources
-        return _why_shed(roster, sources) if sources else _why_moved(roster, sorted(formers - read))
+        reason = _why_shed(roster, sources) if sources else _why_moved(roster, sorted(formers - read))
+        return reason or _why_unread(roster, part, read)
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
     if awaited := _elders(roster, part):

@@ -635,6 +635,11 @@ class Members:
         if was_alone and not (self._is_empty or self._lacks_members or roster.store.start.may_lack_writes):
             roster.latecomers.note([self.own.name], cutoff_at(roster.turn.now_ms))
 
+    def note_late(self, names: Collection[str]) -> None:
+        """Note that these members have had no part in any cutoff so far."""
+        self.roster.latecomers.note(names, cutoff_at(self.roster.turn.now_ms))
+        self._spread_latecomers()
+
     def _spread_latecomers(self) -> None:
         self.roster.identity.keep()
         for peer in list(self.roster.neighbours.chosen):

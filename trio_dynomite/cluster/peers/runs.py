@@ -100,6 +100,7 @@ class Runs:
             history.elders = self._elders_of(caller, members)
         if ring is not None:
             history.former_ranges = tuple(self.holdings.ranges_before(ring))
+            history.unmoved = tuple(sorted(self.holdings.unmoved))
         return history
 
     def _elders_of(self, node: Node, members: Collection[str]) -> tuple[str, ...]:
