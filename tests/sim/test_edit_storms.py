@@ -328,3 +328,28 @@ def test_edit_loses_no_quorum_write(seed: int) -> None:
             story.storm(holder, has_seeds=has_seeds)
     finally:
         print(*simulation.notes, sep="\n")
+
+
+@pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS // 2))
+def test_edits_that_some_nodes_miss_lose_no_quorum_write(seed: int) -> None:
+    rng = random.Random(seed)
+    simulation = Simulation(layout([3, rng.choice([1, 2]), 1], repair=Repair(tombstone_grace=0.3)), seed=seed)
+    simulation.give_disks()
+    story, nodes = Story(simulation, rng), list(simulation.settings.nodes)
+    try:
+        story.edit(nodes)
+        story.start(*story.down)
+        simulation.run_for(5.0)
+        story.write(nodes[0].name)
+        for _ in range(rng.randrange(2, 4)):
+            story.stop(*story.up)
+            story.edit(nodes := sorted(rng.sample(nodes, len(nodes)), key=lambda node: node.rack))
+            for count in rng.randrange(2, 4), rng.randrange(2):
+                story.start(*rng.sample(story.down, count))
+                simulation.run_for(rng.choice([0.5, 5.0]))
+            for name in story.some_ready(1):
+                story.read(name, may_fail=True)
+                story.write(name)
+        story.storm(rng.choice(story.listed), has_seeds=False)
+    finally:
+        print(*simulation.notes, sep="\n")

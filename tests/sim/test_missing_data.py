@@ -777,6 +777,29 @@ def test_node_that_was_down_during_an_edit_waits_for_the_owners_in_between(resta
     assert values(simulation, c.name) == {VALUE}
 
 
+def test_replica_that_was_down_during_an_undone_edit_makes_no_quorum_without_its_writes() -> None:
+    nodes = layout((1, 1, 3)).nodes
+    simulation = with_disks((1, 1, 3), [node.name for node in nodes])
+    third = nodes[:1:-1]
+    stop_all(simulation)
+    edit(simulation, (*nodes[:2], *third))
+    start(simulation, SECOND, *[node.name for node in third])
+    simulation.run_for(6.0)
+    for key in KEYS:
+        assert simulation.ask(SECOND, Level.DC_QUORUM, b"SET", key, b"new") == OK
+    stop_all(simulation)
+    edit(simulation, nodes)
+
+    for name in A, THIRD:
+        start(simulation, name)
+        simulation.run_for(5.0)
+
+    assert VALUE not in read_together(simulation, A, Level.DC_QUORUM, KEYS)
+    start(simulation, *[name for name, node in simulation.nodes.items() if not node.is_up])
+    simulation.run_for(8.0)
+    assert values(simulation, A, Level.DC_QUORUM) == {NEW}
+
+
 def test_replicas_that_were_down_during_an_edit_make_no_quorum_without_its_writes() -> None:
     a, b, c, *others = nodes = layout((3, 1, 1)).nodes
     simulation = with_disks((3, 1, 1), [node.name for node in nodes])

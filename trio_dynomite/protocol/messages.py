@@ -81,6 +81,8 @@ class History(Fields):
     """How many keys the sender has, if the two were apart."""
     unmoved: tuple[FormerRange, ...] = ()
     """In a WELCOME with `former_ranges`: the sender's `Holdings.unmoved`."""
+    awaited: tuple[FormerRange, ...] = ()
+    """In a WELCOME to a node with the same `[[nodes]]`: the sender's `Holdings.former_ranges`."""
 
 
 class Expectation(Fields):

@@ -32,6 +32,7 @@ from trio_dynomite.model import FormerRange, Node
 from trio_dynomite.topology.view import Placement, View
 
 if TYPE_CHECKING:
+    from trio_dynomite.protocol.messages import History
     from trio_dynomite.storage.store import Store
 
 
@@ -123,6 +124,8 @@ class Holdings:
     """It has caught up after an edit, so not on the ranges that it gave up."""
     waits_for: str = ""
     """Why the initial sync cannot end, if only an operator or a returning node can change that."""
+    _ended: set[FormerRange] = field(factory=set)
+    """What `former_ranges` has had in this run."""
     _missing: tuple[View, list[Missing]] | None = None
 
     @property
@@ -200,13 +203,24 @@ class Holdings:
             return sorted(self.former_ranges)
         return ranges_of(view)
 
-    def note_edits(self, ranges: Collection[FormerRange], view: View) -> bool:
-        """Note ranges that a peer remembers, if this node has yet to copy its own. Return if any is new."""
-        if (self.ring is not None and self.ring.ring == view.ring) or self.unmoved.issuperset(ranges):
-            return False
-        self.unmoved.update(ranges)
-        self.former_ranges.update(ranges)
-        return True
+    def note_edits(self, history: History, view: View) -> bool:
+        """Note the former ranges of a peer, since this node may have missed an edit. Return if any is new.
+
+        A node that has all its ranges needs only those whose replicas the peer awaits: the two could make a
+        quorum without their writes."""
+        before = len(self.unmoved), len(self.former_ranges)
+        remembered = history.former_ranges + history.unmoved
+        if (self.ring is None or self.ring.ring != view.ring) and not self.unmoved.issuperset(remembered):
+            self.unmoved.update(remembered)
+            self.former_ranges.update(remembered)
+        if not self._ended.issuperset(history.awaited):
+            self.former_ranges.update(history.awaited)
+        return before != (len(self.unmoved), len(self.former_ranges))
+
+    def end_edits(self) -> None:
+        """Note that enough replicas of all former ranges were read."""
+        self._ended |= self.former_ranges
+        self.former_ranges.clear()
 
     def note_moved(self, view: View, complete: set[str]) -> bool:
         """Forget the `unmoved` ranges whose new replicas are all `complete`. Return whether there are any."""
@@ -284,6 +298,7 @@ class Holdings:
         self.began_ms = self.first_ring = 0
         self.former_ranges.clear()
         self.unmoved.clear()
+        self._ended.clear()
 
     def missing(self, view: View) -> list[Missing]:
         """The parts of this node's ranges in `view` that the data lacks."""

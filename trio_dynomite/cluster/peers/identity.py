@@ -188,12 +188,14 @@ class Identity:
         return self.is_durable and (roster.store.capabilities.is_on_disk or roster.settings.writes_quorums)
 
     def claim(
-        self, caller: Node | None = None, ring: int | None = None, *, callee: str | None = None
+        self, caller: Peer | None = None, report: Report | None = None, *, callee: str | None = None
     ) -> list[Any] | None:
         """The identity for a call to `callee`, or for the answer to a caller; None if none is sent."""
         if not (self.run and self.roster.own.abilities):
             return None
-        history = self.roster.runs.history(caller, self.roster.own.view.nodes, ring)
+        history = self.roster.runs.history(caller.node if caller else None, self.roster.own.view.nodes)
+        if caller is not None and report is not None:
+            self._tell_edits(history, caller, report)
         history.deleted_far, expects = tuple(self.roster.unlisted.awaited), None
         peer = self.roster.peers.get(caller.name if caller else callee or "")
         if peer is not None and not peer.is_up:
@@ -202,6 +204,22 @@ class Identity:
             away = (peer.node for peer in self.roster.peers.values() if not peer.is_up)
             expects = expectation(callee, self.roster.members.seeds.all, away, self._running())
         return Claim(self.run, self.data, self.founders, history, expects).packed()
+
+    def _tell_edits(self, history: History, caller: Peer, report: Report) -> None:
+        """Add the former ranges that a caller may need."""
+        roster, holdings = self.roster, self.roster.holdings
+        # With seeds, members stay in the ring until they are forgotten, which accepts a loss. But a file can
+        # add replicas, which must wait for the former ones as this node does.
+        is_edited = not roster.members.is_open or bool(holdings.former_ranges)
+        if is_edited and (
+            not report.has_all_data
+            or caller.name in roster.runs.were_behind
+            or is_left_out(caller.name, holdings.former_ranges)
+        ):
+            history.former_ranges = tuple(holdings.ranges_before(report.ring))
+            history.unmoved = tuple(sorted(holdings.unmoved))
+        if not roster.members.is_open and report.ring == roster.own.view.ring:
+            history.awaited = tuple(sorted(holdings.former_ranges))
 
     def _running(self) -> Iterator[Node]:
         return (peer.node for peer in self.roster.peers.values() if peer.is_up)
@@ -253,9 +271,7 @@ class Identity:
         is_near = peer.node.datacenter == self.roster.node.datacenter
         is_news |= self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
         if not self.roster.members.is_open:
-            is_news |= self.roster.holdings.note_edits(
-                history.former_ranges + history.unmoved, self.roster.own.view
-            )
+            is_news |= self.roster.holdings.note_edits(history, self.roster.own.view)
         for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):
             self.roster.conflicts.wiped(node, began_ms)
         # Data that has lived through the edit knows the datacenter itself, or has given it up.
@@ -270,15 +286,7 @@ class Identity:
         """Accept the identity of a caller, and return the one for the answer."""
         self.join(claim.founders)
         self._note_history(peer, claim.history)
-        # With seeds, members stay in the ring until they are forgotten, which accepts a loss. But a file can
-        # add replicas, which must wait for the former ones as this node does.
-        is_edited = not self.roster.members.is_open or bool(self.roster.holdings.former_ranges)
-        needs_ranges = is_edited and (
-            not report.has_all_data
-            or peer.name in self.roster.runs.were_behind
-            or is_left_out(peer.name, self.roster.holdings.former_ranges)
-        )
-        return self.claim(peer.node, report.ring if needs_ranges else None)
+        return self.claim(peer, report)
 
     def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refuse | None:
         """Why the caller cannot be the first of `members`; None if it can."""

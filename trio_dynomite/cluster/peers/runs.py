@@ -89,18 +89,13 @@ class Runs:
         self.holdings.is_behind, self.holdings.has_caught_up = False, True
         self._runs_ms = self._runs_ms[-1:]
 
-    def history(self, caller: Node | None, members: Collection[str], ring: int | None) -> History:
-        """This node's history; for a caller, also what this node knows of that one.
-
-        `ring` is the caller's, if it needs to know the ranges before that."""
+    def history(self, caller: Node | None, members: Collection[str]) -> History:
+        """This node's history; for a caller, also what this node knows of that one."""
         history = History(self._runs_ms, self.holdings.is_behind, is_emptied=self.holdings.is_emptied)
         history.since_ms = self.since_ms
         if caller is not None:
             history.saw_later_run = caller.name in self._lost_ms
             history.elders = self._elders_of(caller, members)
-        if ring is not None:
-            history.former_ranges = tuple(self.holdings.ranges_before(ring))
-            history.unmoved = tuple(sorted(self.holdings.unmoved))
         return history
 
     def _elders_of(self, node: Node, members: Collection[str]) -> tuple[str, ...]:
