@@ -25,6 +25,7 @@ from trio_dynomite.testing.simulation import Simulation
 KEYS = [b"key:%d" % number for number in range(40)]
 OK, VALUE, NEW, ABSENT = b"+OK\r\n", b"$1\r\nv\r\n", b"$3\r\nnew\r\n", b"$-1\r\n"
 A, B, SECOND, THIRD = "d1r1n1", "d1r1n2", "d1r2n1", "d1r3n1"
+C, D = "d1r1n3", "d1r1n4"
 
 
 def filled(*racks: int, on_disks: bool = True, partitioner: str = "slots") -> Simulation:
@@ -819,6 +820,63 @@ def test_replicas_that_were_down_during_an_edit_make_no_quorum_without_its_write
     start(simulation, B, THIRD)
     simulation.run_for(8.0)
     assert read_together(simulation, SECOND, Level.DC_QUORUM, written) == {NEW}
+
+
+def copy_from_before_two_edits(*command: bytes) -> tuple[Simulation, list[bytes]]:
+    """B has its first data. The first edit gave the returned keys to C, which ran `command` on them."""
+    a, b, c, d = layout((4,)).nodes
+    simulation = with_disks((4,), [A, B, C, D], (a, b), repair=Repair(tombstone_grace=0.5))
+    backup = simulation.nodes[B].disk.back_up()
+    stop_all(simulation)
+    edit(simulation, (a, c, b))
+    start(simulation, A, B, C)
+    simulation.run_for(5.0)
+    view = simulation.nodes[A].engine.own.view
+    moved = [key for key in KEYS if C in view.placement_at(view.partitioner.position(key)).all]
+    for key in moved:
+        assert not simulation.ask(A, Level.DC_ONE, command[0], key, *command[1:]).startswith(b"-")
+    simulation.run_for(5.0)
+    stop_all(simulation)
+    simulation.nodes[B].disk.restore(backup)
+    edit(simulation, (a, c, b, d))
+    return simulation, moved
+
+
+def test_older_copy_waits_for_the_node_that_had_its_slots_in_between() -> None:
+    simulation, moved = copy_from_before_two_edits(b"SET", b"new")
+
+    start(simulation, A, B, D)
+    simulation.run_for(5.0)
+
+    assert reason(simulation, B).endswith(f"the nodes that have them do not answer ({C})")
+    start(simulation, C)
+    simulation.run_for(2.0)
+    assert read_together(simulation, B, Level.DC_ONE, moved) == {NEW}
+
+
+def test_older_copy_that_starts_first_loses_the_keys_that_were_deleted_in_between() -> None:
+    simulation, moved = copy_from_before_two_edits(b"DEL")
+    start(simulation, B)
+    simulation.run_for(5.0)
+
+    start(simulation, A, C, D)
+    simulation.run_for(10.0)
+
+    assert read_together(simulation, B, Level.DC_ONE, moved) == {ABSENT}
+
+
+def test_node_that_only_gives_slots_away_saves_its_ring() -> None:
+    simulation, added = before_a_node_is_added()
+    start(simulation, added)
+    restart(simulation, A)
+    simulation.crash(B)
+    start(simulation, B)
+    wanted = list[OnSaved]()
+    simulation.nodes[B].engine.roster.unsaved.save = wanted.append
+
+    simulation.run_for(4.0)
+
+    assert len(wanted) == 1
 
 
 def test_wiped_former_owner_is_no_source() -> None:

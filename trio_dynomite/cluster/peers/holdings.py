@@ -42,8 +42,8 @@ def ranges_of(view: View) -> list[FormerRange]:
     return [(slot_of(part.first), slot_of(part.last), part.placement.replicas) for part in view.ranges]
 
 
-def _overlap(first: int, last: int, slots: range) -> bool:
-    return first <= slots[-1] and slots[0] <= last
+def _common(one: range, other: range) -> range:
+    return range(max(one.start, other.start), min(one.stop, other.stop))
 
 
 def _holders(ranges: Iterable[FormerRange]) -> Iterator[tuple[range, frozenset[str]]]:
@@ -213,6 +213,7 @@ class Holdings:
         if (self.ring is None or self.ring.ring != view.ring) and not self.unmoved.issuperset(remembered):
             self.unmoved.update(remembered)
             self.former_ranges.update(remembered)
+            self._missing = None
         if not self._ended.issuperset(history.awaited):
             self.former_ranges.update(history.awaited)
         return before != (len(self.unmoved), len(self.former_ranges))
@@ -226,7 +227,9 @@ class Holdings:
         """Forget the `unmoved` ranges whose new replicas are all `complete`. Return whether there are any."""
         lacking = [slots for slots, names in _holders(ranges_of(view)) if not names <= complete]
         moved = {
-            one for one in self.unmoved if not any([_overlap(one[0], one[1], slots) for slots in lacking])
+            one
+            for one in self.unmoved
+            if not any([_common(range(one[0], one[1] + 1), slots) for slots in lacking])
         }
         self.unmoved -= moved
         return bool(moved)
@@ -247,11 +250,7 @@ class Holdings:
         """The other nodes that had a missing part: a set for each former range in it."""
         ranges = self.unmoved | self.former_ranges if part.formers is None else self.unmoved
         # With Dynomite's partitioners, two ranges can share a slot. That only makes the node more careful.
-        formers = [
-            names - {self.me}
-            for slots, names in _holders(ranges)
-            if _overlap(slots[0], slots[-1], part.slots)
-        ]
+        formers = [names - {self.me} for slots, names in _holders(ranges) if _common(slots, part.slots)]
         others = [names for names in formers if names != part.replicas]
         return others if part.formers is None else [part.formers, *others]
 
@@ -307,23 +306,34 @@ class Holdings:
         return self._missing[1]
 
     def _find_missing(self, view: View) -> Iterator[Missing]:
-        slot_of, former = view.partitioner.slot_of_position, self.ring
+        slot_of, former, between = view.partitioner.slot_of_position, self.ring, self._held_by_others(view)
         for part in view.ranges:
             if self.me not in part.placement.all:
                 continue
             replicas = frozenset(part.placement.all) - {self.me}
+            slots = range(slot_of(part.first), slot_of(part.last) + 1)
             if former is None:
-                yield Missing(range(slot_of(part.first), slot_of(part.last) + 1), replicas, None)
+                yield Missing(slots, replicas, None)
                 continue
+            for theirs, names in between:
+                if both := _common(theirs, slots):
+                    yield Missing(both, replicas, names)
             first, last = bisect_left(former.bounds, part.first), bisect_left(former.bounds, part.last)
             for before in former.ranges[first : last + 1]:
                 if self.owner not in before.placement.all:
                     # If this node had it, and now has the data of another, that one may have this node's.
                     formers = {self.owner if name == self.me else name for name in before.placement.all}
                     ends = max(part.first, before.first), min(part.last, before.last)
-                    slots = range(slot_of(ends[0]), slot_of(ends[1]) + 1)
+                    lacking = range(slot_of(ends[0]), slot_of(ends[1]) + 1)
                     guessed = self.owner if self.me in before.placement.all else None
-                    yield Missing(slots, replicas, frozenset(formers), guessed)
+                    yield Missing(lacking, replicas, frozenset(formers), guessed)
+
+    def _held_by_others(self, view: View) -> list[tuple[range, frozenset[str]]]:
+        """The ranges that only others had in rings between `ring` and `view`. A copy here may be outdated."""
+        if self.ring is None or self.ring.ring == view.ring:
+            return []
+        holders = _holders(self.unmoved.difference(ranges_of(self.ring), ranges_of(view)))
+        return [(slots, names) for slots, names in holders if names.isdisjoint((self.owner, self.me))]
 
     def may_get_from(self, name: str, view: View) -> bool:
         """Whether the peer `name` may have missing data, and was not read yet."""

@@ -52,7 +52,7 @@ def _finish(roster: Roster) -> None:
     roster.own.has_all_data = True
     roster.replica.regained.clear()
     roster.holdings.waits_for = ""
-    missing = roster.holdings.missing(roster.own.view)
+    missing, before = roster.holdings.missing(roster.own.view), roster.holdings.ring
     if roster.holdings.ring is None or roster.holdings.is_behind:  # a backup may be older than the others
         # Its seeds are taken to be like this node: if they are stopped, only a disk keeps their data.
         # Seeds that have left may have had other host names. A mere kill must not wait for them.
@@ -66,7 +66,11 @@ def _finish(roster: Roster) -> None:
     check_quorums(roster)
     roster.identity.keep()
     records = roster.store.records
-    roster.unsaved.copied(lambda: any(len(records[slot]) for part in missing for slot in part.slots))
+    # After a kill, the former `[[nodes]]` would count the slots that it has given away as complete.
+    is_edited = not roster.members.is_open and before is not None and before.ring != roster.own.view.ring
+    roster.unsaved.copied(
+        lambda: is_edited or any(len(records[slot]) for part in missing for slot in part.slots)
+    )
     if roster.own.state is not NodeState.NORMAL:
         roster.coordinator.set_state(NodeState.NORMAL)
         if roster.store.start.has_lost_data:  # what the stored members tell of that is outdated now
