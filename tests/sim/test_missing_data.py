@@ -11,7 +11,7 @@ from tests.sim.joining import a_node, nobody_yet, read_together, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.admin.states import enter
 from trio_dynomite.config.nodes import NodeSettings
-from trio_dynomite.config.settings import Repair
+from trio_dynomite.config.settings import Consistency, Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.routing.edits import Edits, awaited_formers
@@ -877,6 +877,55 @@ def test_node_that_only_gives_slots_away_saves_its_ring() -> None:
     simulation.run_for(4.0)
 
     assert len(wanted) == 1
+
+
+def replace_in_turn(simulation: Simulation, *racks: int) -> list[NodeSettings]:
+    """In these racks, replace the first node with the second, one in each full stop. Return the last list."""
+    listed = list(simulation.nodes[A].settings.nodes)
+    for node in simulation.nodes.values():
+        node.settings = evolve(node.settings, consistency=Consistency(write=Level.DC_QUORUM))
+    for rack in racks:
+        listed[rack] = simulation.settings.nodes[2 * rack + 1]
+        stop_all(simulation)
+        edit(simulation, tuple(listed))
+        start(simulation, *[node.name for node in listed[:3]])
+        for node in listed[:3]:
+            assert values(simulation, node.name, Level.DC_QUORUM) == {VALUE}
+        simulation.run_for(2.0)
+    return listed
+
+
+def test_edits_that_have_ended_block_no_later_one_while_a_node_is_down() -> None:
+    simulation = Simulation(layout((2, 2, 2), (1,)), seed=1)
+    simulation.give_disks()
+    edit(simulation, simulation.settings.nodes[::2])
+    start(simulation, A, SECOND, THIRD, "d2r1n1")
+    simulation.run_for(4.0)
+    fill(simulation, A)
+
+    first, second, third, far = replace_in_turn(simulation, 0, 1, 2)
+    simulation.crash(third.name)
+    restart(simulation, first.name, second.name)
+    start(simulation, far.name)
+    simulation.run_for(3.0)
+
+    assert values(simulation, first.name, Level.DC_QUORUM) == {VALUE}
+
+
+@pytest.mark.parametrize("is_wiped", [False, True])
+def test_outdated_node_makes_no_peer_wait_for_an_edit_that_has_ended(is_wiped: bool) -> None:
+    nodes = layout((2, 2, 2)).nodes
+    simulation = with_disks((2, 2, 2), [node.name for node in nodes], nodes[::2])
+    backup = None if is_wiped else simulation.nodes[THIRD].disk.back_up()
+    first, *_ = replace_in_turn(simulation, 0)
+    restart(simulation, first.name)
+    simulation.crash(THIRD)
+    simulation.nodes[THIRD].disk.restore(backup)
+
+    start(simulation, THIRD)
+    for _ in range(1000):
+        simulation.run_for(0.001)
+        assert not simulation.nodes[first.name].engine.roster.holdings.former_ranges
 
 
 def test_wiped_former_owner_is_no_source() -> None:

@@ -68,7 +68,7 @@ def test_a_node_that_has_its_data_serves_without_an_answer() -> None:
     simulation.restart(B)
     engine = simulation.nodes[B].engine
     engine.store.is_restored = True
-    engine.roster.holdings.complete(engine.own.view)
+    engine.roster.holdings.complete(engine.own.view, 0)
     simulation.run_for(LONG_S)
 
     assert state(simulation, B) is NodeState.NORMAL

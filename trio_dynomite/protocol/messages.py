@@ -17,7 +17,7 @@ from attrs import frozen
 from msgspec.structs import astuple
 
 from trio_dynomite.errors import ProtocolError
-from trio_dynomite.model import FormerRange, Level, NodeState
+from trio_dynomite.model import FormerRange, Level, NodeState, PastRing
 from trio_dynomite.protocol.frames import Kind, encode_body, frame
 
 T = TypeVar("T")
@@ -79,10 +79,10 @@ class History(Fields):
     """When the oldest data began that the sender knows of, also through others; 0 for an older version's."""
     keys: int = 0
     """How many keys the sender has, if the two were apart."""
-    unmoved: tuple[FormerRange, ...] = ()
-    """In a WELCOME with `former_ranges`: the sender's `Holdings.unmoved`."""
-    awaited: tuple[FormerRange, ...] = ()
-    """In a WELCOME to a node with the same `[[nodes]]`: the sender's `Holdings.former_ranges`."""
+    past_rings: tuple[PastRing, ...] = ()
+    """In a WELCOME: the sender's (`peers/past_rings.py`)."""
+    other_ring: PastRing | None = None
+    """In a WELCOME: the ring of the sender's data, if the caller runs with another one."""
 
 
 class Expectation(Fields):

@@ -3,7 +3,8 @@
 They are stored with the data, as the last ring in which an initial sync was complete. So a node notices
 ranges that it lacks after `[[nodes]]` was edited, after it got another node's backup, or after it was
 stopped while it copied. It does not serve them before it has read a node that has them. Without seeds, a node
-that starts empty learns the former ring from its peers. So does one that was down during an edit.
+that starts empty learns the former ring from its peers. So does one that was down during an edit
+(`past_rings.py`).
 
 A node that starts empty and alone cannot tell that from a cold start. If it then meets an older node that has
 more keys, or has lost its data, it takes its ring back, and copies as if it had started last.
@@ -25,6 +26,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 from attrs import define, field, frozen
 
+from trio_dynomite.cluster.peers.past_rings import PastRings
 from trio_dynomite.membership.member import Member, decode_member, encode_member
 from trio_dynomite.membership.ring import is_on_ring, nodes_of
 from trio_dynomite.membership.stored import decode_members, former_ranges_of
@@ -36,10 +38,10 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.store import Store
 
 
-def ranges_of(view: View) -> list[FormerRange]:
+def ranges_of(view: View) -> tuple[FormerRange, ...]:
     """The ranges of a ring."""
     slot_of = view.partitioner.slot_of_position
-    return [(slot_of(part.first), slot_of(part.last), part.placement.replicas) for part in view.ranges]
+    return tuple([(slot_of(one.first), slot_of(one.last), one.placement.replicas) for one in view.ranges])
 
 
 def _common(one: range, other: range) -> range:
@@ -89,9 +91,10 @@ class Holdings:
     """`ring` at the start; with seeds, before owners were last added."""
     former_ranges: set[FormerRange] = field(factory=set)
     """The ranges of former rings that peers or the data remember, until their replicas were read."""
-    unmoved: set[FormerRange] = field(factory=set)
-    """The ranges of former `[[nodes]]`, until all new replicas were seen with them. The next edit may come
-    before that, so the last ring alone does not show who has a range."""
+    past: PastRings = field(factory=PastRings)
+    """Empty with seeds."""
+    with_other_past: set[str] = field(factory=set)
+    """Peers whose ring before this node's edit was not `ring`, so that they may never have had its ranges."""
     unread: list[str] = field(factory=list)
     """A majority of former replicas that was deleted from `[[nodes]]`, and that this node does without."""
     unread_before: frozenset[str] = frozenset()
@@ -124,8 +127,6 @@ class Holdings:
     """It has caught up after an edit, so not on the ranges that it gave up."""
     waits_for: str = ""
     """Why the initial sync cannot end, if only an operator or a returning node can change that."""
-    _ended: set[FormerRange] = field(factory=set)
-    """What `former_ranges` has had in this run."""
     _missing: tuple[View, list[Missing]] | None = None
 
     @property
@@ -142,7 +143,6 @@ class Holdings:
         self.is_emptied = store.start.has_lost_data or bool(stored and stored.get("has_lost_data"))
         if stored:
             self.former_ranges |= msgspec.convert(stored.get("former_ranges", ()), set[FormerRange])
-            self.unmoved |= msgspec.convert(stored.get("unmoved", ()), set[FormerRange])
             self.seen_with_keys.update(stored.get("seen_with_keys", ()))
             self.is_wiped = stored.get("is_wiped", False)
             self.unread = list(stored.get("unread", ()))
@@ -185,8 +185,8 @@ class Holdings:
         both = {
             "is_behind": self.is_behind,
             "former_ranges": sorted(self.former_ranges),
-            "unmoved": sorted(self.unmoved),
             "unread": self.unread,
+            **self.past.stored(),
         }
         if self.ring is None:
             peers = {"elders": sorted(self.elders), "seen_with_keys": sorted(self.seen_with_keys)}
@@ -196,43 +196,32 @@ class Holdings:
         origin = {"began_ms": self.began_ms, "first_ring": self.first_ring}
         return both | doubts | origin | {"owner": self.owner, "ring": ring}
 
-    def ranges_before(self, ring: int) -> list[FormerRange]:
+    def ranges_before(self, ring: int) -> tuple[FormerRange, ...]:
         """The ranges of the last ring that this node remembers, other than the one with this number."""
         view = self.ring if self.ring is None or self.ring.ring != ring else self.former_ring
         if view is None or view.ring == ring:
-            return sorted(self.former_ranges)
+            return tuple(sorted(self.former_ranges))
         return ranges_of(view)
 
-    def note_edits(self, history: History, view: View) -> bool:
-        """Note the former ranges of a peer, since this node may have missed an edit. Return if any is new.
+    def recall_past(self, stored: Mapping[str, Any], view: View) -> None:
+        """Read the past rings, and add the one that an edit has just replaced."""
+        self.past.recall(stored)
+        if self.former_ring is not None and self.former_ring.ring != view.ring:
+            self.past.note([(self.past.held_ms, ranges_of(self.former_ring))])
 
-        A node that has all its ranges needs only those whose replicas the peer awaits: the two could make a
-        quorum without their writes."""
-        before = len(self.unmoved), len(self.former_ranges)
-        remembered = history.former_ranges + history.unmoved
-        if (self.ring is None or self.ring.ring != view.ring) and not self.unmoved.issuperset(remembered):
-            self.unmoved.update(remembered)
-            self.former_ranges.update(remembered)
+    def note_past(self, name: str, history: History, view: View) -> bool:
+        """Note a peer's past rings, and wait for the replicas of those missed. Return whether any is new."""
+        before = self.past.rings, len(self.former_ranges)
+        self.past.note(history.past_rings)
+        # Without an edit here, the peer's other ring may be the next one, or a mistake.
+        if self.ring is not None and self.ring.ring != view.ring:
+            self.past.note([history.other_ring] if history.other_ring else [])
+            if history.former_ranges and history.former_ranges != ranges_of(self.ring):
+                self.with_other_past.add(name)
             self._missing = None
-        if not self._ended.issuperset(history.awaited):
-            self.former_ranges.update(history.awaited)
-        return before != (len(self.unmoved), len(self.former_ranges))
-
-    def end_edits(self) -> None:
-        """Note that enough replicas of all former ranges were read."""
-        self._ended |= self.former_ranges
-        self.former_ranges.clear()
-
-    def note_moved(self, view: View, complete: set[str]) -> bool:
-        """Forget the `unmoved` ranges whose new replicas are all `complete`. Return whether there are any."""
-        lacking = [slots for slots, names in _holders(ranges_of(view)) if not names <= complete]
-        moved = {
-            one
-            for one in self.unmoved
-            if not any([_common(range(one[0], one[1] + 1), slots) for slots in lacking])
-        }
-        self.unmoved -= moved
-        return bool(moved)
+        if self.ring is not None and self.past.rings != before[0]:
+            self.former_ranges |= self.past.ranges(self.past.read_ms, besides=ranges_of(view))
+        return before != (self.past.rings, len(self.former_ranges))
 
     def deleted(self, view: View) -> set[str]:
         """The nodes that `view` lacks, and whose writes this node has not given up."""
@@ -248,11 +237,18 @@ class Holdings:
 
     def formers_of(self, part: Missing) -> list[frozenset[str]]:
         """The other nodes that had a missing part: a set for each former range in it."""
-        ranges = self.unmoved | self.former_ranges if part.formers is None else self.unmoved
+        if part.formers is None:
+            return self._groups(self.former_ranges, part)
+        return [part.formers, *self._groups(self.past.missed, part)]
+
+    def earlier_holders(self, part: Missing) -> list[frozenset[str]]:
+        """Like `formers_of`, for all past rings."""
+        return self._groups(self.past.ranges(), part)
+
+    def _groups(self, ranges: set[FormerRange], part: Missing) -> list[frozenset[str]]:
         # With Dynomite's partitioners, two ranges can share a slot. That only makes the node more careful.
-        formers = [names - {self.me} for slots, names in _holders(ranges) if _common(slots, part.slots)]
-        others = [names for names in formers if names != part.replicas]
-        return others if part.formers is None else [part.formers, *others]
+        groups = [names - {self.me} for slots, names in _holders(ranges) if _common(slots, part.slots)]
+        return [names for names in groups if names and names != part.replicas]
 
     def is_no_source(self, ring: int) -> bool:
         """Whether a node with this ring must not rely on this one for the ranges of a former ring."""
@@ -278,9 +274,12 @@ class Holdings:
         """The peers that have withheld keys of a missing part."""
         return {name for name, slots in self.withheld.items() if any(slot in part.slots for slot in slots)}
 
-    def complete(self, view: View) -> None:
+    def complete(self, view: View, now_ms: int) -> None:
         """Note that the data has all of this node's ranges in `view`."""
+        if self.ring is None or self.ring.ring != view.ring:
+            self.past.held_ms = now_ms
         if self.ring is None:
+            self.past.note_read()  # it has `former_ranges` from its peers
             formers = [names for _, names in _holders(self.former_ranges) if self.me in names]
             has_formers = bool(formers) and all([names & (self.read - self.no_sources) for names in formers])
             self.first_ring = 0 if has_formers else view.ring
@@ -296,8 +295,7 @@ class Holdings:
         self.ring = self.former_ring = self._missing = None
         self.began_ms = self.first_ring = 0
         self.former_ranges.clear()
-        self.unmoved.clear()
-        self._ended.clear()
+        self.past.clear()
 
     def missing(self, view: View) -> list[Missing]:
         """The parts of this node's ranges in `view` that the data lacks."""
@@ -332,12 +330,12 @@ class Holdings:
         """The ranges that only others had in rings between `ring` and `view`. A copy here may be outdated."""
         if self.ring is None or self.ring.ring == view.ring:
             return []
-        holders = _holders(self.unmoved.difference(ranges_of(self.ring), ranges_of(view)))
+        holders = _holders(self.past.missed.difference(ranges_of(self.ring), ranges_of(view)))
         return [(slots, names) for slots, names in holders if names.isdisjoint((self.owner, self.me))]
 
     def may_get_from(self, name: str, view: View) -> bool:
         """Whether the peer `name` may have missing data, and was not read yet."""
         return name not in self.read and any(
-            part.formers is None or name in part.replicas.union(*self.formers_of(part))
+            part.formers is None or name in part.replicas.union(part.formers, *self.earlier_holders(part))
             for part in self.missing(view)
         )

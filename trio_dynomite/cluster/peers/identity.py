@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 from attrs import define
 
-from trio_dynomite.cluster.peers.holdings import is_left_out
+from trio_dynomite.cluster.peers.holdings import is_left_out, ranges_of
 from trio_dynomite.cluster.peers.initial_sync import begin_again
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
 from trio_dynomite.cluster.peers.seeds import address_of
@@ -110,7 +110,7 @@ class Identity:
             roster.holdings.remember(store.last_members, self._cluster_name, roster.own.view)
         roster.members.keep()
         if not (is_copy or roster.members.is_open):
-            roster.holdings.unmoved |= roster.holdings.former_ranges
+            roster.holdings.recall_past(kept.get("holdings") or {}, roster.own.view)
             roster.unlisted.recall(kept, roster.own.view.nodes, roster.turn.mono_s)
             if self._awaits_deleted:
                 roster.unlisted.await_deleted(kept, roster.own.view.nodes, roster.holdings.former_nodes)
@@ -216,10 +216,10 @@ class Identity:
             or caller.name in roster.runs.were_behind
             or is_left_out(caller.name, holdings.former_ranges)
         ):
-            history.former_ranges = tuple(holdings.ranges_before(report.ring))
-            history.unmoved = tuple(sorted(holdings.unmoved))
-        if not roster.members.is_open and report.ring == roster.own.view.ring:
-            history.awaited = tuple(sorted(holdings.former_ranges))
+            history.former_ranges = holdings.ranges_before(report.ring)
+        history.past_rings = holdings.past.rings
+        if holdings.ring is not None and holdings.ring.ring != report.ring and not roster.members.is_open:
+            history.other_ring = holdings.past.held_ms, ranges_of(holdings.ring)
 
     def _running(self) -> Iterator[Node]:
         return (peer.node for peer in self.roster.peers.values() if peer.is_up)
@@ -271,7 +271,7 @@ class Identity:
         is_near = peer.node.datacenter == self.roster.node.datacenter
         is_news |= self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
         if not self.roster.members.is_open:
-            is_news |= self.roster.holdings.note_edits(history, self.roster.own.view)
+            is_news |= self.roster.holdings.note_past(peer.name, history, self.roster.own.view)
         for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):
             self.roster.conflicts.wiped(node, began_ms)
         # Data that has lived through the edit knows the datacenter itself, or has given it up.

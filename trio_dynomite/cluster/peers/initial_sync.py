@@ -62,7 +62,7 @@ def _finish(roster: Roster) -> None:
         roster.holdings.is_guess |= roster.identity.is_durable and is_unsure
     if roster.holdings.ring is None and not roster.settings.accepts_loss:
         roster.holdings.began_ms = roster.runs.since_ms
-    roster.holdings.complete(roster.own.view)
+    roster.holdings.complete(roster.own.view, roster.turn.now_ms)
     check_quorums(roster)
     roster.identity.keep()
     records = roster.store.records
@@ -94,14 +94,15 @@ def begin_again(roster: Roster, name: str) -> None:
         roster.coordinator.set_state(NodeState.WRITES_ONLY)
 
 
-def check_moves(roster: Roster) -> None:
-    """Forget the former ranges that all their new replicas have copied and stored."""
-    own = roster.own
-    if roster.holdings.unmoved and own.has_all_data:
-        peers = [peer for peer in roster.peers.values() if peer.ring == own.view.ring and peer.has_all_data]
-        complete = {peer.name for peer in peers if not peer.abilities & Ability.UNSAVED}
-        if roster.holdings.note_moved(own.view, complete | {roster.node.name}):
-            roster.identity.keep()
+def check_past(roster: Roster) -> None:
+    """Forget the past rings once all nodes have copied and stored their ranges of the present one."""
+    own, holdings = roster.own, roster.holdings
+    if not (holdings.past.rings and own.has_all_data) or holdings.former_ranges:
+        return
+    peers = roster.peers.values()
+    if all([p.ring == own.view.ring and p.has_all_data and not p.abilities & Ability.UNSAVED for p in peers]):
+        holdings.past.clear()
+        roster.identity.keep()
 
 
 def check_quorums(roster: Roster) -> None:
@@ -284,8 +285,11 @@ def _why_missing(roster: Roster, part: Missing) -> str:
 
 def _why_unread(roster: Roster, part: Missing, read: set[str]) -> str:
     """Why a part cannot be served, because no node was read that had one of the former ranges in it."""
-    sources = read - roster.holdings.no_sources
-    unread = [sorted(names - read) for names in roster.holdings.formers_of(part) if not names & sources]
+    holdings = roster.holdings
+    sources, groups = read - holdings.no_sources, holdings.formers_of(part)
+    if not all([names & (sources - holdings.with_other_past) for names in groups]):
+        groups += holdings.earlier_holders(part)
+    unread = [sorted(names - read) for names in groups if not names & sources]
     return next(filter(None, [_why_moved(roster, names) for names in unread]), "")
 
 

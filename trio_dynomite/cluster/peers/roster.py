@@ -428,7 +428,7 @@ class Roster:
         if self.rhythm.is_time(now):
             self.gossip_view.keep_step()
             self.identity.tick()
-            initial_sync.check_moves(self)
+            initial_sync.check_past(self)
             self.neighbours.look(self.keyspace.rng.random)
             self._call_witnesses()
             for peer in list(self.awake):

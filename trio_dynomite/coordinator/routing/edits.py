@@ -230,7 +230,8 @@ class Edits:
             return
         if not (self._waits_for_formers and any(map(self._may_be_untold, roster.peers.values()))):
             self._begun.clear()
-            roster.holdings.end_edits()
+            roster.holdings.former_ranges.clear()
+            roster.holdings.past.note_read()
             roster.identity.keep()
 
     def _may_be_untold(self, peer: Peer) -> bool:

@@ -1,0 +1,68 @@
+"""Past rings: the last forms of `[[nodes]]`, which nodes tell each other until all have the present one.
+
+A node's own last ring does not show who has a range if edits follow each other before all nodes have copied:
+
+* The node may have missed a later ring, whose replicas have newer writes.
+* A replica of its last ring may have missed that ring, so that only earlier replicas have the range.
+
+Each ring has the time at which a node began to serve with it, so that an outdated node blocks no other.
+"""
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+import msgspec
+from attrs import define, field
+
+from trio_dynomite.model import FormerRange, PastRing
+
+_RINGS_MAX = 8
+
+
+@define(eq=False)
+class PastRings:
+    """The past rings that one node knows."""
+
+    held_ms: int = 0
+    """When this node first had all its ranges of `Holdings.ring`; 0 for the data of an older version."""
+    read_ms: int = 0
+    """It has read enough replicas of the rings until this time."""
+    _began_ms: dict[tuple[FormerRange, ...], int] = field(factory=dict)
+
+    def recall(self, stored: Mapping[str, Any]) -> None:
+        """Read what `stored` has returned."""
+        self.held_ms, self.read_ms = stored.get("held_ms", 0), stored.get("read_ms", 0)
+        self.note(msgspec.convert(stored.get("past_rings", ()), list[PastRing]))
+
+    def stored(self) -> dict[str, Any]:
+        """The rings and times, as a part of the holdings."""
+        return {"held_ms": self.held_ms, "read_ms": self.read_ms, "past_rings": self.rings}
+
+    @property
+    def rings(self) -> tuple[PastRing, ...]:
+        """The rings, oldest first."""
+        return tuple(sorted([(began_ms, ranges) for ranges, began_ms in self._began_ms.items()]))
+
+    def note(self, rings: Iterable[PastRing]) -> None:
+        """Add rings. One that has come back counts by its last time."""
+        for began_ms, ranges in rings:
+            self._began_ms[ranges] = max(began_ms, self._began_ms.get(ranges, 0))
+        self._began_ms = {ranges: began_ms for began_ms, ranges in self.rings[-_RINGS_MAX:]}
+
+    def ranges(self, after_ms: int = -1, besides: tuple[FormerRange, ...] = ()) -> set[FormerRange]:
+        """The ranges of the rings that began after a time, except for one ring."""
+        later = [ranges for ranges, began_ms in self._began_ms.items() if began_ms > after_ms]
+        return {one for ranges in later if ranges != besides for one in ranges}
+
+    @property
+    def missed(self) -> set[FormerRange]:
+        """The ranges of the rings that came after this node's, until it has read their replicas."""
+        return self.ranges(max(self.held_ms, self.read_ms))
+
+    def note_read(self) -> None:
+        """Note that this node has read enough replicas of all rings."""
+        self.read_ms = max(self.read_ms, self.held_ms, *self._began_ms.values())
+
+    def clear(self) -> None:
+        """Forget the rings."""
+        self._began_ms.clear()
