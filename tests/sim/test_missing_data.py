@@ -879,11 +879,15 @@ def test_node_that_only_gives_slots_away_saves_its_ring() -> None:
     assert len(wanted) == 1
 
 
+def write_quorums(simulation: Simulation) -> None:
+    for node in simulation.nodes.values():
+        node.settings = evolve(node.settings, consistency=Consistency(write=Level.DC_QUORUM))
+
+
 def replace_in_turn(simulation: Simulation, *racks: int) -> list[NodeSettings]:
     """In these racks, replace the first node with the second, one in each full stop. Return the last list."""
     listed = list(simulation.nodes[A].settings.nodes)
-    for node in simulation.nodes.values():
-        node.settings = evolve(node.settings, consistency=Consistency(write=Level.DC_QUORUM))
+    write_quorums(simulation)
     for rack in racks:
         listed[rack] = simulation.settings.nodes[2 * rack + 1]
         stop_all(simulation)
@@ -926,6 +930,20 @@ def test_outdated_node_makes_no_peer_wait_for_an_edit_that_has_ended(is_wiped: b
     for _ in range(1000):
         simulation.run_for(0.001)
         assert not simulation.nodes[first.name].engine.roster.holdings.former_ranges
+
+
+@pytest.mark.parametrize("edited", [[A], [A, SECOND]])
+def test_undone_edit_whose_added_nodes_have_never_run_blocks_no_cold_start(edited: list[str]) -> None:
+    nodes = layout((2, 2, 1)).nodes
+    simulation = with_disks((2, 2, 1), [A, SECOND, THIRD], nodes[::2])
+    write_quorums(simulation)
+    for listed, names in (nodes, edited), (nodes[::2], [A, SECOND, THIRD]):
+        stop_all(simulation)
+        edit(simulation, listed)
+        start(simulation, *names)
+        simulation.run_for(5.0)
+
+    assert values(simulation, THIRD) == {VALUE}
 
 
 def test_wiped_former_owner_is_no_source() -> None:

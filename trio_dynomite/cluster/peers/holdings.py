@@ -20,7 +20,7 @@ majority with it.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -203,11 +203,14 @@ class Holdings:
             return tuple(sorted(self.former_ranges))
         return ranges_of(view)
 
-    def recall_past(self, stored: Mapping[str, Any], view: View) -> None:
-        """Read the past rings, and add the one that an edit has just replaced."""
+    def recall_past(self, stored: Mapping[str, Any], view: View, has_met: Callable[[str], bool]) -> None:
+        """Read the past rings, and add the one that an edit has just replaced.
+
+        If that had nodes which have never run, it gets no time, or peers would wait for them for ever."""
         self.past.recall(stored)
         if self.former_ring is not None and self.former_ring.ring != view.ring:
-            self.past.note([(self.past.held_ms, ranges_of(self.former_ring))])
+            was_used = all(map(has_met, self.former_nodes.keys() - view.nodes.keys()))
+            self.past.note([(self.past.held_ms if was_used else 0, ranges_of(self.former_ring))])
 
     def note_past(self, name: str, history: History, view: View) -> bool:
         """Note a peer's past rings, and wait for the replicas of those missed. Return whether any is new."""

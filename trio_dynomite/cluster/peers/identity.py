@@ -110,7 +110,7 @@ class Identity:
             roster.holdings.remember(store.last_members, self._cluster_name, roster.own.view)
         roster.members.keep()
         if not (is_copy or roster.members.is_open):
-            roster.holdings.recall_past(kept.get("holdings") or {}, roster.own.view)
+            roster.holdings.recall_past(kept.get("holdings") or {}, roster.own.view, roster.runs.has_met)
             roster.unlisted.recall(kept, roster.own.view.nodes, roster.turn.mono_s)
             if self._awaits_deleted:
                 roster.unlisted.await_deleted(kept, roster.own.view.nodes, roster.holdings.former_nodes)
@@ -219,7 +219,8 @@ class Identity:
             history.former_ranges = holdings.ranges_before(report.ring)
         history.past_rings = holdings.past.rings
         if holdings.ring is not None and holdings.ring.ring != report.ring and not roster.members.is_open:
-            history.other_ring = holdings.past.held_ms, ranges_of(holdings.ring)
+            was_used = all(map(roster.runs.has_met, holdings.ring.nodes.keys() - {roster.node.name}))
+            history.other_ring = holdings.past.held_ms if was_used else 0, ranges_of(holdings.ring)
 
     def _running(self) -> Iterator[Node]:
         return (peer.node for peer in self.roster.peers.values() if peer.is_up)

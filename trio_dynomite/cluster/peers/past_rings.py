@@ -5,7 +5,8 @@ A node's own last ring does not show who has a range if edits follow each other 
 * The node may have missed a later ring, whose replicas have newer writes.
 * A replica of its last ring may have missed that ring, so that only earlier replicas have the range.
 
-Each ring has the time at which a node began to serve with it, so that an outdated node blocks no other.
+Each ring has the time at which a node began to serve with it, so that an outdated node blocks no other. With
+the time 0, no node counts it as missed.
 """
 
 from collections.abc import Iterable, Mapping
