@@ -899,7 +899,8 @@ def replace_in_turn(simulation: Simulation, *racks: int) -> list[NodeSettings]:
     return listed
 
 
-def test_edits_that_have_ended_block_no_later_one_while_a_node_is_down() -> None:
+@pytest.mark.parametrize("has_old_file", [False, True])
+def test_edits_that_have_ended_block_no_later_one_while_a_node_is_down(has_old_file: bool) -> None:
     simulation = Simulation(layout((2, 2, 2), (1,)), seed=1)
     simulation.give_disks()
     edit(simulation, simulation.settings.nodes[::2])
@@ -907,12 +908,23 @@ def test_edits_that_have_ended_block_no_later_one_while_a_node_is_down() -> None
     simulation.run_for(4.0)
     fill(simulation, A)
 
-    first, second, third, far = replace_in_turn(simulation, 0, 1, 2)
+    first, second, third, far = listed = replace_in_turn(simulation, 0, 1, 2)
     simulation.crash(third.name)
     restart(simulation, first.name, second.name)
+    if has_old_file:
+        edit(simulation, (first, *simulation.settings.nodes[2::2]))
+        start(simulation, far.name)
+        simulation.run_for(5.0)
+        simulation.crash(far.name)
+        edit(simulation, tuple(listed))
     start(simulation, far.name)
     simulation.run_for(3.0)
 
+    for node in first, second:
+        assert values(simulation, node.name, Level.DC_QUORUM) == {VALUE}
+        assert not simulation.nodes[node.name].engine.roster.holdings.former_ranges
+    stop_all(simulation)
+    start(simulation, *[node.name for node in listed])
     assert values(simulation, first.name, Level.DC_QUORUM) == {VALUE}
 
 

@@ -204,13 +204,11 @@ class Holdings:
         return ranges_of(view)
 
     def recall_past(self, stored: Mapping[str, Any], view: View, has_met: Callable[[str], bool]) -> None:
-        """Read the past rings, and add the one that an edit has just replaced.
-
-        If that had nodes which have never run, it gets no time, or peers would wait for them for ever."""
+        """Read the past rings, and add the one that an edit has just replaced."""
         self.past.recall(stored)
         if self.former_ring is not None and self.former_ring.ring != view.ring:
-            was_used = all(map(has_met, self.former_nodes.keys() - view.nodes.keys()))
-            self.past.note([(self.past.held_ms if was_used else 0, ranges_of(self.former_ring))])
+            have_run = all(map(has_met, self.former_nodes.keys() - view.nodes.keys()))
+            self.past.note_own(self.past.dated(ranges_of(self.former_ring), have_run=have_run))
 
     def note_past(self, name: str, history: History, view: View) -> bool:
         """Note a peer's past rings, and wait for the replicas of those missed. Return whether any is new."""
@@ -280,7 +278,7 @@ class Holdings:
     def complete(self, view: View, now_ms: int) -> None:
         """Note that the data has all of this node's ranges in `view`."""
         if self.ring is None or self.ring.ring != view.ring:
-            self.past.held_ms = now_ms
+            self.past.held_ms, self.past.is_shared = now_ms, False
         if self.ring is None:
             self.past.note_read()  # it has `former_ranges` from its peers
             formers = [names for _, names in _holders(self.former_ranges) if self.me in names]

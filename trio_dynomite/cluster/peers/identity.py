@@ -219,8 +219,8 @@ class Identity:
             history.former_ranges = holdings.ranges_before(report.ring)
         history.past_rings = holdings.past.rings
         if holdings.ring is not None and holdings.ring.ring != report.ring and not roster.members.is_open:
-            was_used = all(map(roster.runs.has_met, holdings.ring.nodes.keys() - {roster.node.name}))
-            history.other_ring = holdings.past.held_ms if was_used else 0, ranges_of(holdings.ring)
+            have_run = all(map(roster.runs.has_met, holdings.ring.nodes.keys() - {roster.node.name}))
+            history.other_ring = holdings.past.dated(ranges_of(holdings.ring), have_run=have_run)
 
     def _running(self) -> Iterator[Node]:
         return (peer.node for peer in self.roster.peers.values() if peer.is_up)

@@ -63,6 +63,7 @@ def _finish(roster: Roster) -> None:
     if roster.holdings.ring is None and not roster.settings.accepts_loss:
         roster.holdings.began_ms = roster.runs.since_ms
     roster.holdings.complete(roster.own.view, roster.turn.now_ms)
+    check_past(roster)
     check_quorums(roster)
     roster.identity.keep()
     records = roster.store.records
@@ -95,14 +96,20 @@ def begin_again(roster: Roster, name: str) -> None:
 
 
 def check_past(roster: Roster) -> None:
-    """Forget the past rings once all nodes have copied and stored their ranges of the present one."""
-    own, holdings = roster.own, roster.holdings
-    if not (holdings.past.rings and own.has_all_data) or holdings.former_ranges:
+    """Note that a peer has this node's ring. Forget the past ones once all have copied and stored it."""
+    own, past, here = roster.own, roster.holdings.past, roster.node.datacenter
+    if roster.members.is_open or not own.has_all_data:
         return
-    peers = roster.peers.values()
-    if all([p.ring == own.view.ring and p.has_all_data and not p.abilities & Ability.UNSAVED for p in peers]):
-        holdings.past.clear()
+    if not past.is_shared and any(
+        [p.ring == own.view.ring and p.node.datacenter == here for p in roster.awake]
+    ):
+        past.is_shared = True
         roster.identity.keep()
+    if past.rings and not roster.holdings.former_ranges:
+        peers = [peer for peer in roster.peers.values() if peer.ring == own.view.ring and peer.has_all_data]
+        if sum([not peer.abilities & Ability.UNSAVED for peer in peers]) == len(roster.peers):
+            past.clear()
+            roster.identity.keep()
 
 
 def check_quorums(roster: Roster) -> None:

@@ -26,6 +26,8 @@ class PastRings:
 
     held_ms: int = 0
     """When this node first had all its ranges of `Holdings.ring`; 0 for the data of an older version."""
+    is_shared: bool = False
+    """Since then, a peer of its datacenter has had that ring, too. So it is not one node's wrong file."""
     read_ms: int = 0
     """It has read enough replicas of the rings until this time."""
     _began_ms: dict[tuple[FormerRange, ...], int] = field(factory=dict)
@@ -33,11 +35,23 @@ class PastRings:
     def recall(self, stored: Mapping[str, Any]) -> None:
         """Read what `stored` has returned."""
         self.held_ms, self.read_ms = stored.get("held_ms", 0), stored.get("read_ms", 0)
+        self.is_shared = stored.get("is_shared", False)
         self.note(msgspec.convert(stored.get("past_rings", ()), list[PastRing]))
 
     def stored(self) -> dict[str, Any]:
         """The rings and times, as a part of the holdings."""
-        return {"held_ms": self.held_ms, "read_ms": self.read_ms, "past_rings": self.rings}
+        own = {"held_ms": self.held_ms, "is_shared": self.is_shared}
+        return own | {"read_ms": self.read_ms, "past_rings": self.rings}
+
+    def dated(self, ranges: tuple[FormerRange, ...], *, have_run: bool) -> PastRing:
+        """This node's ring with its time. If its nodes have not run, peers would wait for them for ever."""
+        return self.held_ms if self.is_shared and have_run else 0, ranges
+
+    def note_own(self, ring: PastRing) -> None:
+        """Add the ring that this node has left. It may have come back since it was first noted."""
+        if ring[0]:
+            self._began_ms.pop(ring[1], None)
+        self.note([ring])
 
     @property
     def rings(self) -> tuple[PastRing, ...]:
@@ -45,9 +59,9 @@ class PastRings:
         return tuple(sorted([(began_ms, ranges) for ranges, began_ms in self._began_ms.items()]))
 
     def note(self, rings: Iterable[PastRing]) -> None:
-        """Add rings. One that has come back counts by its last time."""
+        """Add rings. A known one keeps its time: outdated nodes can begin with it long after its end."""
         for began_ms, ranges in rings:
-            self._began_ms[ranges] = max(began_ms, self._began_ms.get(ranges, 0))
+            self._began_ms[ranges] = self._began_ms.get(ranges) or began_ms
         self._began_ms = {ranges: began_ms for began_ms, ranges in self.rings[-_RINGS_MAX:]}
 
     def ranges(self, after_ms: int = -1, besides: tuple[FormerRange, ...] = ()) -> set[FormerRange]:
