@@ -122,13 +122,27 @@ def diverged(simulation: Simulation) -> list[str]:
 
 
 def read_together(
-    simulation: Simulation, name: str, level: Level, keys: list[bytes], *, step_s: float = 0.002
+    simulation: Simulation,
+    name: str,
+    level: Level,
+    keys: list[bytes],
+    *,
+    step_s: float = 0.002,
+    within_s: float = 6.0,
+    lanes: Lanes | None = None,
 ) -> set[bytes]:
-    """The replies to a GET of each key. Each has a client of its own, since it may wait for its deadline."""
-    replies, end_s = list[bytes](), simulation.timeline.now_s + 6.0
+    """The replies to a GET of each key. Without `lanes`, each has its own client, and waits for no other."""
+    replies, end_s = list[bytes](), simulation.timeline.now_s + within_s
     for key in keys:
-        simulation.call(name, level, [b"GET", key], replies.append, Lanes())
+        simulation.call(name, level, [b"GET", key], replies.append, Lanes() if lanes is None else lanes)
     while len(replies) < len(keys):
         assert simulation.timeline.now_s < end_s, f"{name} does not reply"
         simulation.run_for(step_s)
     return set(replies)
+
+
+def delete_beside(simulation: Simulation, name: str, keys: list[bytes]) -> None:
+    """Delete other keys in the slots of these, so that the slots get cutoffs."""
+    for key in keys:
+        for command in [b"SET", b"{%b}" % key, b"v"], [b"DEL", b"{%b}" % key]:
+            simulation.call(name, Level.DC_ONE, command, lambda reply: None, Lanes())

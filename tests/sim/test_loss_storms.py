@@ -5,16 +5,14 @@ and restart in any order. `LOSS_SEEDS` and `SIM_FIRST` choose the seeds of a lon
 
 import os
 import random
-from itertools import product
 
 import pytest
 from attrs import define, evolve, field
 
-from tests.sim.joining import read_together, wait_serving
+from tests.sim.joining import delete_beside, read_together, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Repair
-from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.model import Level
 from trio_dynomite.testing.disk import SimDirectory, SimDisk
 from trio_dynomite.testing.layouts import layout
@@ -143,11 +141,8 @@ class Story:
         return read_together(self.simulation, name, level, KEYS, step_s=0.05)
 
     def leave_tombstones(self) -> None:
-        """Delete other keys in the same slots, so that these get cutoffs."""
-        serving = [name for name in self.up if self.simulation.nodes[name].is_serving]
-        for name, key in product(serving[:1], KEYS):
-            for command in [b"SET", b"{%b}" % key, b"v"], [b"DEL", b"{%b}" % key]:
-                self.simulation.call(name, Level.DC_ONE, command, lambda reply: None, Lanes())
+        if serving := [name for name in self.up if self.simulation.nodes[name].is_serving]:
+            delete_beside(self.simulation, serving[0], KEYS)
 
     def check(self) -> None:
         nodes = self.simulation.nodes

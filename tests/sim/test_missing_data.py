@@ -7,7 +7,7 @@ from random import Random
 import pytest
 from attrs import evolve
 
-from tests.sim.joining import a_node, nobody_yet, read_together, wait_serving
+from tests.sim.joining import a_node, delete_beside, nobody_yet, read_together, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.admin.states import enter
 from trio_dynomite.config.nodes import NodeSettings
@@ -59,6 +59,11 @@ def edit(simulation: Simulation, nodes: tuple[NodeSettings, ...]) -> None:
         node.settings = evolve(node.settings, nodes=nodes)
 
 
+def write_at(simulation: Simulation, level: Level) -> None:
+    for node in simulation.nodes.values():
+        node.settings = evolve(node.settings, consistency=Consistency(write=level))
+
+
 def accept_loss(simulation: Simulation, name: str) -> None:
     node = simulation.nodes[name]
     simulation.crash(name)
@@ -77,7 +82,7 @@ def values(simulation: Simulation, name: str, level: Level = Level.DC_ONE) -> se
     while reason(simulation, name):
         assert simulation.timeline.now_s < end_s, reason(simulation, name)
         simulation.run_for(0.001)
-    return read_together(simulation, name, level, KEYS)
+    return read_together(simulation, name, level, KEYS, within_s=5.0, lanes=simulation.nodes[name].lanes)
 
 
 @pytest.mark.parametrize("partitioner", ["slots", "murmur"])
@@ -276,10 +281,8 @@ def test_replica_that_may_lack_quorum_writes_waits_for_the_deleted_majority() ->
     simulation.run_for(1.0)
     assert simulation.ask(SECOND, Level.DC_QUORUM, b"SET", b"late", b"v") == OK
     stop_all(simulation)
-    node, nodes = simulation.nodes[A], simulation.settings.nodes
-    node.settings = evolve(
-        node.settings, consistency=evolve(node.settings.consistency, write=Level.DC_QUORUM)
-    )
+    nodes = simulation.settings.nodes
+    write_at(simulation, Level.DC_QUORUM)
     for count in (2, 1):
         edit(simulation, nodes[:count])
         restart(simulation, A)
@@ -337,8 +340,7 @@ def outvoted(level: Level, *, new_racks: int = 0) -> Simulation:
     simulation = Simulation(layout([1] * (3 + new_racks), repair=Repair(tombstone_grace=0.3)), seed=1)
     simulation.give_disks()
     nodes = simulation.settings.nodes
-    for node in simulation.nodes.values():
-        node.settings = evolve(node.settings, consistency=evolve(node.settings.consistency, write=level))
+    write_at(simulation, level)
     edit(simulation, nodes[:3])
     restart(simulation, A, SECOND, THIRD)
     stop_after_a_missed_write(simulation, A)
@@ -733,9 +735,7 @@ def test_node_that_has_begun_empty_stops_serving_when_it_meets_older_nodes(resta
 
 def collect_tombstones(simulation: Simulation, name: str) -> None:
     """Delete other keys in the slots of `KEYS`, and wait until their tombstones may be collected."""
-    for key in KEYS:
-        for command in [b"SET", b"{%b}" % key, b"v"], [b"DEL", b"{%b}" % key]:
-            simulation.call(name, Level.DC_ONE, command, lambda reply: None, Lanes())
+    delete_beside(simulation, name, KEYS)
     simulation.run_for(5.0)
 
 
@@ -879,15 +879,10 @@ def test_node_that_only_gives_slots_away_saves_its_ring() -> None:
     assert len(wanted) == 1
 
 
-def write_quorums(simulation: Simulation) -> None:
-    for node in simulation.nodes.values():
-        node.settings = evolve(node.settings, consistency=Consistency(write=Level.DC_QUORUM))
-
-
 def replace_in_turn(simulation: Simulation, *racks: int) -> list[NodeSettings]:
     """In these racks, replace the first node with the second, one in each full stop. Return the last list."""
     listed = list(simulation.nodes[A].settings.nodes)
-    write_quorums(simulation)
+    write_at(simulation, Level.DC_QUORUM)
     for rack in racks:
         listed[rack] = simulation.settings.nodes[2 * rack + 1]
         stop_all(simulation)
@@ -948,7 +943,7 @@ def test_outdated_node_makes_no_peer_wait_for_an_edit_that_has_ended(is_wiped: b
 def test_undone_edit_whose_added_nodes_have_never_run_blocks_no_cold_start(edited: list[str]) -> None:
     nodes = layout((2, 2, 1)).nodes
     simulation = with_disks((2, 2, 1), [A, SECOND, THIRD], nodes[::2])
-    write_quorums(simulation)
+    write_at(simulation, Level.DC_QUORUM)
     for listed, names in (nodes, edited), (nodes[::2], [A, SECOND, THIRD]):
         stop_all(simulation)
         edit(simulation, listed)
