@@ -426,7 +426,7 @@ class Engine:
     ) -> bytes | None:
         reason = route.write_shortfall[caller.write_level]
         if need != VERIFIED or reason is not None:
-            if route.is_changing and not self.keyspace.may_block:
+            if route.may_recover and not self.keyspace.may_block:
                 return self.forwarder.until_agreed(route, row, args, caller)
             self.counters.refused += 1
             return nothing_done(reason or "the level cannot be reached")
@@ -445,7 +445,7 @@ class Engine:
     def _quorum_read(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         reason = route.read_shortfall[caller.read_level]
         if reason is not None:
-            if route.is_changing and not self.keyspace.may_block:
+            if route.may_recover and not self.keyspace.may_block:
                 return self.forwarder.until_agreed(route, row, args, caller)
             self.counters.refused += 1
             return replies.error(f"NOREPLICAS {reason}")

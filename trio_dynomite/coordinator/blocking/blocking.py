@@ -241,7 +241,7 @@ class Blocked(Request):
         for stake in self.stakes if self.is_expired else ():
             route, level = stake.route, self.write_level if self.row.write else self.read_level
             reason = (route.write_shortfall if self.row.write else route.read_shortfall)[level]
-            if level and reason and (stake.entry or stake.peer) and not route.is_changing:
+            if level and reason and (stake.entry or stake.peer) and not route.may_recover:
                 self.blocking.groups.counters.refused += 1
                 return nothing_done(reason) if self.row.write else error(f"NOREPLICAS {reason}")
         return self.null

@@ -17,7 +17,7 @@ from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.cluster.peers.link import NO_LANE, LanePlace
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.commands.row import Row, Spread
-from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun, Unknown, final_reply
+from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, NotRun, Unknown, final_reply
 from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, row_of
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import for_primary, may_change, only_reads
@@ -57,6 +57,8 @@ class Forward(Request):
     """How far it came before it last waited for the disk (`disk_engine.py`)."""
     _group: Group | None = field(default=None, init=False)
     """Its attempt on another node, while there is one."""
+    _refused_by: Peer | None = field(default=None, init=False)
+    """The node that has returned its last attempt undone."""
     _stays: bool = field(default=False, init=False)
     _is_renewed: bool = field(default=False, init=False)
     _is_last: bool = field(default=False, init=False)
@@ -202,6 +204,7 @@ class Forward(Request):
 
     def _failed(self, failure: Failure) -> None:
         is_last = self.lane is not None and self.order == self.lane.client.count
+        self._refused_by = self._group.peer if self._group is not None and failure is REFUSED else None
         self._group, reply = None, _final_reply(failure, self.row, self.args, is_last=is_last)
         if reply is not None:
             self.done(reply)
@@ -216,6 +219,10 @@ class Forward(Request):
             writes = may_change(self.row)
             if reason := self._why_unserved(writes=writes):
                 self.done(nothing_done(reason) if writes else error(f"NOREPLICAS {reason}"))
+            elif self._refused_by is not None and not writes:
+                self.done(
+                    error(f"NOREPLICAS {self._refused_by.name} could not serve the read (see `status`)")
+                )
             else:
                 self._failed(NotRun("no primary became ready in time", is_late=True))
 

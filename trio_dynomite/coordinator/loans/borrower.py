@@ -303,7 +303,7 @@ class Borrower:
         """Return the error if the journal or some keys have too few replicas."""
         for route in self.post.by_route([self.post.journal, *keys]):
             reason = route.write_shortfall[level] or route.write_shortfall[level_on(route)]
-            if reason is not None and not route.is_changing:
+            if reason is not None and not route.may_recover:
                 self.load.counters.refused += 1
                 return nothing_done(reason if level else f"a request on keys of several primaries: {reason}")
         return None

@@ -139,7 +139,7 @@ def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes
 def shortfall_of(routes: Iterable[Route], level: Level) -> str | None:
     """Return why a write cannot reach its level on one of these routes; None if it can on all."""
     return next(
-        (short for route in routes if (short := route.write_shortfall[level]) and not route.is_changing), None
+        (short for route in routes if (short := route.write_shortfall[level]) and not route.may_recover), None
     )
 
 

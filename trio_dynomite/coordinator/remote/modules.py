@@ -88,7 +88,7 @@ def _write(engine: FetchingEngine, route: Route, row: Row, args: list[bytes], ca
     if need == VERIFIED and reason is None and route.read_shortfall[caller.write_level] is not None:
         reason = nobody_to_compare_with(caller.write_level)
     if need < 0 and (need != VERIFIED or reason is not None):
-        if route.is_changing:
+        if route.may_recover:
             return engine.forwarder.until_agreed(route, row, args, caller)
         engine.counters.refused += 1
         return nothing_done(reason or "the level cannot be reached")

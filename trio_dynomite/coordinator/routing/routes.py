@@ -301,17 +301,22 @@ class Route:
         level can soon be reached."""
         if not (self.is_ready and self.has_left):
             return False
-        return not ((self.write_shortfall[level] or self.read_shortfall[level]) and self.is_changing)
+        return not ((self.write_shortfall[level] or self.read_shortfall[level]) and self.may_recover)
 
     @property
     def is_changing(self) -> bool:
-        """Whether the ring has just changed or a replica catches up, so that a level may soon be reached."""
+        """Whether the ring has just changed, or a replica catches up."""
         if self.is_catching_up or any([peer.is_catching_up for peer in self.everywhere()]):
             return True
         if self.unsynced and self._is_taken_over:
             return True
         heard = [peer for peer in self.copies if (peer.is_up if self.is_replica else peer.is_open)]
         return not self.has_left or not all([peer.has_same_ring for peer in heard])
+
+    @property
+    def may_recover(self) -> bool:
+        """Whether a level that cannot be reached now may be soon, so that requests wait for it."""
+        return self.is_changing and not any([former.is_out_of_reach for former in self.formers])
 
     @property
     def _is_taken_over(self) -> bool:

@@ -10,15 +10,12 @@ immediately, and for reads after its initial sync. When no replica is cold, the 
 from __future__ import annotations
 
 from collections.abc import Container, Mapping
-from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.coordinator.routing.levels import quorum
 from trio_dynomite.topology.view import Placement
-
-if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
 
 
 @define(eq=False)
@@ -72,6 +69,12 @@ class Former:
     def is_left(self) -> bool:
         """Whether a majority has moved, so that the former ring acknowledges nothing more."""
         return not self.awaited(self.moved)
+
+    @property
+    def is_out_of_reach(self) -> bool:
+        """Whether no majority can move before a replica returns that is down."""
+        running = [peer.name for peer in self.others if peer.is_open or peer.liveness is not Liveness.DOWN]
+        return bool(self.awaited(self.moved.union(running)))
 
     def agrees(self, number: int) -> bool:
         """Whether enough reachable replicas accept this node as the primary of route `number` and were
