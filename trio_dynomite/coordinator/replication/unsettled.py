@@ -262,7 +262,7 @@ class Unsettled:
         """Like `hold_keys`, for a page of a sync.
 
         A replica of this datacenter may become primary by it, so it waits for the end of a doubt. That may
-        take long, so other datacenters and a minority go without the doubtful keys, and the page names their
+        take long. Then it goes without the doubtful keys, like other datacenters, and the page names their
         slots. So does a node with other `[[nodes]]`, whose verdict would never come, and one that holds
         only another part of a divided slot."""
         routes, beside = self._shared(peer), self._beside(peer)

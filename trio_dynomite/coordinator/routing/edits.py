@@ -55,7 +55,7 @@ class Edited(Former):
 
     def _was_read(self, peer: Peer) -> bool:
         """Whether it was read in the new ring: the initial sync may have ended before its last writes."""
-        return super().has_moved(peer) and peer.synced
+        return super().has_moved(peer) and peer.synced and not peer.is_read_in_part
 
     def has_moved(self, peer: Peer) -> bool:
         """As in `Former`, once it was read.
@@ -216,7 +216,7 @@ class Edits:
             [
                 peer.is_serving and peer.has_same_ring and peer.has_all_data
                 for peer in route.copies
-                if peer.name in roster.holdings.read
+                if peer.name in roster.holdings.read - roster.holdings.withheld.keys()
                 and (peer.name in roster.runs.saw_later_run or not was_replica)
             ]
         )

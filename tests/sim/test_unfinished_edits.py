@@ -1,0 +1,103 @@
+"""While an edit of `[[nodes]]` waits for a replica, errors say so, and the other ranges are served."""
+
+import pytest
+
+from tests.sim.joining import read_together
+from tests.sim.test_missing_data import (
+    KEYS,
+    NEW,
+    OK,
+    SECOND,
+    THIRD,
+    VALUE,
+    A,
+    B,
+    edit,
+    reason,
+    start,
+    stop_all,
+    troubles,
+    values,
+    with_disks,
+)
+from trio_dynomite.model import Level
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+DELETED, RACKS = "d1r2n2", (2, 2, 1)
+
+
+def started() -> tuple[Simulation, list[bytes]]:
+    """Return a cluster, and the keys of B, `DELETED` and `THIRD`. A has none of these."""
+    simulation = with_disks(RACKS, [node.name for node in layout(RACKS).nodes])
+    table = simulation.nodes[A].engine.table
+    return simulation, [key for key in KEYS if set(table.of_key(key).local_names) == {B, DELETED, THIRD}]
+
+
+def delete_a_node(simulation: Simulation) -> None:
+    edit(simulation, tuple(node for node in simulation.settings.nodes if node.name != DELETED))
+
+
+@pytest.mark.parametrize("name", [A, B, SECOND])
+@pytest.mark.parametrize("command", ["GET {0}", "SET {0} new", "MSET {0} new {1} new"])
+def test_quorum_that_needs_a_stopped_former_replica_is_refused_at_once(name: str, command: str) -> None:
+    simulation, moved = started()
+    stop_all(simulation)
+    delete_a_node(simulation)
+    start(simulation, A, B, SECOND)
+    simulation.run_for(6.0)
+    args, began_s = command.format(*map(bytes.decode, moved)).encode().split(), simulation.timeline.now_s
+
+    reply = simulation.ask(name, Level.DC_QUORUM, *args)
+
+    assert reply.startswith(b"-NOREPLICAS DC_QUORUM needs a majority of the replicas that were before")
+    assert simulation.timeline.now_s - began_s < 0.2
+
+
+def test_read_that_all_replicas_refuse_until_its_deadline_is_no_timeout() -> None:
+    simulation, moved = started()
+    for name in (A, B, SECOND, DELETED):
+        simulation.crash(name)
+    delete_a_node(simulation)
+    start(simulation, A, B, SECOND)
+    simulation.run_for(6.0)
+
+    replies = read_together(simulation, A, Level.DC_QUORUM, moved)
+
+    assert {reply.split()[0] for reply in replies} == {b"-NOREPLICAS"}
+
+
+def in_doubt_until_the_third_returns() -> tuple[Simulation, bytes]:
+    """B has a write in doubt, on a key whose last value only it and the deleted node have."""
+    simulation, moved = started()
+    simulation.crash(THIRD)
+    simulation.run_for(2.0)
+    key = next(key for key in moved if simulation.nodes[B].engine.table.of_key(key).is_primary)
+    assert simulation.ask(B, Level.DC_QUORUM, b"SET", key, b"new") == OK
+    simulation.isolate([B])
+    assert simulation.ask(B, Level.DC_QUORUM, b"SET", key, b"new").startswith(b"-UNKNOWN")
+    stop_all(simulation)
+    simulation.network.heal()
+    delete_a_node(simulation)
+    return simulation, key
+
+
+@pytest.mark.parametrize("others", [(A,), (A, SECOND)])
+def test_doubt_that_waits_for_a_replica_keeps_no_other_range_from_serving(others: tuple[str, ...]) -> None:
+    simulation, key = in_doubt_until_the_third_returns()
+    start(simulation, B)
+    simulation.run_for(4.0)
+
+    start(simulation, *others)
+    simulation.run_for(12.0)
+
+    own = [one for one in KEYS if simulation.nodes[A].engine.table.of_key(one).is_replica]
+    assert not reason(simulation, A)
+    assert read_together(simulation, A, Level.DC_ONE, own) == {VALUE}
+    if SECOND in others:
+        assert THIRD in troubles(simulation, B)["writes_in_doubt"]
+        assert reason(simulation, SECOND).endswith(f"wait for the outcome of writes in doubt ({B})")
+    start(simulation, THIRD, *{SECOND}.difference(others))
+    simulation.run_for(5.0)
+    assert values(simulation, SECOND, Level.DC_QUORUM) == {VALUE, NEW}
+    assert read_together(simulation, SECOND, Level.DC_QUORUM, [key]) == {NEW}
