@@ -296,7 +296,7 @@ class Holdings:
         self.ring = self.former_ring = self._missing = None
         self.began_ms = self.first_ring = 0
         self.former_ranges.clear()
-        self.past.clear()
+        self.past.rings = ()
 
     def missing(self, view: View) -> list[Missing]:
         """The parts of this node's ranges in `view` that the data lacks."""

@@ -96,20 +96,28 @@ def begin_again(roster: Roster, name: str) -> None:
 
 
 def check_past(roster: Roster) -> None:
-    """Note that a peer has this node's ring. Forget the past ones once all have copied and stored it."""
-    own, past, here = roster.own, roster.holdings.past, roster.node.datacenter
-    if roster.members.is_open or not own.has_all_data:
+    """Update the past rings with what the peers have reported."""
+    past = roster.holdings.past
+    if roster.members.is_open or not roster.own.has_all_data:
         return
-    if not past.is_shared and any(
-        [p.ring == own.view.ring and p.node.datacenter == here for p in roster.awake]
-    ):
-        past.is_shared = True
+    before = past.is_shared, past.rings
+    past.is_shared = past.is_shared or _is_ring_shared(roster)
+    if past.rings and not roster.holdings.former_ranges and _have_all_stored_ring(roster):
+        past.rings = ()
+    if before != (past.is_shared, past.rings):
         roster.identity.keep()
-    if past.rings and not roster.holdings.former_ranges:
-        peers = [peer for peer in roster.peers.values() if peer.ring == own.view.ring and peer.has_all_data]
-        if sum([not peer.abilities & Ability.UNSAVED for peer in peers]) == len(roster.peers):
-            past.clear()
-            roster.identity.keep()
+
+
+def _is_ring_shared(roster: Roster) -> bool:
+    ring, here = roster.own.view.ring, roster.node.datacenter
+    return any([peer.ring == ring and peer.node.datacenter == here for peer in roster.awake])
+
+
+def _have_all_stored_ring(roster: Roster) -> bool:
+    ring, peers = roster.own.view.ring, roster.peers.values()
+    return all(
+        [one.ring == ring and one.has_all_data and not one.abilities & Ability.UNSAVED for one in peers]
+    )
 
 
 def check_quorums(roster: Roster) -> None:

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 import msgspec
-from attrs import define, field
+from attrs import define
 
 from trio_dynomite.model import FormerRange, PastRing
 
@@ -30,7 +30,8 @@ class PastRings:
     """Since then, a peer of its datacenter has had that ring, too. So it is not one node's wrong file."""
     read_ms: int = 0
     """It has read enough replicas of the rings until this time."""
-    _began_ms: dict[tuple[FormerRange, ...], int] = field(factory=dict)
+    rings: tuple[PastRing, ...] = ()
+    """Oldest first."""
 
     def recall(self, stored: Mapping[str, Any]) -> None:
         """Read what `stored` has returned."""
@@ -50,23 +51,19 @@ class PastRings:
     def note_own(self, ring: PastRing) -> None:
         """Add the ring that this node has left. It may have come back since it was first noted."""
         if ring[0]:
-            self._began_ms.pop(ring[1], None)
+            self.rings = tuple([known for known in self.rings if known[1] != ring[1]])
         self.note([ring])
-
-    @property
-    def rings(self) -> tuple[PastRing, ...]:
-        """The rings, oldest first."""
-        return tuple(sorted([(began_ms, ranges) for ranges, began_ms in self._began_ms.items()]))
 
     def note(self, rings: Iterable[PastRing]) -> None:
         """Add rings. A known one keeps its time: outdated nodes can begin with it long after its end."""
-        for began_ms, ranges in rings:
-            self._began_ms[ranges] = self._began_ms.get(ranges) or began_ms
-        self._began_ms = {ranges: began_ms for began_ms, ranges in self.rings[-_RINGS_MAX:]}
+        times: dict[tuple[FormerRange, ...], int] = {}
+        for began_ms, ranges in (*self.rings, *rings):
+            times[ranges] = times.get(ranges) or began_ms
+        self.rings = tuple(sorted([(began_ms, ranges) for ranges, began_ms in times.items()])[-_RINGS_MAX:])
 
     def ranges(self, after_ms: int = -1, besides: tuple[FormerRange, ...] = ()) -> set[FormerRange]:
         """The ranges of the rings that began after a time, except for one ring."""
-        later = [ranges for ranges, began_ms in self._began_ms.items() if began_ms > after_ms]
+        later = [ranges for began_ms, ranges in self.rings if began_ms > after_ms]
         return {one for ranges in later if ranges != besides for one in ranges}
 
     @property
@@ -76,8 +73,4 @@ class PastRings:
 
     def note_read(self) -> None:
         """Note that this node has read enough replicas of all rings."""
-        self.read_ms = max(self.read_ms, self.held_ms, *self._began_ms.values())
-
-    def clear(self) -> None:
-        """Forget the rings."""
-        self._began_ms.clear()
+        self.read_ms = max(self.read_ms, self.held_ms, *[began_ms for began_ms, _ in self.rings])
