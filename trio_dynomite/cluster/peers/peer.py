@@ -226,6 +226,11 @@ class Peer(Contact):
         return self.is_open and self.state == NodeState.NORMAL
 
     @property
+    def is_read_whole(self) -> bool:
+        """Whether it is synced, and has left out no keys."""
+        return self.synced and not self.is_read_in_part
+
+    @property
     def needs_sync(self) -> bool:
         """Whether this node should sync with it now."""
         return self.is_neighbour and not self.synced and self.is_serving and self.has_same_ring

@@ -136,7 +136,7 @@ class EarlyCollection:
         may_be_limited = self.limit or not self.roster.store.capabilities.is_in_memory
         routes = self.table.routes if may_be_limited and self.policy.startswith("volatile") else ()
         self.roster.store.may_lack_cutoffs = self._expected_until_s is not None or any(
-            not (peer.is_open and peer.synced)
+            not (peer.is_open and peer.is_read_whole)
             for route in routes
             if route.is_replica and not route.remote and len(route.copies) > route.others_needed
             for peer in route.copies

@@ -52,11 +52,7 @@ class Term:
     def _note(self) -> None:
         route = self.route
         self._number, self._view, self._has_lapsed = route.term, self.own.view_number, False
-        agreeing = [
-            peer
-            for peer in route.copies
-            if peer.synced and route.number in peer.agreed and not peer.is_read_in_part
-        ]
+        agreeing = [peer for peer in route.copies if peer.is_read_whole and route.number in peer.agreed]
         self._agreements = [(peer, peer.link, peer.token) for peer in agreeing]
 
     def _is_unopposed(self) -> bool:

@@ -55,7 +55,7 @@ class Edited(Former):
 
     def _was_read(self, peer: Peer) -> bool:
         """Whether it was read in the new ring: the initial sync may have ended before its last writes."""
-        return super().has_moved(peer) and peer.synced and not peer.is_read_in_part
+        return super().has_moved(peer) and peer.is_read_whole
 
     def has_moved(self, peer: Peer) -> bool:
         """As in `Former`, once it was read.
