@@ -336,7 +336,8 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{nodes} {are} {span} behind {name}",
             "Reads there return older values, and newer writes have fewer copies.",
-            "The network or the storage there is too slow for the writes: check both, or write less.",
+            "Writes in doubt on {name} hold up its hints. If it has none, the network or the storage there is"
+            " too slow for the writes: check both, or write less.",
         ),
         "writes_discarded": Advice(
             WARNING,

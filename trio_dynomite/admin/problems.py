@@ -146,7 +146,7 @@ def _unavailable(
         needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
         here = [node for node in nodes.values() if node["datacenter"] == datacenter["name"]]
         reported = [one for name in names for one in troubles.get(name, ())]
-        is_whole = "no_quorum" not in [one.kind for one in reported]
+        is_whole = {"no_quorum", "writes_in_doubt"}.isdisjoint([one.kind for one in reported])
         if where and not any([node["liveness"] == "up" for node in here]):
             text, details = f"No node{where} can be reached", (_UNREACHABLE, *_start(missing))
         elif full and all([part["is_readable"] for part in lost]):
@@ -200,7 +200,7 @@ def _way_out(
     refusing: set[str],
     is_whole: bool,
 ) -> tuple[str, str]:
-    """Advice and a command. `is_whole`: no replica says that it may lack writes."""
+    """Advice and a command. `is_whole`: no replica says that it may lack writes, or doubts some."""
     if stopped := [one["name"] for one in missing if one["liveness"] != "up" and one["name"] not in refusing]:
         start = f"Start {words.names(stopped, 'or')}."
     elif running := [node["name"] for node in missing]:

@@ -77,11 +77,13 @@ def test_keys_out_of_reach_come_first_and_say_what_fails() -> None:
     }
 
 
-def test_no_lower_level_is_advised_for_a_replica_that_may_lack_writes() -> None:
+@pytest.mark.parametrize("kind", ["no_quorum", "writes_in_doubt"])
+def test_no_lower_level_is_advised_for_a_replica_that_is_unsure_of_its_writes(kind: str) -> None:
     nodes = [node("a1", "a"), down("b1", "b"), down("c1", "c")]
-    troubles = {"a1": [Trouble("no_quorum", NOW)]}
+    troubles = {"a1": [Trouble(kind, NOW)]}
     found = find_problems(document(nodes, is_readable=False, is_writable=False), troubles, SETTINGS)
-    assert (found[0]["advice"], found[0]["command"]) == ("Start b1 or c1.", "")
+    problem = only(found, "keys_unavailable")
+    assert (problem["advice"], problem["command"]) == ("Start b1 or c1.", "")
 
 
 def test_no_level_helps_where_no_copy_serves() -> None:
