@@ -173,7 +173,8 @@ class Sync:
             return
         self.token, self.primaries, self.ring = page.view_number, page.primaries, page.ring
         self.roster.latecomers.hear([(self.roster.node.name, page.unknown_until), *page.latecomers])
-        self.withheld.update(page.withheld)
+        if page.withheld:  # during a change of the ring, the peer names those of all its routes
+            self.withheld |= set(page.withheld).intersection(self.slots)
         no_sources = self.roster.holdings.no_sources
         (no_sources.add if page.is_no_source else no_sources.discard)(self.peer.name)
         if self.roster.holdings.ring is None:  # `identity.keep` stores them with its first ring
