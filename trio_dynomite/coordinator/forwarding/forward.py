@@ -39,6 +39,9 @@ if TYPE_CHECKING:
     from trio_dynomite.turn import Turn
 
 _ROUNDING_S = 1e-6
+_FOR_THE_ANSWER = 1 / 40
+"""The share of its time by which another node's request ends early. Without an answer, that node could only
+report UNKNOWN."""
 
 
 @define(eq=False)
@@ -361,6 +364,8 @@ class Forwarder:
         waiter = caller.block() if blocks else caller.wait(None if row.write else route)
         request = Forward.of(caller, row, args, waiter, route=route, forwarder=self)
         request.deadline_s = self.deadlines.within(request.until_ms, self.turn, request.deadline_s)
+        if request.deadline_s and caller.lanes is not None and caller.lanes.is_remote:
+            request.deadline_s -= (request.deadline_s - self.turn.mono_s) * _FOR_THE_ANSWER
         request.begin(self.load, self.deadlines, self.turn.mono_s)
         if caller.lanes is not None:
             lanes = Lanes() if caller.lanes is NO_LANES else caller.lanes
