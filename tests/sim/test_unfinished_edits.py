@@ -1,5 +1,7 @@
 """While an edit of `[[nodes]]` waits for a replica, errors say so, and the other ranges are served."""
 
+from itertools import product
+
 import pytest
 
 from tests.sim.joining import read_together
@@ -14,12 +16,15 @@ from tests.sim.test_missing_data import (
     B,
     edit,
     reason,
+    restart,
     start,
     stop_all,
     troubles,
     values,
     with_disks,
 )
+from tests.sim.test_status import document
+from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -67,33 +72,36 @@ def test_read_that_all_replicas_refuse_until_its_deadline_is_no_timeout() -> Non
     assert {reply.split()[0] for reply in replies} == {b"-NOREPLICAS"}
 
 
-def in_doubt_until_the_third_returns() -> tuple[Simulation, bytes]:
-    """B has a write in doubt, on a key whose last value only it and the deleted node have."""
+def in_doubt_without(missing: str, *, at: str) -> tuple[Simulation, bytes]:
+    """All are stopped. `at` has a write in doubt, on a key whose last value `missing` lacks."""
     simulation, moved = started()
-    simulation.crash(THIRD)
+    simulation.crash(missing)
     simulation.run_for(2.0)
-    key = next(key for key in moved if simulation.nodes[B].engine.table.of_key(key).is_primary)
-    assert simulation.ask(B, Level.DC_QUORUM, b"SET", key, b"new") == OK
-    simulation.isolate([B])
-    assert simulation.ask(B, Level.DC_QUORUM, b"SET", key, b"new").startswith(b"-UNKNOWN")
+    key = next(key for key in moved if simulation.nodes[at].engine.table.of_key(key).is_primary)
+    assert simulation.ask(at, Level.DC_QUORUM, b"SET", key, b"new") == OK
+    simulation.isolate([at])
+    assert simulation.ask(at, Level.DC_QUORUM, b"SET", key, b"new").startswith(b"-UNKNOWN")
     stop_all(simulation)
     simulation.network.heal()
     delete_a_node(simulation)
     return simulation, key
 
 
+def keys_of(simulation: Simulation, name: str) -> list[bytes]:
+    return [key for key in KEYS if simulation.nodes[name].engine.table.of_key(key).is_replica]
+
+
 @pytest.mark.parametrize("others", [(A,), (A, SECOND)])
 def test_doubt_that_waits_for_a_replica_keeps_no_other_range_from_serving(others: tuple[str, ...]) -> None:
-    simulation, key = in_doubt_until_the_third_returns()
+    simulation, key = in_doubt_without(THIRD, at=B)
     start(simulation, B)
     simulation.run_for(4.0)
 
     start(simulation, *others)
     simulation.run_for(12.0)
 
-    own = [one for one in KEYS if simulation.nodes[A].engine.table.of_key(one).is_replica]
     assert not reason(simulation, A)
-    assert read_together(simulation, A, Level.DC_ONE, own) == {VALUE}
+    assert read_together(simulation, A, Level.DC_ONE, keys_of(simulation, A)) == {VALUE}
     if SECOND in others:
         assert THIRD in troubles(simulation, B)["writes_in_doubt"]
         assert reason(simulation, SECOND).endswith(f"wait for the outcome of writes in doubt ({B})")
@@ -101,3 +109,39 @@ def test_doubt_that_waits_for_a_replica_keeps_no_other_range_from_serving(others
     simulation.run_for(5.0)
     assert values(simulation, SECOND, Level.DC_QUORUM) == {VALUE, NEW}
     assert read_together(simulation, SECOND, Level.DC_QUORUM, [key]) == {NEW}
+
+
+def test_doubt_about_other_slots_keeps_no_primary_from_writing() -> None:
+    simulation, _ = in_doubt_without(B, at=THIRD)
+
+    start(simulation, A, THIRD)
+    simulation.run_for(12.0)
+
+    assert simulation.nodes[THIRD].engine.doubts.open
+    assert {simulation.ask(A, Level.DC_QUORUM, b"SET", key, b"new") for key in keys_of(simulation, A)} == {OK}
+
+
+def half_edited() -> Simulation:
+    """Only `SECOND` has restarted with the new list, so it is a primary that no replica accepts."""
+    simulation, _ = started()
+    delete_a_node(simulation)
+    restart(simulation, SECOND)
+    return simulation
+
+
+def test_status_of_a_node_with_the_former_list_shows_that_writes_fail() -> None:
+    problem = document(half_edited(), A)["problems"][0]
+
+    assert problem["text"] == "Clients get NOREPLICAS"
+    assert problem["advice"].startswith("Nodes run with different [[nodes]].")
+
+
+def test_write_that_another_primary_holds_until_its_deadline_is_not_unknown() -> None:
+    simulation, replies = half_edited(), list[bytes]()
+    for name, key in product([A, B, THIRD], KEYS):
+        simulation.call(name, Level.DC_QUORUM, [b"SET", key, b"new"], replies.append, Lanes())
+        simulation.run_for(0.003)
+
+    simulation.run_for(3.0)
+
+    assert {reply.split()[0] for reply in replies} == {b"+OK", b"-NOREPLICAS"}

@@ -147,13 +147,14 @@ def _unavailable(
         here = [node for node in nodes.values() if node["datacenter"] == datacenter["name"]]
         reported = [one for name in names for one in troubles.get(name, ())]
         is_whole = {"no_quorum", "writes_in_doubt"}.isdisjoint([one.kind for one in reported])
+        may_be_takeover = is_whole and not (settings.is_edited or _is_cut(reported, nodes))
         if where and not any([node["liveness"] == "up" for node in here]):
             text, details = f"No node{where} can be reached", (_UNREACHABLE, *_start(missing))
         elif full and all([part["is_readable"] for part in lost]):
             missing = list(dict.fromkeys([*full, *missing]))
             text, details = f"Writes fail{where}", (_NO_ROOM, f"Make room on {words.names(list(full))}.", "")
         elif all([part["is_readable"] and part["serving"] >= needed for part in lost]) and (
-            is_whole and document["time"] - since < _TAKEOVER_S and not _is_cut(reported, nodes)
+            may_be_takeover and document["time"] - since < _TAKEOVER_S
         ):
             text, details = f"Some writes wait{where}", (_TAKEOVER, "", "")
         else:
