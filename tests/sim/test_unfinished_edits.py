@@ -130,8 +130,14 @@ def half_edited() -> Simulation:
 
 
 def test_status_of_a_node_with_the_former_list_shows_that_writes_fail() -> None:
-    problem = document(half_edited(), A)["problems"][0]
+    simulation = half_edited()
+    document(simulation, A)
+    simulation.run_for(3.0)
 
+    told = document(simulation, A)
+
+    problem = told["problems"][0]
+    assert problem["since"] <= told["time"] - 3.0
     assert problem["text"] == "Clients get NOREPLICAS"
     assert problem["advice"].startswith("Nodes run with different [[nodes]].")
 

@@ -141,11 +141,12 @@ def _unavailable(
         far = [name for name in nodes if needs_all and nodes[name]["datacenter"] != datacenter["name"]]
         missing = [name for name in (*names, *far) if not _serves(nodes[name])]
         full = {name: one.since for name in names for one in troubles.get(name, ()) if one.kind in _STORAGE}
-        since = max([*(nodes[name]["since"] for name in missing), *full.values()], default=document["time"])
+        reported = [one for name in names for one in troubles.get(name, ())]
+        split = min([one.since for one in reported if one.kind == "rings_differ"], default=document["time"])
+        since = max([*(nodes[name]["since"] for name in missing), *full.values()], default=split)
         where = f" in {datacenter['name']}" if len(document["datacenters"]) > 1 else ""
         needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
         here = [node for node in nodes.values() if node["datacenter"] == datacenter["name"]]
-        reported = [one for name in names for one in troubles.get(name, ())]
         is_whole = {"no_quorum", "writes_in_doubt"}.isdisjoint([one.kind for one in reported])
         may_be_takeover = is_whole and not (settings.is_edited or _is_cut(reported, nodes))
         if where and not any([node["liveness"] == "up" for node in here]):
