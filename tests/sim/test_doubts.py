@@ -593,6 +593,25 @@ def test_a_replica_that_has_not_copied_the_new_primary_is_not_enough(monkeypatch
     assert cluster.held() == WITHDRAWN
 
 
+def test_a_starting_replica_does_not_serve_without_doubtful_keys(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = started(prepare=Simulation.give_disks)
+    simulation, (_, second, third) = cluster.simulation, cluster.names
+    with monkeypatch.context() as patch:
+        patch.setattr(Terms, "tick", lambda self: None)
+        overruled(cluster)
+        simulation.crash(second)
+    cluster.heal()
+
+    simulation.crash(third)
+    simulation.restart(third)
+    simulation.run_for(8.0)
+
+    assert not simulation.nodes[third].is_serving
+    simulation.restart(second)
+    cluster.heal()
+    assert cluster.held() == WITHDRAWN
+
+
 def test_a_replica_that_restarted_empty_knows_who_was_overruled() -> None:
     cluster = started()
     _, second, third = cluster.names

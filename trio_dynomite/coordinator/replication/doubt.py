@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from math import inf
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -50,10 +49,8 @@ class Doubt:
     rivals: list[int] = field(factory=list)
     """The ids of the replicas that it is fetching records from, and that are in doubt, too."""
     is_asking: bool = False
-    holds_until_s: float = inf
-    """When syncs stop waiting for it."""
-    is_left_out: bool = False
-    """Whether syncs could go without its keys at the last tick."""
+    is_in_minority: bool = False
+    """Whether this node reached no majority at the last tick."""
     next_s: float = 0.0
 
     @classmethod

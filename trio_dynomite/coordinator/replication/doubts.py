@@ -29,9 +29,8 @@ or if a majority has them. Otherwise, it offers them as the primary would. Some 
 withdraws them only with the records of replicas that must have those. Without such replicas, it keeps them if
 the later primaries have acknowledged nothing, or if all replicas answer. Otherwise it waits.
 
-A sync from another datacenter, or within a minority, does not wait for a doubt, and no other waits long: it
-gets the other keys. A node that lacks its data asks again, and so does a primary before it writes with a
-majority.
+A sync from another datacenter, or within a minority, does not wait for a doubt: it gets the other keys. A
+node that lacks its data asks again, and so does a primary before it writes with a majority.
 """
 
 from __future__ import annotations
@@ -64,8 +63,6 @@ _PAUSE_S = 0.05
 """Between two attempts to end a doubt."""
 _ATTEMPTS = 40
 """After this many, a doubt is reported."""
-_HOLD_S = 3.0
-"""How long a doubt holds up syncs. Those that need no silent replica end earlier."""
 Answers = dict["Peer", Any]
 
 
@@ -153,16 +150,10 @@ class Doubts:
     def may_be_left_out(self, doubts: list[Doubt]) -> bool:
         """Whether a replica of this datacenter gets a page now, without the keys of these doubts.
 
-        If they cannot end soon, a node that starts would not serve any key, and the primary of a minority
-        would not write at `DC_ONE`."""
-        for doubt in doubts:
-            doubt.holds_until_s = min(doubt.holds_until_s, self.roster.turn.mono_s + _HOLD_S)
-        are_left_out = all(map(self._is_left_out, doubts))
-        self._was_left_out |= are_left_out
-        return are_left_out
-
-    def _is_left_out(self, doubt: Doubt) -> bool:
-        return self.roster.turn.mono_s >= doubt.holds_until_s or self._is_in_minority(doubt)
+        A minority cannot end them, and its primary would not write at `DC_ONE` until the partition ends."""
+        is_minority = all(map(self._is_in_minority, doubts))
+        self._was_left_out |= is_minority
+        return is_minority
 
     def _is_in_minority(self, doubt: Doubt) -> bool:
         """Whether this node may reach a replica, but no majority that can store the writes."""
@@ -213,8 +204,8 @@ class Doubts:
     def tick(self) -> None:
         """Ask the other replicas about each doubt."""
         for doubt in list(self.open):
-            was_left_out, doubt.is_left_out = doubt.is_left_out, self._is_left_out(doubt)
-            if doubt.is_left_out and not was_left_out:
+            was_in_minority, doubt.is_in_minority = doubt.is_in_minority, self._is_in_minority(doubt)
+            if doubt.is_in_minority and not was_in_minority:
                 self._wake()
             judges = self._judges(doubt)
             may_guard = self.roster.own.abilities & Ability.GUARDS and all([one.may_guard for one in judges])

@@ -262,14 +262,15 @@ class Unsettled:
         """Like `hold_keys`, for a page of a sync.
 
         A replica of this datacenter may become primary by it, so it waits for the end of a doubt. That may
-        take long. Then it goes without the doubtful keys, like other datacenters, and the page names their
+        take long, so other datacenters and a minority go without the doubtful keys, and the page names their
         slots. So does a node with other `[[nodes]]`, whose verdict would never come, and one that holds
-        only another part of a divided slot."""
+        only another part of a divided slot, or none of these keys."""
         routes, beside = self._shared(peer), self._beside(peer)
         if doubts := self.doubts.on(routes):
             is_near = peer.node.datacenter == self.roster.node.datacenter
             may_judge = is_near and (peer.has_same_ring or self.roster.members.is_open)
-            if may_judge and not self.doubts.may_be_left_out(doubts):
+            its_own = self.doubts.on([one for one in routes if _may_hold(peer, one)])
+            if may_judge and its_own and not self.doubts.may_be_left_out(its_own):
                 self.doubts.when_ended(again)
                 return
         if keys := {key for doubt in doubts for key in doubt.keys} | self._in_doubt(beside):
@@ -294,9 +295,8 @@ class Unsettled:
             self._hold_all(routes, partial(answer, value), partial(answer, None))
 
     def _shared(self, peer: Peer) -> list[Route]:
-        is_moving = self.table.is_changing or not peer.has_same_ring
-        routes = self.table.routes
-        return [one for one in routes if is_moving or peer.name in one.placement.all or peer in one.learners]
+        is_moving = self.table.is_changing
+        return [one for one in self.table.routes if is_moving or _may_hold(peer, one)]
 
     def _beside(self, peer: Peer) -> dict[int, Route]:
         """Return the routes of the other parts of a peer's slots, by their last positions.
@@ -407,6 +407,10 @@ class Unsettled:
                 doubts.append(Doubt.on(route, _doubtful(queue, unsent), since, max(map(newest_clock, last))))
         packed = [doubt.packed() for doubt in doubts]
         return encode_body([packed, self.doubts.terms.packed(), self._has_written_alone])
+
+
+def _may_hold(peer: Peer, route: Route) -> bool:
+    return peer.name in route.placement.all or peer in route.learners or not peer.has_same_ring
 
 
 def _agrees(peer: Peer, route: Route) -> bool:
