@@ -108,6 +108,16 @@ def test_repair_now_names_who_was_left_out_and_who_stays_unequal(
     ]
 
 
+def test_repair_now_names_a_doubt_that_holds_it_up(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(repair, "_POLL_S", 0.0)
+    monkeypatch.setattr(repair, "_QUIET_S", 0.0)
+    told = document(node("n1", replicas=[{"peer": "n3", "agreed_seconds": None}]), node("n3", replicas=[]))
+    told["problems"] = [{"kind": "writes_in_doubt", "text": "n1 has writes of unknown outcome"}]
+    with serving({"/api/cluster": told, "/api/repair": {}}) as admin:
+        _, _, errors = typed("repair", "now", "--at", admin.at)
+    assert errors.splitlines()[0] == "Waiting for n1 with n3. n1 has writes of unknown outcome: see status"
+
+
 def test_repair_now_fails_if_a_replica_cannot_store(typed: Typed) -> None:
     told = document(node("n1", replicas=[]), node("n2", rack="b", replicas=[], stores=False))
 
