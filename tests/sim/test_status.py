@@ -64,6 +64,20 @@ def two_datacenters() -> Simulation:
     return simulation
 
 
+def test_no_report_during_an_ordinary_restart_calls_a_primary_unready() -> None:
+    simulation = started()
+    simulation.run_for(2.0)
+    simulation.crash(B)
+    simulation.run_for(2.0)
+
+    simulation.restart(B)
+
+    for _ in range(100):
+        simulation.run_for(0.002)
+        assert not [name for name in NAMES if report_of(simulation.nodes[name].front).unready]
+    assert simulation.nodes[B].is_serving
+
+
 def test_full_disks_are_a_warning_until_writes_fail() -> None:
     simulation = started()
     assert problems(simulation) == {}

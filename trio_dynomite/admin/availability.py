@@ -132,7 +132,7 @@ def availability_of(
     kin = [report for report in local if report.ring == table.view.ring]
     others = next((report.standings for report in kin if len(report.standings) == len(table.routes)), None)
     if datacenter == own:
-        found: Sequence[Standing] = [standing(route, engine.own) for route in table.routes]
+        found: Sequence[Standing] = [_for_own_clients(engine, route, reports) for route in table.routes]
     else:
         found = others or list(_seen_from_here(engine, datacenter))
     unready = {number for report in kin for number in report.unready}
@@ -165,6 +165,16 @@ def _is_in(engine: Engine, name: str, datacenter: str) -> bool:
 def _stopped(now: Standing) -> Standing:
     """Mark a route as not writable, because its primary is not ready."""
     return Standing(now.primary, now.serving, now.readable, 0)
+
+
+def _for_own_clients(engine: Engine, route: Route, reports: Mapping[str, Report]) -> Standing:
+    """Without a copy, reads depend on the replica that gets them. Only that knows of its former replicas."""
+    now = standing(route, engine.own)
+    reader = None if route.is_replica else route.nearest_reader(engine.node.rack)
+    report = None if reader is None else reports.get(reader.name)
+    if report is None or report.ring != engine.table.view.ring or route.number not in report.without_formers:
+        return now
+    return Standing(now.primary, now.serving, now.readable & 1 << Level.DC_ONE, now.writable)
 
 
 def _seen_from_here(engine: Engine, datacenter: str) -> Iterator[Standing]:

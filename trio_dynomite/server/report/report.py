@@ -28,6 +28,7 @@ from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.own_state import OwnState
+    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.statistics.history import Point
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
 
 NO_PRIMARY = -1
 _SLOW, _KEY_CHARACTERS = 10, 64
+_TAKEOVER_S = 0.5
 _FAILING = ("disk_full", "storage_fails")
 
 
@@ -127,6 +129,8 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     """Its clients' requests on keys of several primaries."""
     spanning_s: float | None = None
     """The mean time that these took; None without any."""
+    without_formers: list[int] = []
+    """The routes on which its quorums wait for former replicas."""
 
     @property
     def hides_full_storage(self) -> bool:
@@ -168,6 +172,7 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
     saved_ms = 0 if server.snapshots is None else server.snapshots.saved_ms
     rates = server.statistics.rates.per_s
     spanning = rates.get("spanning", 0.0)
+    lasting = [one for one in routes if one.is_replica and (is_full or not _has_just_changed(engine, one))]
     return Report(
         version=__version__,
         engine=server.settings.storage.engine,
@@ -195,7 +200,7 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         ring=engine.table.view.ring,
         unready=[
             route.number
-            for route in routes
+            for route in lasting
             if route.is_primary
             and (is_full or not route.is_ready or route.write_shortfall[server.write_level])
         ],
@@ -210,7 +215,16 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         users=(pack(server.users.newest), server.users.digest),
         spanning_per_s=spanning,
         spanning_s=rates["spanning_usec"] / spanning / 1e6 if spanning else None,
+        without_formers=[route.number for route in lasting if not route.has_left],
     )
+
+
+def _has_just_changed(engine: Engine, route: Route) -> bool:
+    """Whether a primary may only be taking over. Its report would be shown much longer than that takes."""
+    turn, times_ms = engine.turn, [engine.own.state_ms, *[peer.changed_ms for peer in route.copies]]
+    ages_s = [(turn.now_ms - time_ms) / 1000 for time_ms in times_ms]
+    ages_s += [turn.mono_s - peer.rings_changed_s for peer in route.copies]
+    return any([0 <= age_s < _TAKEOVER_S for age_s in ages_s])
 
 
 def standing(route: Route, own: OwnState) -> Standing:
