@@ -79,14 +79,14 @@ def _matching(walker: Walker, pattern: bytes | None, slots_max: int, start: int 
 
 def _keys(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     pattern = pattern_argument(args[1])
-    asked = partial(ListKeys, level=caller.write_level, pattern=pattern, database=caller.database)
+    asked = partial(ListKeys, level=caller.read_level, pattern=pattern, database=caller.database)
     ring = _matching(walker, pattern, SLOTS_A_SLICE)
     return _gather(walker, caller, asked, ring, lambda found: replies.bulk_array([*chain(*found)]))
 
 
 def _dbsize(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     size = SLOTS_A_SLICE if walker.surveyor.store.is_numbered or caller.database else SLOTS
-    asked = partial(CountKeys, level=caller.write_level, database=caller.database)
+    asked = partial(CountKeys, level=caller.read_level, database=caller.database)
     ring = stretches(walker.surveyor.table, size)
     return _gather(walker, caller, asked, ring, lambda counts: replies.integer(sum(counts)))
 
@@ -101,7 +101,7 @@ def _randomkey(walker: Walker, args: list[bytes], caller: Caller) -> bytes | Non
     def finish() -> bytes:
         return replies.bulk(chosen[0]) if chosen else replies.NULL[caller.resp]
 
-    asked = partial(RandomKey, level=caller.write_level, database=caller.database)
+    asked = partial(RandomKey, level=caller.read_level, database=caller.database)
     everything = list(_shared(stretches(walker.surveyor.table, SLOTS_A_SLICE), caller))
     everything.sort(key=lambda stretch: walker.surveyor.router.keyspace.rng.random())
     return Walk(walker, asked, iter(everything), fold, finish).start(caller.block)
@@ -174,7 +174,7 @@ def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     ring = _shared(_matching(walker, pattern, SLOTS, begin), caller)
 
     def asked(first: int, last: int) -> Scan:
-        return Scan(first, last, caller.write_level, cursor, count, pattern, kind, caller.database)
+        return Scan(first, last, caller.read_level, cursor, count, pattern, kind, caller.database)
 
     def fold(page: ScanPage) -> bool:
         nonlocal cursor, count

@@ -84,6 +84,8 @@ def _perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
         _flush(surveyor, first, last, survey.level, answer)
     elif isinstance(survey, Empty):
         _empty(surveyor, first, last, survey.level, survey.database, answer)
+    elif not surveyor.table.of_position(first).may_list(survey.level):
+        answer(None)
     elif isinstance(survey, Scan):
         _scan(surveyor, surveyor.scanner(survey), answer)
     elif isinstance(survey, ListKeys | RandomKey):

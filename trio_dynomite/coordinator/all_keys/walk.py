@@ -150,11 +150,14 @@ class Walk:
             self._cut_again(stretch)
             return
         request = self.survey_of(stretch.first, stretch.last)
-        if self._is_ours(stretch.route):
+        if self._is_ours(stretch.route, request):
             survey.perform(self.walker.surveyor, request, self._surveyed_here)
             return
         stretch.route.use()
         link = self._find(stretch.route)
+        if link is None and (reason := self._why_unlisted(stretch.route, request)):
+            self._end(error(f"NOREPLICAS {reason}"))
+            return
         if link is None and self._may_wait(stretch.route):
             self.walker.parking.call(self._again)
             return
@@ -177,8 +180,13 @@ class Walk:
         """Whether a replica may soon be back, as for parked requests."""
         return route.is_primary or any(peer.liveness is not Liveness.DOWN for peer in route.copies)
 
-    def _is_ours(self, route: Route) -> bool:
-        return route.is_ready if self.is_flush else route.serves
+    def _is_ours(self, route: Route, request: Survey) -> bool:
+        return route.is_ready if self.is_flush else route.serves and route.may_list(request.level)
+
+    def _why_unlisted(self, route: Route, request: Survey) -> str | None:
+        """Return why this node will not soon have read enough replicas to list its copy."""
+        is_stuck = route.serves and not (self.is_flush or route.may_recover)
+        return route.read_shortfall[request.level] if is_stuck else None
 
     def _find(self, route: Route) -> Link | None:
         if self.is_flush:

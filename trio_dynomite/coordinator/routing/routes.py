@@ -324,6 +324,15 @@ class Route:
         syncing = [peer for peer in self.copies if peer.name in self.unsynced and not peer.has_all_data]
         return any([peer.is_serving for peer in syncing]) or (self.is_replica and not self.serves)
 
+    def may_list(self, level: Level) -> bool:
+        """Whether this node may list its keys at a level. Lists are not compared with other replicas, so at
+        the quorum levels, it must not have started alone, or be catching up."""
+        copies, needed = self.copies, self.others_needed
+        if level == Level.DC_ONE or (self.has_left and sum([one.is_read_whole for one in copies]) >= needed):
+            return True
+        is_syncing = any([one.needs_sync or (one.is_open and one.is_read_in_part) for one in copies])
+        return self.has_left and not is_syncing and sum([one.was_learned for one in copies]) >= needed
+
     def knows(self, peer: Peer) -> bool:
         """Whether `peer` may answer reads on this route."""
         return (

@@ -1,0 +1,58 @@
+"""At the quorum levels, no replica lists its keys while it knows that it may lack some."""
+
+import pytest
+
+from tests.sim.test_missing_data import KEYS, SECOND, THIRD, A, fill, start, stop_all
+from trio_dynomite.cluster.peers.sync import Syncs
+from trio_dynomite.model import Level
+from trio_dynomite.testing.contents import parsed
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+LISTINGS = ["DBSIZE", "KEYS *", "SCAN 0 COUNT 1000", "RANDOMKEY"]
+
+
+def filled_without_the_third() -> Simulation:
+    simulation = Simulation(layout([1, 1, 1]), seed=1)
+    simulation.give_disks()
+    simulation.start()
+    simulation.isolate([THIRD])
+    simulation.run_for(3.0)
+    fill(simulation, A)
+    return simulation
+
+
+@pytest.mark.parametrize("command", LISTINGS)
+def test_replica_that_has_started_alone_lists_only_at_dc_one(command: str) -> None:
+    simulation, args = filled_without_the_third(), command.encode().split()
+    stop_all(simulation)
+    simulation.network.heal()
+
+    start(simulation, THIRD)
+    simulation.run_for(5.0)
+
+    assert simulation.ask(THIRD, Level.DC_QUORUM, *args).startswith(b"-NOREPLICAS DC_QUORUM needs 2 replicas")
+    assert not simulation.ask(THIRD, Level.DC_ONE, *args).startswith(b"-")
+
+
+def test_replica_that_is_catching_up_leaves_the_list_to_another(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = filled_without_the_third()
+    slow, tick = simulation.nodes[THIRD].engine.roster.syncs, Syncs.tick
+    monkeypatch.setattr(Syncs, "tick", lambda syncs: None if syncs is slow else tick(syncs))
+    for name in (A, SECOND):
+        simulation.nodes[name].engine.roster.peers[THIRD].hints.clear()
+
+    simulation.network.heal()
+    simulation.run_for(3.0)
+
+    assert parsed(simulation.ask(THIRD, Level.DC_ONE, b"DBSIZE")) == 0
+    assert sorted(parsed(simulation.ask(THIRD, Level.DC_QUORUM, b"KEYS", b"*"))) == sorted(KEYS)
+
+
+def test_replica_whose_peers_have_stopped_still_lists() -> None:
+    simulation = filled_without_the_third()
+
+    simulation.crash(SECOND)
+    simulation.run_for(3.0)
+
+    assert parsed(simulation.ask(A, Level.DC_QUORUM, b"DBSIZE")) == len(KEYS)
