@@ -52,8 +52,10 @@ def without_two_former_replicas() -> tuple[Simulation, list[bytes]]:
     return simulation, moved
 
 
-@pytest.mark.parametrize("name", [A, B, SECOND])
-@pytest.mark.parametrize("command", ["GET {0}", "SET {0} new", "MSET {0} new {1} new"])
+@pytest.mark.parametrize(
+    ("name", "command"),
+    [*product([A, B, SECOND], ["SET {0} new", "MSET {0} new {1} new"]), (B, "GET {0}"), (SECOND, "GET {0}")],
+)
 def test_quorum_that_needs_a_stopped_former_replica_is_refused_at_once(name: str, command: str) -> None:
     simulation, moved = without_two_former_replicas()
     args, began_s = command.format(*map(bytes.decode, moved)).encode().split(), simulation.timeline.now_s
@@ -85,6 +87,18 @@ def test_read_that_all_replicas_refuse_until_its_deadline_is_no_timeout() -> Non
     replies = read_together(simulation, A, Level.DC_QUORUM, moved)
 
     assert {reply.split()[0] for reply in replies} == {b"-NOREPLICAS"}
+
+
+def test_read_that_an_added_node_cannot_serve_goes_to_another_replica() -> None:
+    nodes = layout((2, 1, 1)).nodes
+    simulation = with_disks((2, 1, 1), [A, B, SECOND, THIRD], (nodes[0], *nodes[2:]))
+    edit(simulation, nodes)
+
+    for name in (B, A, SECOND):
+        restart(simulation, name)
+
+    assert values(simulation, A, Level.DC_QUORUM) == {VALUE}
+    assert simulation.ask(A, Level.DC_QUORUM, b"DBSIZE") == b":%d\r\n" % len(KEYS)
 
 
 def in_doubt_without(missing: str, *, at: str) -> tuple[Simulation, bytes]:

@@ -445,7 +445,9 @@ class Engine:
     def _quorum_read(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         reason = route.read_shortfall[caller.read_level]
         if reason is not None:
-            if route.may_recover and not self.keyspace.may_block:
+            # Another node's read goes back undone: other replicas may wait for no former one.
+            is_returned = route.is_changing and caller.lanes is None
+            if (route.may_recover or is_returned) and not self.keyspace.may_block:
                 return self.forwarder.until_agreed(route, row, args, caller)
             self.counters.refused += 1
             return replies.error(f"NOREPLICAS {reason}")

@@ -108,6 +108,8 @@ class Forward(Request):
         self.route.use()
         if self.row.write:
             target = self._primary()
+        elif self._refused_by is not None and self._is_nearly_late:
+            target = None  # it would only replace the refusal by a timeout
         else:
             target = self.route.nearest_reader(self.forwarder.rack, self.tried)
         if target is not None:
@@ -119,6 +121,11 @@ class Forward(Request):
         self.forwarder.counters.refused += 1
         self.done(refusal(self.route, self.row, self))
         return True
+
+    @property
+    def _is_nearly_late(self) -> bool:
+        forwarder = self.forwarder
+        return self.deadline_s - forwarder.turn.mono_s < forwarder.deadlines.patience_s * _FOR_THE_ANSWER
 
     def _primary(self) -> Peer | None:
         """Return the primary, if it can be asked. One that refused is asked once more, and then holds the
