@@ -1,11 +1,14 @@
 """At the quorum levels, no replica lists its keys while it knows that it may lack some."""
 
+from random import Random
+
 import pytest
 
-from tests.sim.test_missing_data import KEYS, SECOND, THIRD, A, fill, start, stop_all
+from tests.sim.test_missing_data import KEYS, SECOND, THIRD, A, fill, racks_with_seeds, start, stop_all
 from trio_dynomite.cluster.peers.sync import Syncs
 from trio_dynomite.model import Level
 from trio_dynomite.testing.contents import parsed
+from trio_dynomite.testing.disk import SimDisk
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -47,6 +50,39 @@ def test_replica_that_is_catching_up_leaves_the_list_to_another(monkeypatch: pyt
 
     assert parsed(simulation.ask(THIRD, Level.DC_ONE, b"DBSIZE")) == 0
     assert sorted(parsed(simulation.ask(THIRD, Level.DC_QUORUM, b"KEYS", b"*"))) == sorted(KEYS)
+
+
+@pytest.mark.parametrize("name", [SECOND, THIRD])
+def test_replica_that_has_lost_writes_makes_no_majority_for_a_list(name: str) -> None:
+    simulation = Simulation(layout([1, 1, 1]), seed=1)
+    simulation.give_disks()
+    simulation.start()
+    simulation.run_for(2.0)
+    disk = simulation.nodes[SECOND].disk
+    backup = disk.back_up()
+    simulation.crash(THIRD)
+    simulation.run_for(2.0)
+    fill(simulation, A)
+    stop_all(simulation)
+    disk.restore(backup)
+
+    start(simulation, SECOND, THIRD)
+    simulation.run_for(6.0)
+
+    assert simulation.ask(name, Level.DC_ONE, b"DBSIZE") == b":0\r\n"
+    assert simulation.ask(name, Level.DC_QUORUM, b"DBSIZE").startswith(b"-NOREPLICAS")
+
+
+def test_wiped_node_that_has_met_none_of_its_seeds_lists_nothing() -> None:
+    simulation = racks_with_seeds("abc", on_disks="abc")
+    fill(simulation, "a")
+    stop_all(simulation)
+    simulation.nodes["a"].disk = SimDisk(Random(1))
+
+    start(simulation, "a")
+    simulation.run_for(6.0)
+
+    assert simulation.ask("a", Level.DC_QUORUM, b"DBSIZE").startswith(b"-NOREPLICAS")
 
 
 def test_replica_whose_peers_have_stopped_still_lists() -> None:

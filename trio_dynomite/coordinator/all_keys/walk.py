@@ -150,7 +150,7 @@ class Walk:
             self._cut_again(stretch)
             return
         request = self.survey_of(stretch.first, stretch.last)
-        if self._is_ours(stretch.route, request):
+        if not self.tried and self._is_ours(stretch.route, request):
             survey.perform(self.walker.surveyor, request, self._surveyed_here)
             return
         stretch.route.use()
@@ -218,10 +218,12 @@ class Walk:
 
     def _failed(self, failure: Failure) -> None:
         reply = final_reply(failure, is_write=self.is_flush)  # a second flush would delete later writes
-        if reply is None:
-            self.walker.parking.call(self._again)
-        else:
+        if reply is not None:
             self._end(reply)
+        elif self.tried and self.stretch is not None and not self.is_flush:
+            self._ask(self.stretch)  # the next replica
+        else:
+            self.walker.parking.call(self._again)
 
     def _again(self) -> None:
         self.tried = []
