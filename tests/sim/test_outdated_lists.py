@@ -4,7 +4,19 @@ from random import Random
 
 import pytest
 
-from tests.sim.test_missing_data import KEYS, SECOND, THIRD, A, fill, racks_with_seeds, start, stop_all
+from tests.sim.test_missing_data import (
+    KEYS,
+    SECOND,
+    THIRD,
+    A,
+    edit,
+    fill,
+    racks_with_seeds,
+    restart,
+    start,
+    stop_all,
+    with_disks,
+)
 from trio_dynomite.cluster.peers.sync import Syncs
 from trio_dynomite.model import Level
 from trio_dynomite.testing.contents import parsed
@@ -83,6 +95,16 @@ def test_wiped_node_that_has_met_none_of_its_seeds_lists_nothing() -> None:
     simulation.run_for(6.0)
 
     assert simulation.ask("a", Level.DC_QUORUM, b"DBSIZE").startswith(b"-NOREPLICAS")
+
+
+def test_replica_whose_peers_have_another_ring_lists_nothing() -> None:
+    nodes = layout((2, 1, 1)).nodes
+    simulation = with_disks((2, 1, 1), [node.name for node in nodes], (nodes[0], *nodes[2:]))
+    edit(simulation, nodes)
+
+    restart(simulation, SECOND, THIRD)
+
+    assert simulation.ask(A, Level.DC_QUORUM, b"DBSIZE").startswith(b"-NOREPLICAS")
 
 
 def test_replica_whose_peers_have_stopped_still_lists() -> None:

@@ -155,8 +155,8 @@ class Walk:
             return
         stretch.route.use()
         link = self._find(stretch.route)
-        if link is None and (reason := self._why_unlisted(stretch.route, request)):
-            self._end(error(f"NOREPLICAS {reason}"))
+        if link is None and self._shortfall and not stretch.route.may_recover:
+            self._end(error(f"NOREPLICAS {self._shortfall}"))
             return
         if link is None and self._may_wait(stretch.route):
             self.walker.parking.call(self._again)
@@ -183,10 +183,13 @@ class Walk:
     def _is_ours(self, route: Route, request: Survey) -> bool:
         return route.is_ready if self.is_flush else route.serves and route.may_list(request.level)
 
-    def _why_unlisted(self, route: Route, request: Survey) -> str | None:
-        """Return why this node will not soon have read enough replicas to list its copy."""
-        is_stuck = route.serves and not (self.is_flush or route.may_recover)
-        return route.read_shortfall[request.level] if is_stuck else None
+    @property
+    def _shortfall(self) -> str | None:
+        """Why this node has too few replicas to list its copy of the stretch."""
+        stretch = self.stretch
+        if stretch is None or self.is_flush or not stretch.route.serves:
+            return None
+        return stretch.route.read_shortfall[self.survey_of(stretch.first, stretch.last).level]
 
     def _find(self, route: Route) -> Link | None:
         if self.is_flush:
@@ -230,10 +233,12 @@ class Walk:
         groups = self.walker.groups
         primary = self.stretch and self.stretch.route.primary
         deadline_s = max(self._deadline_s, primary.busy_s + groups.deadlines.patience_s if primary else 0.0)
-        if self.stretch is None or groups.turn.mono_s > deadline_s:
-            self._end(error("TIMEOUT a part of the ring did not answer in time"))
-        else:
+        if self.stretch is not None and groups.turn.mono_s <= deadline_s:
             self._ask(self.stretch)
+        elif self._shortfall:
+            self._end(error(f"NOREPLICAS {self._shortfall}"))
+        else:
+            self._end(error("TIMEOUT a part of the ring did not answer in time"))
 
     def _end(self, reply: bytes) -> None:
         if self.is_flush and self.has_begun and is_error(reply):

@@ -334,7 +334,7 @@ class Route:
             return True
         if not (self.counts_for_quorums and self.has_left):
             return False
-        copies = [one for one in self.copies if not one.abilities & Ability.NO_QUORUM]
+        copies = [one for one in self.copies if one.has_same_ring and not one.abilities & Ability.NO_QUORUM]
         is_syncing = any([one.needs_sync or (one.is_open and one.is_read_in_part) for one in copies])
         read = [one.is_read_whole or (one.was_learned and not is_syncing) for one in copies]
         return sum(read) >= self.others_needed
