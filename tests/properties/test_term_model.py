@@ -35,10 +35,13 @@ class Replica(NamedTuple):
 class Peer:
     replica: Replica
     agreed = (ROUTE,)
-    is_read_in_part = False
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.replica, name)
+
+    @property
+    def is_read_whole(self) -> bool:
+        return self.replica.synced
 
     def agrees(self, number: int) -> bool:
         return self.replica.agrees
