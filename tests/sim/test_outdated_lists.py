@@ -1,4 +1,4 @@
-"""At the quorum levels, no replica lists its keys while it knows that it may lack some."""
+"""At the quorum levels, a list of keys has all acknowledged writes and no doubtful ones, or it fails."""
 
 from random import Random
 
@@ -11,6 +11,7 @@ from tests.sim.test_missing_data import (
     A,
     edit,
     fill,
+    filled,
     racks_with_seeds,
     restart,
     start,
@@ -50,7 +51,7 @@ def test_replica_that_has_started_alone_lists_only_at_dc_one(command: str) -> No
     assert not simulation.ask(THIRD, Level.DC_ONE, *args).startswith(b"-")
 
 
-def test_replica_that_is_catching_up_leaves_the_list_to_another(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_primary_that_is_catching_up_lists_when_it_has_synced(monkeypatch: pytest.MonkeyPatch) -> None:
     simulation = filled_without_the_third()
     slow, tick = simulation.nodes[THIRD].engine.roster.syncs, Syncs.tick
     monkeypatch.setattr(Syncs, "tick", lambda syncs: None if syncs is slow else tick(syncs))
@@ -61,7 +62,41 @@ def test_replica_that_is_catching_up_leaves_the_list_to_another(monkeypatch: pyt
     simulation.run_for(3.0)
 
     assert parsed(simulation.ask(THIRD, Level.DC_ONE, b"DBSIZE")) == 0
+    assert b"none is ready for positions" in simulation.ask(A, Level.DC_QUORUM, b"DBSIZE")
+    monkeypatch.undo()
     assert sorted(parsed(simulation.ask(THIRD, Level.DC_QUORUM, b"KEYS", b"*"))) == sorted(KEYS)
+
+
+def test_replica_that_lags_lists_every_acknowledged_write() -> None:
+    simulation = filled(1, 1, 1)
+    simulation.network.distances[A, THIRD] = 0.4
+    key = next(key for key in KEYS if simulation.nodes[A].engine.table.of_key(key).is_primary)
+
+    assert simulation.ask(A, Level.DC_QUORUM, b"DEL", key) == b":1\r\n"
+
+    assert parsed(simulation.ask(THIRD, Level.DC_ONE, b"DBSIZE")) == len(KEYS)
+    assert parsed(simulation.ask(THIRD, Level.DC_QUORUM, b"DBSIZE")) == len(KEYS) - 1
+
+
+@pytest.mark.parametrize("after_s", [0.0, 3.0])
+def test_primary_that_is_cut_off_lists_no_unknown_write(after_s: float) -> None:
+    simulation = filled(1, 1, 1)
+    key = next(key for key in KEYS if simulation.nodes[A].engine.table.of_key(key).is_primary)
+    simulation.isolate([A])
+
+    simulation.call(A, Level.DC_QUORUM, [b"SET", b"{%s}new" % key, b"v"], lambda reply: None)
+    simulation.run_for(after_s)
+
+    assert simulation.ask(A, Level.DC_QUORUM, b"KEYS", b"{%s}*" % key).startswith(b"-NOREPLICAS")
+
+
+@pytest.mark.parametrize("command", LISTINGS)
+def test_list_goes_on_when_a_primary_that_hangs_is_replaced(command: str) -> None:
+    simulation = filled(1, 1, 1)
+
+    simulation.nodes[SECOND].pause()
+
+    assert not simulation.ask(A, Level.DC_QUORUM, *command.encode().split()).startswith(b"-")
 
 
 @pytest.mark.parametrize("name", [SECOND, THIRD])
@@ -107,10 +142,12 @@ def test_replica_whose_peers_have_another_ring_lists_nothing() -> None:
     assert simulation.ask(A, Level.DC_QUORUM, b"DBSIZE").startswith(b"-NOREPLICAS")
 
 
-def test_replica_whose_peers_have_stopped_still_lists() -> None:
+def test_replica_whose_peers_have_stopped_lists_only_at_dc_one() -> None:
     simulation = filled_without_the_third()
 
     simulation.crash(SECOND)
     simulation.run_for(3.0)
 
-    assert parsed(simulation.ask(A, Level.DC_QUORUM, b"DBSIZE")) == len(KEYS)
+    refusal = simulation.ask(A, Level.DC_QUORUM, b"DBSIZE", within_s=0.1)
+    assert refusal == b"-NOREPLICAS DC_QUORUM needs 2 replicas in dc1, 1 alive\r\n"
+    assert parsed(simulation.ask(A, Level.DC_ONE, b"DBSIZE")) == len(KEYS)

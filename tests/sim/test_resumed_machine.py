@@ -13,6 +13,7 @@ REQUESTS = {
     "script": [b"EVAL", READ, b"1", b"key"],
     "undeclared": [b"EVAL", b"return redis.call('GET', ARGV[1])", b"1", b"{key}other", b"key"],
     "GETEX": [b"GETEX", b"key"],
+    "KEYS": [b"KEYS", b"{key}*"],
 }
 
 
@@ -29,6 +30,7 @@ def test_a_resumed_primary_returns_no_replaced_value(name: str, after_ms: int) -
     primary.pause()
     simulation.run_for(5.0)
     assert simulation.ask(other, Level.DC_QUORUM, b"SET", b"key", b"new") == b"+OK\r\n"
+    assert simulation.ask(other, Level.DC_QUORUM, b"SET", b"{key}new", b"v") == b"+OK\r\n"
     primary.behind_s = 5.0
     replies: list[bytes] = []
 
@@ -46,4 +48,4 @@ def test_a_resumed_primary_returns_no_replaced_value(name: str, after_ms: int) -
     simulation.run_for(4.0)
 
     assert replies
-    assert all(reply == b"$3\r\nnew\r\n" or reply.startswith(b"-") for reply in replies)
+    assert all(reply.endswith(b"new\r\n") or reply.startswith(b"-") for reply in replies)

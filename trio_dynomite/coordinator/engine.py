@@ -200,7 +200,9 @@ class Engine:
         self.disk = FullDisk(roster, self.sender, self.eviction, self.counters)
         self._make_loans()
         windows = Windows(self.written_keys, self.turn)
-        surveyor = Surveyor(self, self.table, self.store, self.turn, self.disk, self.lender, windows)
+        surveyor = Surveyor(
+            self, self.table, self.store, self.turn, self.disk, self.lender, windows, self.quorums
+        )
         self.walker = Walker(surveyor, groups, self.parking, roster.peers)
         self.acknowledgements = Acknowledgements(
             self.node, self.turn, self.table, self.broadcasts, self.parking

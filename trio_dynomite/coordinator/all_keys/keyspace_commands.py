@@ -104,7 +104,7 @@ def _randomkey(walker: Walker, args: list[bytes], caller: Caller) -> bytes | Non
     asked = partial(RandomKey, level=caller.read_level, database=caller.database)
     everything = list(_shared(stretches(walker.surveyor.table, SLOTS_A_SLICE), caller))
     everything.sort(key=lambda stretch: walker.surveyor.router.keyspace.rng.random())
-    return Walk(walker, asked, iter(everything), fold, finish).start(caller.block)
+    return Walk(walker, asked, iter(everything), fold, finish, caller.read_level).start(caller.block)
 
 
 def _flush(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
@@ -154,7 +154,7 @@ def _gather(
     parts = divided(_shared(ring, caller))
     found: list[list[Any]] = [[] for _ in parts]
     walks = [
-        Walk(walker, asked, iter(part), partial(fold, answers), bytes)
+        Walk(walker, asked, iter(part), partial(fold, answers), bytes, caller.read_level)
         for part, answers in zip(parts, found, strict=True)
     ]
     return Walks(walks, lambda: finish([*chain(*found)])).start(caller.block)
@@ -195,7 +195,7 @@ def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
         shown = 0 if walk.stretch is None else _shown(walker, cursor)
         return replies.array([replies.bulk(b"%d" % shown), replies.bulk_array(found)])
 
-    walk = Walk(walker, asked, ring, fold, finish)
+    walk = Walk(walker, asked, ring, fold, finish, caller.read_level)
     return walk.start(caller.block)
 
 

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.all_keys.windows import Windows
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
     from trio_dynomite.coordinator.loans.lender import Lender
+    from trio_dynomite.coordinator.replication.quorum import Quorums
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.storage.store import Store
@@ -55,6 +56,7 @@ class Surveyor:
     disk: FullDisk
     lender: Lender
     windows: Windows
+    quorums: Quorums
 
     def scanner(self, asked: Scan) -> Scanner:
         """Begin one step of SCAN."""
@@ -62,6 +64,31 @@ class Surveyor:
 
 
 def perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
+    """Survey a stretch. The answer None means that this node cannot do it now."""
+    if survey.level == Level.DC_ONE or isinstance(survey, Flush | Empty):
+        _recall_first(surveyor, survey, answer)
+    else:
+        _list_as_primary(surveyor, survey, answer)
+
+
+def _list_as_primary(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
+    route, level = surveyor.table.of_position(survey.first), survey.level
+    term, shortfall = route.term, route.read_shortfall[level]
+
+    def listed(found: Any) -> None:
+        surveyor.quorums.confirm_list(
+            route, level, term, lambda is_valid: answer(found if is_valid else None)
+        )
+
+    if route.may_list(level):
+        _recall_first(surveyor, survey, listed)
+    elif shortfall and route.is_primary and not route.may_recover:
+        answer(error(f"NOREPLICAS {shortfall}"))
+    else:
+        answer(None)
+
+
+def _recall_first(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
     """Survey a stretch, when it has the effects of the transactions on its lent keys."""
     recalls, slots = surveyor.lender.recalls, _slots(surveyor, survey.first, survey.last)
     if not isinstance(survey, Flush) and (lent := recalls.between(slots[0], slots[-1])):
@@ -84,8 +111,6 @@ def _perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
         _flush(surveyor, first, last, survey.level, answer)
     elif isinstance(survey, Empty):
         _empty(surveyor, first, last, survey.level, survey.database, answer)
-    elif not surveyor.table.of_position(first).may_list(survey.level):
-        answer(None)
     elif isinstance(survey, Scan):
         _scan(surveyor, surveyor.scanner(survey), answer)
     elif isinstance(survey, ListKeys | RandomKey):

@@ -1,8 +1,8 @@
 """Walk over the ring once, for commands on all keys.
 
 The ring is cut into stretches. Each has one route, and is short enough for one answer. A replica that may
-answer reads surveys the stretch (`survey.py`); a flush goes to its primary. Commands that need every stretch
-divide them among several walks, which run at the same time.
+answer reads surveys the stretch (`survey.py`). Flushes, and lists at the quorum levels, go to its primary.
+Commands that need every stretch divide them among several walks, which run at the same time.
 """
 
 from __future__ import annotations
@@ -19,9 +19,10 @@ from trio_dynomite.cluster.peers.batch import Waiter, nothing_done, partly_done
 from trio_dynomite.cluster.peers.link import Link
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.coordinator.all_keys import survey
-from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, final_reply
+from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, Unknown, final_reply
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
 from trio_dynomite.coordinator.routing.routes import Route
+from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Survey
 from trio_dynomite.protocol.replies import error, is_error
 from trio_dynomite.storage.contract import SLOTS
@@ -113,6 +114,8 @@ class Walk:
     """Takes the answer for a stretch. False ends the walk."""
     finish: Callable[[], bytes]
     """Returns the reply at the end of the walk."""
+    read_level: Level = Level.DC_ONE
+    """That of a list."""
     is_flush: bool = False
     """Whether it deletes keys."""
     until_ms: float = inf
@@ -124,19 +127,24 @@ class Walk:
     has_begun: bool = False
     """Whether one stretch is done."""
     _deadline_s: float = 0.0
+    _is_renewed: bool = False
+    """Whether this stretch has had a second deadline."""
 
     def start(self, waiter: Callable[[], Waiter]) -> bytes | None:
         """Start the walk. Return the reply if one turn and this node were enough, else None: it comes
         later."""
-        self._deadline_s = self.walker.groups.turn.mono_s + self.walker.groups.deadlines.patience_s
+        self._renew()
         self._next()
         if self.reply is None:
             self.waiter = waiter()
         return self.reply
 
+    def _renew(self) -> None:
+        self._deadline_s = self.walker.groups.turn.mono_s + self.walker.groups.deadlines.patience_s
+
     def _next(self) -> None:
         self.stretch = next(self.stretches, None)
-        self.tried = []
+        self.tried, self._is_renewed = [], False
         if self.stretch is None:
             self._end(self.finish())
         else:
@@ -150,21 +158,16 @@ class Walk:
             self._cut_again(stretch)
             return
         request = self.survey_of(stretch.first, stretch.last)
-        if not self.tried and self._is_ours(stretch.route, request):
+        if self._is_ours(stretch.route):
             survey.perform(self.walker.surveyor, request, self._surveyed_here)
             return
         stretch.route.use()
         link = self._find(stretch.route)
-        if link is None and self._shortfall and not stretch.route.may_recover:
-            self._end(error(f"NOREPLICAS {self._shortfall}"))
-            return
         if link is None and self._may_wait(stretch.route):
             self.walker.parking.call(self._again)
             return
         if link is None:
-            self._end(
-                error(f"NOREPLICAS no replica of positions {stretch.first} to {stretch.last} can answer")
-            )
+            self._end(self._refusal(stretch))
             return
         groups = self.walker.groups
         group = Group(groups, stretch.route, link.peer, self._surveyed, self._failed)
@@ -180,19 +183,24 @@ class Walk:
         """Whether a replica may soon be back, as for parked requests."""
         return route.is_primary or any(peer.liveness is not Liveness.DOWN for peer in route.copies)
 
-    def _is_ours(self, route: Route, request: Survey) -> bool:
-        return route.is_ready if self.is_flush else route.serves and route.may_list(request.level)
-
     @property
-    def _shortfall(self) -> str | None:
-        """Why this node has too few replicas to list its copy of the stretch."""
-        stretch = self.stretch
-        if stretch is None or self.is_flush or not stretch.route.serves:
-            return None
-        return stretch.route.read_shortfall[self.survey_of(stretch.first, stretch.last).level]
+    def _needs_primary(self) -> bool:
+        return self.is_flush or self.read_level != Level.DC_ONE
+
+    def _is_ours(self, route: Route) -> bool:
+        if self.is_flush:
+            return route.is_ready
+        return route.is_primary if self._needs_primary else route.serves and not self.tried
+
+    def _refusal(self, stretch: Stretch) -> bytes:
+        positions = f"positions {stretch.first} to {stretch.last}"
+        if self.read_level == Level.DC_ONE:
+            return error(f"NOREPLICAS no replica of {positions} can answer")
+        unready = f"{self.read_level.name} lists keys at their primary, and none is ready for {positions}"
+        return error(f"NOREPLICAS {stretch.route.read_shortfall[self.read_level] or unready} (see `status`)")
 
     def _find(self, route: Route) -> Link | None:
-        if self.is_flush:
+        if self._needs_primary:
             peers = [route.primary] if route.primary is not None and route.primary.is_open else []
         else:
             peers = [peer for peer in route.readers() if peer not in self.tried]
@@ -214,7 +222,7 @@ class Walk:
             self._failed(REFUSED)
         elif self.fold(value):
             self.has_begun = True
-            self._deadline_s = self.walker.groups.turn.mono_s + self.walker.groups.deadlines.patience_s
+            self._renew()
             self._next()
         else:
             self._end(self.finish())
@@ -223,9 +231,12 @@ class Walk:
         reply = final_reply(failure, is_write=self.is_flush)  # a second flush would delete later writes
         if reply is not None:
             self._end(reply)
-        elif self.tried and self.stretch is not None and not self.is_flush:
+        elif self.tried and self.stretch is not None and not self._needs_primary:
             self._ask(self.stretch)  # the next replica
         else:
+            if isinstance(failure, Unknown) and not self._is_renewed:  # a primary that hangs uses up the time
+                self._is_renewed = True
+                self._renew()
             self.walker.parking.call(self._again)
 
     def _again(self) -> None:
@@ -235,8 +246,8 @@ class Walk:
         deadline_s = max(self._deadline_s, primary.busy_s + groups.deadlines.patience_s if primary else 0.0)
         if self.stretch is not None and groups.turn.mono_s <= deadline_s:
             self._ask(self.stretch)
-        elif self._shortfall:
-            self._end(error(f"NOREPLICAS {self._shortfall}"))
+        elif self.stretch is not None and self.read_level != Level.DC_ONE:
+            self._end(self._refusal(self.stretch))
         else:
             self._end(error("TIMEOUT a part of the ring did not answer in time"))
 

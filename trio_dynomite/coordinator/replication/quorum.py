@@ -1,6 +1,7 @@
 """Requests whose reply waits for a comparison of replicas.
 
-These are quorum reads, writes that changed nothing, and writes at `DC_SAFE_QUORUM` and `DC_EACH_SAFE_QUORUM`.
+These are quorum reads and lists of keys, writes that changed nothing, and writes at `DC_SAFE_QUORUM` and
+`DC_EACH_SAFE_QUORUM`.
 """
 
 from __future__ import annotations
@@ -378,3 +379,19 @@ class Quorums:
         confirmation.reply = reply
         confirmation.begin(_waiter(caller, announcer), compared)
         return None
+
+    def confirm_list(self, route: Route, level: Level, term: int, then: Callable[[bool], None]) -> None:
+        """Find out whether a list of keys is valid that this primary has made in `term`: no write in it can
+        be withdrawn, and no other node was primary meanwhile. As in `confirm`, replicas are always asked."""
+
+        def is_valid() -> bool:
+            return route.term == term and route.may_list(level)
+
+        def ask() -> None:
+            if is_valid() and (compared := route.compared(Level.DC_QUORUM)):
+                confirmation = Confirmation(self.comparing, route, Level.DC_QUORUM, [], term=term)
+                confirmation.begin(ReplyTo(lambda failure: then(not failure and is_valid())), compared)
+            else:
+                then(is_valid())
+
+        self.comparing.unsettled.hold_route(route, ask, partial(then, False))

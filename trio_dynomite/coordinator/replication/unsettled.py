@@ -258,6 +258,10 @@ class Unsettled:
         else:
             self._hold(self.table.of_keys(keys), self.unconfirmed.of_keys(keys), send, again)
 
+    def hold_route(self, route: Route, send: Act, again: Act) -> None:
+        """Like `hold_keys`, for all keys of a route that is not in doubt."""
+        self._hold_all([route], send, again)
+
     def hold_page(self, peer: Peer, page: Slots, send: Act, again: Act) -> None:
         """Like `hold_keys`, for a page of a sync.
 

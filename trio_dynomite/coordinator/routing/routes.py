@@ -83,8 +83,6 @@ class Route:
     """The replicas that are new here and have not finished their initial sync."""
     is_catching_up: bool = False
     """Whether this node has a copy, and will soon count for quorums."""
-    counts_for_quorums: bool = False
-    """Whether this node does."""
     is_retired: bool = False
     """Whether the ring has changed: the keys have other routes now."""
     sent: Batch = field(factory=Batch)
@@ -170,7 +168,6 @@ class Route:
         """Update the route. `me` and `own` are this node's name and state."""
         is_normal, has_all_data = own.state is NodeState.NORMAL, own.has_all_data
         self.is_catching_up = self.is_replica and own.is_catching_up
-        self.counts_for_quorums = not own.no_quorum
         self._choose_primary(own)
         if self.formers or self.unsynced:
             self._look_back(me, has_all_data)
@@ -328,16 +325,12 @@ class Route:
         return any([peer.is_serving for peer in syncing]) or (self.is_replica and not self.serves)
 
     def may_list(self, level: Level) -> bool:
-        """Whether this node may list its keys at a level. Lists are not compared with other replicas, so at
-        the quorum levels, it must have read a majority that has lost no writes, and not be catching up."""
-        if level == Level.DC_ONE:
-            return True
-        if not (self.counts_for_quorums and self.has_left):
+        """Whether this node may list its keys at a quorum level. Lists are not compared, and only a primary
+        that has read a majority is sure to have all acknowledged writes."""
+        if self.read_shortfall[level] or self.is_in_doubt or self.has_unconfirmed:
             return False
-        copies = [one for one in self.copies if one.has_same_ring and not one.abilities & Ability.NO_QUORUM]
-        is_syncing = any([one.needs_sync or (one.is_open and one.is_read_in_part) for one in copies])
-        read = [one.is_read_whole or (one.was_learned and not is_syncing) for one in copies]
-        return sum(read) >= self.others_needed
+        agreeing = sum([peer.counts_for_quorums and peer.agrees(self.number) for peer in self.copies])
+        return self.is_ready and self.serves and agreeing >= self.others_needed
 
     def knows(self, peer: Peer) -> bool:
         """Whether `peer` may answer reads on this route."""
