@@ -98,6 +98,8 @@ def test_read_that_an_added_node_cannot_serve_goes_to_another_replica() -> None:
         restart(simulation, name)
 
     assert values(simulation, A, Level.DC_QUORUM) == {VALUE}
+    assert simulation.ask(A, Level.DC_QUORUM, b"DBSIZE").startswith(b"-NOREPLICAS")  # it needs all primaries
+    restart(simulation, THIRD)
     assert simulation.ask(A, Level.DC_QUORUM, b"DBSIZE") == b":%d\r\n" % len(KEYS)
 
 
