@@ -19,6 +19,12 @@ from trio_dynomite.testing.simulation import Simulation
 
 FIRST, SEEDS = int(os.environ.get("SIM_FIRST", "0")), int(os.environ.get("LIST_SEEDS", "4"))
 LAYOUTS = [(1, 1, 1), (2, 1, 2), (1, 1, 1), (1, 1, 1, 1, 1)]
+TAG, SCRIPT = b"{t}", b"return redis.call('KEYS', '{t}*')"
+LISTINGS = [
+    *[(b"", [b"KEYS", b"*"])] * 2,
+    *[(TAG, [name, SCRIPT, b"1", TAG]) for name in (b"EVAL", b"EVAL_RO")],
+    (TAG, [b"EVAL_RO", SCRIPT, b"0"]),
+]
 
 
 @define(eq=False)
@@ -27,6 +33,8 @@ class Call:
     done_s: float = inf
     """When it succeeded."""
     reply: bytes = b""
+    prefix: bytes = b""
+    """That of the keys that it lists."""
 
 
 @define(eq=False)
@@ -55,14 +63,17 @@ class Storm:
 
     def work(self, seconds: float) -> None:
         for _ in range(int(seconds * 10)):
-            keys = [b"k%d" % (len(self.sets) + at) for at in range(self.rng.choice([1, 1, 1, 2]))]
+            count = self.rng.choice([1, 1, 1, 2])
+            keys = [b"%bk%d" % (self.rng.choice([b"", TAG]), len(self.sets) + at) for at in range(count)]
             self.sets |= dict.fromkeys(keys, self.send(*[[b"SET", key, b"v"] for key in keys]))
             old = self.rng.choice(list(self.sets))
             if self.sets[old].done_s < inf and old not in self.deletes and self.rng.random() < 0.5:
                 self.deletes[old] = self.send([b"DEL", old])
             self.simulation.run_for(0.1)
-            if self.rng.random() < 0.4:
-                self.lists.append(self.send([b"KEYS", b"*"]))
+            if self.rng.random() < 0.5:
+                prefix, command = self.rng.choice(LISTINGS)
+                self.lists.append(self.send(command))
+                self.lists[-1].prefix = prefix
 
     def disturb(self) -> None:
         simulation, network = self.simulation, self.simulation.network
@@ -89,6 +100,8 @@ class Storm:
             deleted = self.deletes.get(key, Call())
             if key in found:
                 is_wrong = deleted.done_s < listed.sent_s or (key not in last and key not in self.deletes)
+            elif not key.startswith(listed.prefix):
+                continue
             else:
                 is_wrong = made.done_s < listed.sent_s and (key in last or listed.done_s < deleted.sent_s)
             wrong += [key] * is_wrong

@@ -3,6 +3,7 @@
 from random import Random
 
 import pytest
+from attrs import evolve
 
 from tests.sim.test_missing_data import (
     KEYS,
@@ -26,6 +27,7 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
 LISTINGS = ["DBSIZE", "KEYS *", "SCAN 0 COUNT 1000", "RANDOMKEY"]
+COUNT = b"return #redis.call('KEYS', KEYS[1] .. '*')"
 
 
 def filled_without_the_third() -> Simulation:
@@ -76,6 +78,34 @@ def test_replica_that_lags_lists_every_acknowledged_write() -> None:
 
     assert parsed(simulation.ask(THIRD, Level.DC_ONE, b"DBSIZE")) == len(KEYS)
     assert parsed(simulation.ask(THIRD, Level.DC_QUORUM, b"DBSIZE")) == len(KEYS) - 1
+
+
+@pytest.mark.parametrize("script", [COUNT, b"return redis.error_reply('found ' .. %b)" % COUNT[7:]])
+def test_read_only_script_at_a_replica_that_lags_lists_every_acknowledged_write(script: bytes) -> None:
+    simulation = filled(1, 1, 1)
+    simulation.network.distances[A, THIRD] = 0.4
+    tag = next(b"{%b}" % key for key in KEYS if simulation.nodes[A].engine.table.of_key(key).is_primary)
+
+    assert simulation.ask(A, Level.DC_QUORUM, b"SET", tag + b"new", b"v") == b"+OK\r\n"
+
+    assert simulation.ask(THIRD, Level.DC_QUORUM, b"EVAL_RO", script, b"1", tag).endswith(b"1\r\n")
+
+
+@pytest.mark.parametrize("keys", [[b"0"], [b"1", b"key"]])
+@pytest.mark.parametrize("name", [b"EVAL", b"EVAL_RO"])
+def test_script_on_the_primary_of_all_keys_counts_no_unknown_write(name: bytes, keys: list[bytes]) -> None:
+    settings = layout([1, 2, 2])
+    simulation = Simulation(evolve(settings, cluster=evolve(settings.cluster, primaries="one rack")), seed=1)
+    simulation.start()
+    fill(simulation, A)
+    count = [name, b"return redis.call('DBSIZE')", *keys]
+    for node in simulation.nodes:
+        assert parsed(simulation.ask(node, Level.DC_QUORUM, *count)) == len(KEYS)
+    simulation.isolate([A])
+
+    simulation.call(A, Level.DC_QUORUM, [b"SET", b"new", b"v"], lambda reply: None)
+
+    assert simulation.ask(A, Level.DC_QUORUM, *count).startswith(b"-")
 
 
 @pytest.mark.parametrize("after_s", [0.0, 3.0])

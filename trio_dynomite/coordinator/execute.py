@@ -56,6 +56,8 @@ class Executor:
     """The keys that the last request has used beyond those it names (scripts, SORT)."""
     found_in_turn: dict[bytes, None] = field(factory=dict, init=False)
     """Those of all requests in this turn."""
+    has_listed: bool = field(default=False, init=False)
+    """Whether a script has listed keys since this was cleared."""
     _is_nested: bool = field(default=False, init=False)
     _is_request: bool = field(default=True, init=False)
     """Whether a client has sent the running command, and not a script."""

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
 LISTING = frozenset(["keys", "scan", "dbsize", "randomkey"])
 _ON_SERVER = "ERR scripts cannot list keys that are stored in a Redis or memcached: call KEYS or SCAN outside"
+_ANY_KEY = b"any"
 _SPREAD = (
     "ERR scripts can list keys only if the pattern has a hash tag before any wildcard, or if one node is"
     " primary for all keys (cluster.primaries)"
@@ -48,6 +49,9 @@ def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
             return None  # they never can
         reach.failure = STRAYED  # the primary of all keys is the borrower
         return _SPREAD
+    if reach is not None and surveyor.router.executor.route is None:
+        reach.failure = LISTS + _ANY_KEY  # without a route, no replica would confirm its reply
+        return _SPREAD
     slots = (0, SLOTS - 1) if key is None else (surveyor.store.slot_of(key),) * 2
     if not (lent := recalls.between(*slots)):
         return None
@@ -69,6 +73,7 @@ def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int, re
         first, last = 0, partitioner.ring_size - 1
     else:
         raise CommandError(_SPREAD)
+    surveyor.router.executor.has_listed = True
     if row.name == "dbsize":
         return integer(survey.count_keys(surveyor, CountKeys(first, last, Level.DC_ONE, database)))
     if row.name == "randomkey":

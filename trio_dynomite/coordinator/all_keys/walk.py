@@ -21,6 +21,7 @@ from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.coordinator.all_keys import survey
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, Unknown, final_reply
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
+from trio_dynomite.coordinator.replication.quorum import no_list
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Survey
@@ -196,8 +197,8 @@ class Walk:
         positions = f"positions {stretch.first} to {stretch.last}"
         if self.read_level == Level.DC_ONE:
             return error(f"NOREPLICAS no replica of {positions} can answer")
-        unready = f"{self.read_level.name} lists keys at their primary, and none is ready for {positions}"
-        return error(f"NOREPLICAS {stretch.route.read_shortfall[self.read_level] or unready} (see `status`)")
+        shortfall = stretch.route.read_shortfall[self.read_level]
+        return error(f"NOREPLICAS {shortfall or no_list(self.read_level, positions)}")
 
     def _find(self, route: Route) -> Link | None:
         if self._needs_primary:

@@ -33,6 +33,8 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
 
+_NO_TERM = -1
+
 
 @define(eq=False)
 class QuorumRead(Comparison):
@@ -52,11 +54,17 @@ class QuorumRead(Comparison):
     """Whether it has read keys that it does not name, as scripts and SORT do. They are compared, too."""
     has_new_keys: bool = False
     """Whether its last run has found some."""
+    listed_in: int | None = None
+    """If its last run has listed keys, the route's `term` then; or `_NO_TERM`."""
 
     def answer(self) -> bytes:
         """Run the command on this node's records."""
-        read = self.quorums.executor.read(self.row, self.args, self.resp, self.route)
-        if self.quorums.executor.found or self.has_new_keys:
+        executor, route = self.quorums.executor, self.route
+        executor.has_listed, self.listed_in = False, None
+        read = executor.read(self.row, self.args, self.resp, route)
+        if executor.has_listed:
+            self.listed_in = route.term if route.may_list(self.level) else _NO_TERM
+        if executor.found or self.has_new_keys:
             self._add_found_keys()
         self.seen = self.comparing.replica.digest_of(self._what)
         reply, self.pieces = (read, None) if isinstance(read, bytes) else (b"", read)
@@ -92,6 +100,27 @@ class QuorumRead(Comparison):
         else:
             super()._sent_back(complete)
 
+    def _conclude(self) -> None:
+        """A comparison misses the keys that a list lacks. So only the primary's list counts."""
+        if self.listed_in is None:
+            super()._conclude()
+        elif (primary := self._reading_primary()) is not None:
+            self._ask_primary(primary)
+        else:
+            self.quorums.confirm_list(self.route, self.level, self.listed_in, self._list_confirmed)
+
+    def _list_confirmed(self, is_valid: bool) -> None:
+        if not is_valid:
+            self.quorums.forwarder.parking.call(self._go_on)
+        elif not self.is_over:
+            super()._conclude()
+
+    def expire(self) -> None:
+        """Fail: the deadline has passed."""
+        if self.listed_in == _NO_TERM and not self.is_over:
+            self._finish(error(f"NOREPLICAS {no_list(self.level, 'these keys')}"))
+        super().expire()
+
     def _finish(self, reply: bytes) -> None:
         if reply or self.pieces is None:
             super()._finish(reply)
@@ -108,7 +137,10 @@ class QuorumRead(Comparison):
         # An internal command such as PROBE must bring this node's copy up to date.
         if self.has_asked_primary or (self.args[0] in INTERNAL and self.row is not TRY_READING):
             self._repair()
-            return
+        else:
+            self._ask_primary(primary)
+
+    def _ask_primary(self, primary: Peer) -> None:
         self.has_asked_primary = True
         forwarder, terms = self.quorums.forwarder, (self.level, self.level, self.resp)
         forwarder.on_read_elsewhere(self.row, self.args)
@@ -124,8 +156,10 @@ class QuorumRead(Comparison):
     def _primary_answered(self, replies: list[bytes] | None) -> None:
         if self.is_over:
             return
-        if replies is not None and not is_error(replies[0]):
+        if replies is not None and not (is_error(replies[0]) and self.listed_in is None):
             self._finish(replies[0])
+        elif self.listed_in is not None:
+            self._list_confirmed(is_valid=False)
         elif self.route.serves and not self.route.is_changing:
             self._compare_again()
         else:
@@ -155,6 +189,11 @@ class QuorumRead(Comparison):
     def failure(self, reason: str) -> bytes:
         """Return an error: nothing was changed."""
         return error(f"TIMEOUT {reason}")
+
+
+def no_list(level: Level, keys: str) -> str:
+    """Return why some keys cannot be listed at this level."""
+    return f"{level.name} lists keys at their primary, and none is ready for {keys} (see `status`)"
 
 
 def nobody_to_compare_with(level: Level) -> str:
