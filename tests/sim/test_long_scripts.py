@@ -451,3 +451,25 @@ def test_gossip_does_not_suspect_the_node_of_a_long_script() -> None:
     run_for(cluster, 1)
     assert replies == [1]
     assert [note for note in cluster.notes if "gossip." in note] == []
+
+
+@pytest.mark.parametrize("is_under_way", [False, True])
+@pytest.mark.parametrize(
+    "listing", [[b"KEYS", b"{k}*"], [b"EVAL_RO", b"return redis.call('KEYS', '{k}*')", b"1", b"k"]]
+)
+def test_quorum_list_outlasts_a_long_script(listing: list[bytes], is_under_way: bool) -> None:
+    lists: list[list[Any]] = []
+
+    def ask(cluster: Simulation) -> None:
+        if not lists:
+            lists.append(send(cluster, primary if is_under_way else OTHER, QUORUM, listing))
+
+    cluster, primary = start(ask)
+    assert cluster.ask(primary, QUORUM, b"SET", b"{k}a", b"v") == b"+OK\r\n"
+    if is_under_way:
+        ask(cluster)
+
+    send(cluster, primary, QUORUM, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
+    run_for(cluster, 3)
+
+    assert lists == [[[b"{k}a"]]]

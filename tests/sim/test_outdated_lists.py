@@ -20,6 +20,8 @@ from tests.sim.test_missing_data import (
     with_disks,
 )
 from trio_dynomite.cluster.peers.sync import Syncs
+from trio_dynomite.coordinator.requests.lanes import Lanes
+from trio_dynomite.data.databases import journal_of
 from trio_dynomite.model import Level
 from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.disk import SimDisk
@@ -91,21 +93,64 @@ def test_read_only_script_at_a_replica_that_lags_lists_every_acknowledged_write(
     assert simulation.ask(THIRD, Level.DC_QUORUM, b"EVAL_RO", script, b"1", tag).endswith(b"1\r\n")
 
 
-@pytest.mark.parametrize("keys", [[b"0"], [b"1", b"key"]])
-@pytest.mark.parametrize("name", [b"EVAL", b"EVAL_RO"])
-def test_script_on_the_primary_of_all_keys_counts_no_unknown_write(name: bytes, keys: list[bytes]) -> None:
+def with_one_primary() -> tuple[Simulation, bytes, bytes]:
+    """A is primary for two routes, whose other replicas differ. Return a key of each."""
     settings = layout([1, 2, 2])
     simulation = Simulation(evolve(settings, cluster=evolve(settings.cluster, primaries="one rack")), seed=1)
     simulation.start()
     fill(simulation, A)
-    count = [name, b"return redis.call('DBSIZE')", *keys]
+    of_key = simulation.nodes[A].engine.table.of_key
+    own = next(key for key in KEYS if of_key(key) is of_key(journal_of("dc1")))
+    return simulation, own, next(key for key in KEYS if of_key(key) is not of_key(own))
+
+
+def count_of_all(name: bytes, *keys: bytes) -> list[bytes]:
+    return [name, b"return redis.call('DBSIZE')", b"%d" % len(keys), *keys]
+
+
+@pytest.mark.parametrize("declared", [0, 1, 2])
+@pytest.mark.parametrize("name", [b"EVAL", b"EVAL_RO"])
+def test_script_counts_all_keys_through_any_node_beside_writes(name: bytes, declared: int) -> None:
+    simulation, own, other = with_one_primary()
+
     for node in simulation.nodes:
-        assert parsed(simulation.ask(node, Level.DC_QUORUM, *count)) == len(KEYS)
-    simulation.isolate([A])
+        simulation.call(A, Level.DC_QUORUM, [b"SET", other, b"v"], lambda reply: None, Lanes())
+        reply = simulation.ask(node, Level.DC_QUORUM, *count_of_all(name, *[own, other][:declared]))
+        assert parsed(reply) == len(KEYS)
 
-    simulation.call(A, Level.DC_QUORUM, [b"SET", b"new", b"v"], lambda reply: None)
 
-    assert simulation.ask(A, Level.DC_QUORUM, *count).startswith(b"-")
+@pytest.mark.parametrize("after_s", [0.0, 4.0])
+@pytest.mark.parametrize("declared", [0, 1])
+@pytest.mark.parametrize("name", [b"EVAL", b"EVAL_RO"])
+def test_script_counts_no_keys_of_a_route_that_is_cut_off(name: bytes, declared: int, after_s: float) -> None:
+    simulation, own, other = with_one_primary()
+    for peer in simulation.nodes[A].engine.table.of_key(other).copies:
+        simulation.network.cut(A, peer.name)
+        simulation.network.cut(peer.name, A)
+
+    simulation.call(A, Level.DC_QUORUM, [b"SET", b"{%s}new" % other, b"v"], lambda reply: None, Lanes())
+    simulation.run_for(after_s)
+
+    for node in (A, simulation.nodes[A].engine.table.of_key(own).copies[0].name):
+        assert simulation.ask(node, Level.DC_QUORUM, *count_of_all(name, *[own][:declared])).startswith(b"-")
+
+
+@pytest.mark.parametrize("name", [A, SECOND, THIRD])
+def test_every_node_lists_while_one_link_is_cut(name: str) -> None:
+    simulation = filled(1, 1, 1)
+    simulation.network.cut(A, SECOND)
+    simulation.network.cut(SECOND, A)
+    simulation.run_for(4.0)
+
+    assert sorted(parsed(simulation.ask(name, Level.DC_QUORUM, b"KEYS", b"*"))) == sorted(KEYS)
+    assert parsed(simulation.ask(name, Level.DC_QUORUM, b"SCAN", b"0", b"COUNT", b"1000"))[0] == b"0"
+
+
+def test_list_takes_few_round_trips() -> None:
+    simulation = filled(1, 1, 1)
+    simulation.network.delay_min_s = simulation.network.delay_max_s = 0.005
+
+    assert len(parsed(simulation.ask(A, Level.DC_QUORUM, b"KEYS", b"*", within_s=0.15))) == len(KEYS)
 
 
 @pytest.mark.parametrize("after_s", [0.0, 3.0])

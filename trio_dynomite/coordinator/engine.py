@@ -25,7 +25,7 @@ from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
 from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.all_keys import keyspace_commands
-from trio_dynomite.coordinator.all_keys.survey import Surveyor, perform
+from trio_dynomite.coordinator.all_keys.survey import Surveyor
 from trio_dynomite.coordinator.all_keys.walk import Walker
 from trio_dynomite.coordinator.all_keys.windows import Windows
 from trio_dynomite.coordinator.blocking.blocking import Blocking
@@ -671,7 +671,7 @@ class Engine:
                 case NodeCall() as call:
                     self._hear(answer, call)
                 case Survey() as survey:
-                    perform(self.walker.surveyor, survey, answer.done)
+                    self.walker.serve(survey, answer.done)
                 case Command(read_level, write_level, resp, args):
                     self.serving.run(answer, (read_level, write_level, resp, None), args)
                 case None:

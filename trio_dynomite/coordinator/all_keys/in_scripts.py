@@ -21,11 +21,13 @@ from trio_dynomite.storage.contract import SLOTS
 if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.all_keys.survey import Surveyor
+    from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.topology.partitioner import Partitioner
 
 LISTING = frozenset(["keys", "scan", "dbsize", "randomkey"])
 _ON_SERVER = "ERR scripts cannot list keys that are stored in a Redis or memcached: call KEYS or SCAN outside"
+_NOT_NOW = "TRYAGAIN some of these keys are on loan for a transaction, or not on a majority"
 _ANY_KEY = b"any"
 _SPREAD = (
     "ERR scripts can list keys only if the pattern has a hash tag before any wildcard, or if one node is"
@@ -53,12 +55,21 @@ def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
         reach.failure = LISTS + _ANY_KEY  # without a route, no replica would confirm its reply
         return _SPREAD
     slots = (0, SLOTS - 1) if key is None else (surveyor.store.slot_of(key),) * 2
-    if not (lent := recalls.between(*slots)):
+    if lent := recalls.between(*slots):
+        recalls.recall_some(lent)
+    elif key is not None or _are_others_settled(surveyor, surveyor.router.executor.route):
         return None
-    recalls.recall_some(lent)
     if reach is not None:
         reach.failure = TOO_EARLY
-    return "TRYAGAIN some of these keys are on loan for a transaction"
+    return _NOT_NOW
+
+
+def _are_others_settled(surveyor: Surveyor, own: Route | None) -> bool:
+    """Whether the routes beside a script's own have all acknowledged writes here, and none that may be
+    withdrawn. Its reply waits only for the replicas of its own."""
+    others = [route for route in surveyor.table.routes if route is not own and route.is_guarded]
+    is_writing = surveyor.quorums.comparing.unsettled.is_writing
+    return all([route.may_list(Level.DC_QUORUM) and not is_writing(route) for route in others])
 
 
 def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int, resp: int) -> bytes:
@@ -101,6 +112,9 @@ def list_borrowed(
         if (tagged := tagged_key(surveyor.table.view.partitioner, row, args)) is not None:
             copies.reach.failure = LISTS + tagged
         raise CommandError(ON_BORROWER)
+    if not _are_others_settled(surveyor, surveyor.table.of_key(surveyor.lender.post.journal)):
+        copies.reach.failure = TOO_EARLY
+        raise CommandError(_NOT_NOW)
     pattern = wanted = None
     if row.name == "keys":
         pattern = pattern_argument(args[1])

@@ -151,7 +151,7 @@ def _gather(
         answers.append(answer)
         return True
 
-    parts = divided(_shared(ring, caller))
+    parts = divided(_shared(ring, caller), caller.read_level)
     found: list[list[Any]] = [[] for _ in parts]
     walks = [
         Walk(walker, asked, iter(part), partial(fold, answers), bytes, caller.read_level)

@@ -65,10 +65,15 @@ class Surveyor:
 
 def perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
     """Survey a stretch. The answer None means that this node cannot do it now."""
-    if survey.level == Level.DC_ONE or isinstance(survey, Flush | Empty):
-        _recall_first(surveyor, survey, answer)
-    else:
+    if is_quorum_list(survey):
         _list_as_primary(surveyor, survey, answer)
+    else:
+        _recall_first(surveyor, survey, answer)
+
+
+def is_quorum_list(survey: Survey) -> bool:
+    """Whether a survey lists keys at a level at which only their primary may."""
+    return survey.level != Level.DC_ONE and not isinstance(survey, Flush | Empty)
 
 
 def _list_as_primary(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:

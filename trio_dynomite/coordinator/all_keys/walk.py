@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 
 SLOTS_A_SLICE = 256
 KEYS_A_FLUSH = 5000
+_WALKS_A_ROUTE = 4
 
 
 @frozen
@@ -84,11 +85,15 @@ def stretches_to_flush(table: RouteTable, store: Store) -> Iterator[Stretch]:
             yield from stretches(table, slots_max, whole.first, whole.last)
 
 
-def divided(ring: Iterator[Stretch]) -> list[list[Stretch]]:
-    """Divide stretches among walks: one for each route of other nodes, and one for all with a copy here."""
-    parts: dict[Route | None, list[Stretch]] = {}
-    for stretch in ring:
-        parts.setdefault(None if stretch.route.is_replica else stretch.route, []).append(stretch)
+def divided(ring: Iterator[Stretch], read_level: Level = Level.DC_ONE) -> list[list[Stretch]]:
+    """Divide stretches among walks: one for each route of other nodes, and one for all with a copy here.
+
+    At the quorum levels, each stretch takes round trips. So each route gets several walks."""
+    parts: dict[object, list[Stretch]] = {}
+    for at, stretch in enumerate(ring):
+        route = stretch.route
+        part = (route, at % _WALKS_A_ROUTE) if read_level else None if route.is_replica else route
+        parts.setdefault(part, []).append(stretch)
     return list(parts.values())
 
 
@@ -101,6 +106,16 @@ class Walker:
     parking: Parking
     peers: Mapping[str, Peer]
     """The roster's."""
+
+    def serve(self, asked: Survey, answer: survey.Answer) -> None:
+        """Serve a peer's survey. A list for the primary is passed on, since the peer may not reach it."""
+        route = self.surveyor.table.of_position(asked.first)
+        primary = route.primary if survey.is_quorum_list(asked) else None
+        if primary is not None and primary.is_open and primary.has_same_ring:
+            group = Group(self.groups, route, primary, answer, lambda failure: answer(None))
+            self.groups.send_call(group, asked, inf)
+        else:
+            survey.perform(self.surveyor, asked, answer)
 
 
 @define(eq=False)
@@ -143,6 +158,11 @@ class Walk:
     def _renew(self) -> None:
         self._deadline_s = self.walker.groups.turn.mono_s + self.walker.groups.deadlines.patience_s
 
+    def _renew_once(self) -> None:
+        if not self._is_renewed:
+            self._is_renewed = True
+            self._renew()
+
     def _next(self) -> None:
         self.stretch = next(self.stretches, None)
         self.tried, self._is_renewed = [], False
@@ -159,7 +179,7 @@ class Walk:
             self._cut_again(stretch)
             return
         request = self.survey_of(stretch.first, stretch.last)
-        if self._is_ours(stretch.route):
+        if not self.tried and self._is_ours(stretch.route):
             survey.perform(self.walker.surveyor, request, self._surveyed_here)
             return
         stretch.route.use()
@@ -184,14 +204,8 @@ class Walk:
         """Whether a replica may soon be back, as for parked requests."""
         return route.is_primary or any(peer.liveness is not Liveness.DOWN for peer in route.copies)
 
-    @property
-    def _needs_primary(self) -> bool:
-        return self.is_flush or self.read_level != Level.DC_ONE
-
     def _is_ours(self, route: Route) -> bool:
-        if self.is_flush:
-            return route.is_ready
-        return route.is_primary if self._needs_primary else route.serves and not self.tried
+        return route.is_ready if self.is_flush or self.read_level else route.serves
 
     def _refusal(self, stretch: Stretch) -> bytes:
         positions = f"positions {stretch.first} to {stretch.last}"
@@ -201,10 +215,12 @@ class Walk:
         return error(f"NOREPLICAS {shortfall or no_list(self.read_level, positions)}")
 
     def _find(self, route: Route) -> Link | None:
-        if self._needs_primary:
-            peers = [route.primary] if route.primary is not None and route.primary.is_open else []
-        else:
-            peers = [peer for peer in route.readers() if peer not in self.tried]
+        peers = [route.primary] if route.primary is not None and route.primary.is_open else []
+        if self.read_level:  # the others pass it on, but older versions would list their own copies
+            peers += [peer for peer in route.readers() if peer.takes_groups]
+        elif not self.is_flush:
+            peers = route.readers()
+        peers = [peer for peer in peers if peer not in self.tried]
         if not peers:
             return None
         self.tried.append(peers[0])
@@ -230,24 +246,25 @@ class Walk:
 
     def _failed(self, failure: Failure) -> None:
         reply = final_reply(failure, is_write=self.is_flush)  # a second flush would delete later writes
+        if isinstance(failure, Unknown):
+            self._renew_once()  # a primary that hangs has used up the time
         if reply is not None:
             self._end(reply)
-        elif self.tried and self.stretch is not None and not self._needs_primary:
+        elif self.tried and self.stretch is not None and not self.is_flush:
             self._ask(self.stretch)  # the next replica
         else:
-            if isinstance(failure, Unknown) and not self._is_renewed:  # a primary that hangs uses up the time
-                self._is_renewed = True
-                self._renew()
             self.walker.parking.call(self._again)
 
     def _again(self) -> None:
         self.tried = []
         groups = self.walker.groups
+        if groups.deadlines.scripts.busy_s > self._deadline_s - groups.deadlines.patience_s:
+            self._renew_once()  # a long script here has used up the time
         primary = self.stretch and self.stretch.route.primary
         deadline_s = max(self._deadline_s, primary.busy_s + groups.deadlines.patience_s if primary else 0.0)
         if self.stretch is not None and groups.turn.mono_s <= deadline_s:
             self._ask(self.stretch)
-        elif self.stretch is not None and self.read_level != Level.DC_ONE:
+        elif self.stretch is not None and self.read_level:
             self._end(self._refusal(self.stretch))
         else:
             self._end(error("TIMEOUT a part of the ring did not answer in time"))

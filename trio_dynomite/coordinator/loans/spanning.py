@@ -91,7 +91,9 @@ class Joint(Request):
     reply: bytes | None = None
     """Its reply, if that came before it had a waiter."""
     since_s: float = 0.0
-    """When it was sent to the borrower, or began to wait for loans to end."""
+    """When it was sent to the borrower."""
+    lists_until_s: float = inf
+    """Attempts that came too early to list keys are repeated until then."""
     repeats_until_s: float = inf
     """Attempts that a long script has cost it are repeated until then."""
     is_held: bool = False
@@ -166,11 +168,11 @@ class Joint(Request):
             self.start_in_turn()
             return
         if reply == TOO_EARLY:
-            self.since_s = self.since_s or now_s
-            if now_s < self.since_s + deadlines.patience_s:
+            self.lists_until_s = min(self.lists_until_s, now_s + deadlines.patience_s)
+            if now_s < self.lists_until_s:
                 spanning.parking.call(self.start_in_turn)
                 return
-            reply = nothing_done("keys that the script lists are on loan for transactions all the time")
+            reply = nothing_done("keys that the script lists were on loan or without a majority all the time")
         elif not self.script:
             counters = spanning.load.counters
             counters.spanning_s += now_s - self.since_s

@@ -116,10 +116,13 @@ class QuorumRead(Comparison):
             super()._conclude()
 
     def expire(self) -> None:
-        """Fail: the deadline has passed."""
-        if self.listed_in == _NO_TERM and not self.is_over:
+        """Fail: the deadline has passed. A list outlasts a long script of its primary."""
+        if self.is_over or self.listed_in != _NO_TERM:
+            super().expire()
+        elif later_s := self.comparing.deadlines.extend_for_peers(self, self.comparing.turn.mono_s):
+            self.deadline_s = later_s
+        else:
             self._finish(error(f"NOREPLICAS {no_list(self.level, 'these keys')}"))
-        super().expire()
 
     def _finish(self, reply: bytes) -> None:
         if reply or self.pieces is None:

@@ -35,7 +35,7 @@ _decode = msgspec.msgpack.Decoder().decode
 
 STRAYED, BLOCKED_BY_LOAN, TOO_EARLY = b"!strayed\r\n", b"!lent\r\n", b"!early\r\n"
 """Replies to TRY, which no script can give: it has used a key of another slot, has used one on loan, or has
-listed a slot with loans."""
+listed keys that are on loan or not settled."""
 BEHIND = b"!behind\r\n"
 """The reply to TRY or SPAN if the attempt that it follows has not succeeded on this node."""
 LISTS = b"!lists "
