@@ -455,6 +455,17 @@ def test_nodes_that_cannot_reach_each_other_are_seen_by_a_third() -> None:
     assert "cannot reach" in problems(simulation)["link_down"]
 
 
+def test_keys_are_unavailable_since_their_link_was_cut() -> None:
+    simulation = started()
+    simulation.network.cut(B, C)
+    simulation.network.cut(C, B)
+    simulation.run_for(20.0)
+
+    since = {problem["kind"]: problem["since"] for problem in document(simulation)["problems"]}
+
+    assert since["keys_unavailable"] == since["link_down"]
+
+
 def test_nodes_with_other_users_are_a_warning() -> None:
     simulation = with_file("first")
     edit(simulation, "third")

@@ -142,7 +142,8 @@ def _unavailable(
         missing = [name for name in (*names, *far) if not _serves(nodes[name])]
         full = {name: one.since for name in names for one in troubles.get(name, ()) if one.kind in _STORAGE}
         reported = [one for name in names for one in troubles.get(name, ())]
-        split = min([one.since for one in reported if one.kind == "rings_differ"], default=document["time"])
+        splits = ("rings_differ", "link_down") if _is_cut(reported, nodes) else ("rings_differ",)
+        split = min([one.since for one in reported if one.kind in splits], default=document["time"])
         since = max([*(nodes[name]["since"] for name in missing), *full.values()], default=split)
         where = f" in {datacenter['name']}" if len(document["datacenters"]) > 1 else ""
         needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
