@@ -292,6 +292,20 @@ def test_a_push_does_not_outlive_a_write_to_its_own_primary(
     assert cluster.ask(HERE, QUORUM, b"EXISTS", job.encode(), b"{%b}" % job.encode()) == b":0\r\n"
 
 
+@pytest.mark.parametrize("first", ["PING", "CLIENT SETNAME a"])
+def test_writes_that_get_unknown_together_are_failures(cluster: Simulation, first: str) -> None:
+    job, replies, node = key_of(cluster, HERE, "job"), [], cluster.nodes[HERE]
+    cluster.isolate([HERE])
+
+    text = f"{first}; SET JOB 1; SET {{JOB}}:2 1; PUBLISH QUEUE x"
+    send(Connection.open(node, QUORUM), text, job, "news", replies.append)
+    cluster.run_for(3)
+
+    node.front.catch_up()
+    assert words_of(replies) == ["", "UNKNOWN", "UNKNOWN", "SKIPPED"]
+    assert node.front.statistics.tallies.errors["UNKNOWN"] == 2
+
+
 @pytest.mark.parametrize("store", [*STORES, "DYNO_CONFIG:CONN_DEADLINE 1; SET JOB 1"])
 def test_a_message_behind_a_write_that_fails_immediately_is_refused(cluster: Simulation, store: str) -> None:
     job, replies = key_of(cluster, HERE, "job"), []

@@ -252,7 +252,7 @@ class Place:
 
     def done(self, reply: bytes) -> None:
         """Set the reply. For several writes it is the first one's, or an error that applies to all."""
-        promised = self.promised
+        promised, failure = self.promised, reply if is_failure(reply) else b""
         if promised:
             reply = b"".join(promised) if reply is promised[0] else reply * len(promised)
         self.reply = b"" if self.is_unheard else reply
@@ -261,8 +261,8 @@ class Place:
         if self.then is not None:
             self.then(self.reply)
         else:
-            if is_failure(reply):
-                self.failure = reply
+            if failure:
+                self.failure = failure
                 self.session.unanswered.route = None  # now pushes on that route must wait, too
             if self.failure or (self.rows and b"\n-" in reply):
                 for result in elements(b"*\r\n" + reply):
