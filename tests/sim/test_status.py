@@ -466,6 +466,12 @@ def test_keys_are_unavailable_since_their_link_was_cut() -> None:
     assert since["keys_unavailable"] == since["link_down"]
 
 
+def test_node_on_which_a_library_did_not_load_is_a_warning() -> None:
+    simulation = started()
+    simulation.nodes[B].front.scripts.libraries.learn(b"one", b"#!lua name=one\nerror('no')", 1)
+    assert problems(simulation) == {"functions_missing": f"{B} lacks functions"}
+
+
 def test_nodes_with_other_users_are_a_warning() -> None:
     simulation = with_file("first")
     edit(simulation, "third")

@@ -201,6 +201,13 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Give all nodes the same file, and send them SIGHUP. To compare them:",
             "ACL LIST",
         ),
+        "functions_missing": Advice(
+            WARNING,
+            "{name} lacks functions",
+            "There, {reason}. So FCALL fails on this node, and for its keys.",
+            "The node tries again when a function is called. Else replace the library by a lighter one:",
+            "FUNCTION LOAD REPLACE",
+        ),
         # Storage
         "disk_full": Advice(
             WARNING,

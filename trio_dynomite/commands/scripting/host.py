@@ -171,7 +171,11 @@ class ScriptHost:
         """Run FCALL function numkeys [key ...] [arg ...]."""
         function = self.libraries.function(args[1])
         if function is None:
-            raise CommandError(_NO_FUNCTION)
+            self.libraries.retry(ks.now_ms)
+            function = self.libraries.function(args[1])
+        if function is None:
+            failure = self.libraries.failure
+            raise CommandError(f"{_NO_FUNCTION}; on this node, {failure}" if failure else _NO_FUNCTION)
         if parse_int64(args[2]) is None:
             raise CommandError(_BAD_KEY_COUNT)
         count = _key_count(args)

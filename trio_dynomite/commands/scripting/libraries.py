@@ -12,9 +12,13 @@ from attrs import define, evolve, field, frozen
 from trio_dynomite.commands.scripting.machine import Machine, ScriptError
 from trio_dynomite.commands.scripting.shebang import FLAGS, is_name, library_name
 from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.replies import text_of
 
 LOAD_S = 0.5
 """The time that the code of a library has to register its functions."""
+_ACCEPTED_LOAD_S = 2 * LOAD_S
+"""The same for a library that is acknowledged: this node may be slower than the one that checked it."""
+_RETRY_MS = 5000
 _PLACE = b"@user_function"
 
 
@@ -44,6 +48,8 @@ class Library:
     functions: tuple[Function, ...]
     stamp: int = 0
     """When it was loaded. If two libraries share a function name, the newer one provides it."""
+    failure: str = ""
+    """Why its code did not run on this node. Then it has no functions here."""
 
 
 @define
@@ -56,6 +62,7 @@ class Libraries:
     _functions: dict[bytes, Function] = field(init=False, factory=dict)
     """By name in lower case."""
     _machine: Machine | None = field(init=False, default=None)
+    _retries_ms: int = field(init=False, default=0)
 
     @property
     def machine(self) -> Machine:
@@ -74,6 +81,12 @@ class Libraries:
         """Return the number of functions in all libraries."""
         return len(self._functions)
 
+    @property
+    def failure(self) -> str:
+        """Return why a library has no functions on this node; "" if all have."""
+        failed = [library for library in self.by_name.values() if library.failure]
+        return f"library '{text_of(failed[0].name)}' did not load: {failed[0].failure}" if failed else ""
+
     def function(self, name: bytes) -> Function | None:
         """Return the function with this name, in any case, or None."""
         return self._functions.get(name) or self._functions.get(name.lower())
@@ -89,7 +102,7 @@ class Libraries:
         if name in others and not replace:
             raise CommandError(f"ERR Library '{name.decode()}' already exists")
         others.pop(name, None)
-        library = self._load(name, code, lua)
+        library = self._load(name, code, lua, LOAD_S)
         refuse_same_functions([library], others)
         return library
 
@@ -101,12 +114,19 @@ class Libraries:
             return
         try:
             library = evolve(self._load(name, code, library_name(code)[1]), stamp=stamp)
-        except CommandError:
-            library = Library(name, code, (), stamp)
+        except CommandError as refusal:
+            library = Library(name, code, (), stamp, str(refusal).removeprefix("ERR "))
         self.by_name[name] = library
         for function in library.functions:
             self.machine.keep_function(function.number, function.key)
         self._index()
+
+    def retry(self, now_ms: int) -> None:
+        """Load the libraries again that have failed here. That takes time, so it is done only rarely."""
+        if now_ms >= self._retries_ms:
+            for library in [library for library in self.by_name.values() if library.failure]:
+                self._retries_ms = now_ms + _RETRY_MS
+                self.learn(library.name, library.code, library.stamp)
 
     def reload(self, name: bytes) -> None:
         """Give a library its first state again. If it does not load now, it keeps its functions."""
@@ -123,9 +143,9 @@ class Libraries:
             self._machine.close()
             self._machine = None
 
-    def _load(self, name: bytes, code: bytes, lua: bytes) -> Library:
+    def _load(self, name: bytes, code: bytes, lua: bytes, seconds: float = _ACCEPTED_LOAD_S) -> Library:
         try:
-            entries = self.machine.load(lua, _PLACE, LOAD_S)
+            entries = self.machine.load(lua, _PLACE, seconds)
         except ScriptError as error:
             raise CommandError(f"ERR {error}") from None
         functions: dict[bytes, Function] = {}

@@ -135,6 +135,8 @@ def _of_node(server: Server) -> Iterator[Trouble]:
     engine, roster = server.engine, server.engine.roster
     if roster.clocks.is_off:
         yield Trouble("clock_off", figure=roster.clocks.beyond_ms / 1000)
+    if failure := server.scripts.libraries.failure:
+        yield Trouble("functions_missing", reason=failure)
     if roster.holdings.waits_for:
         yield Trouble("data_missing", reason=roster.holdings.waits_for)
     if engine.own.no_quorum:

@@ -1,8 +1,11 @@
 """Libraries: what is refused changes nothing, and what was learnt is called."""
 
+from unittest.mock import patch
+
 import pytest
 
 from trio_dynomite.commands.scripting.function_commands import function_command
+from trio_dynomite.commands.scripting.machine import Machine, ScriptError
 from trio_dynomite.errors import CommandError
 
 from .conftest import Node
@@ -44,11 +47,24 @@ def test_a_library_that_is_replaced_takes_its_functions_along(node: Node) -> Non
 
 def test_a_library_that_fails_on_another_node_stays_without_functions(node: Node) -> None:
     node.host.learn([(b"library:one", b"#!lua name=one\nsyntax error")], 1)
-    assert node.ask("FCALL", "f", "0") == b"-ERR Function not found\r\n"
+    assert node.ask("FCALL", "f", "0").startswith(b"-ERR Function not found; on this node, library 'one' did")
     reply, _ = function_command(node.host, [b"FUNCTION", b"LIST", b"WITHCODE"], 2)
     assert b"syntax error" in reply
     load(node, library("one", "f"), 2, b"REPLACE")
     assert node.ask("FCALL", "f", "0") == b"$5\r\none.f\r\n"
+
+
+def test_a_library_that_has_failed_is_loaded_again_for_a_call(node: Node) -> None:
+    with patch.object(Machine, "load", side_effect=ScriptError("not enough memory")) as failing:
+        node.host.learn([(b"library:one", library("one", "f"))], 1)
+        for _ in range(3):
+            assert b"not enough memory" in node.ask("FCALL", "f", "0")
+    assert failing.call_count == 2
+
+    node.host.libraries.retry(2**62)
+
+    assert node.ask("FCALL", "f", "0") == b"$5\r\none.f\r\n"
+    assert not node.host.libraries.failure
 
 
 def test_library_state_lasts_between_calls(node: Node) -> None:
