@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 import pytest
 from attrs import define
 
-from trio_dynomite.coordinator.loans.term import Term
+from trio_dynomite.coordinator.routing.term import Term
 
 ROUTE = 0
 

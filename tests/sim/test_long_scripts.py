@@ -473,3 +473,17 @@ def test_quorum_list_outlasts_a_long_script(listing: list[bytes], is_under_way: 
     run_for(cluster, 3)
 
     assert lists == [[[b"{k}a"]]]
+
+
+@pytest.mark.parametrize("is_forwarded", [False, True])
+def test_long_read_only_script_that_lists_runs_once_at_its_primary(is_forwarded: bool) -> None:
+    cluster, primary = start()
+    assert cluster.ask(primary, QUORUM, b"SET", b"{k}a", b"v") == b"+OK\r\n"
+    cluster.nodes[OTHER].front.scripts.clock = lambda: 0.0
+    script = b"redis.log(redis.LOG_WARNING, 'run') for i = 1, 60000 do end return redis.call('KEYS', '{k}*')"
+
+    replies = send(cluster, OTHER if is_forwarded else primary, QUORUM, [b"EVAL_RO", script, b"1", b"k"])
+    run_for(cluster, 1)
+
+    assert replies == [[b"{k}a"]]
+    assert len([note for note in cluster.notes if "script.log" in note and primary in note]) == 1

@@ -146,11 +146,22 @@ def test_every_node_lists_while_one_link_is_cut(name: str) -> None:
     assert parsed(simulation.ask(name, Level.DC_QUORUM, b"SCAN", b"0", b"COUNT", b"1000"))[0] == b"0"
 
 
-def test_list_takes_few_round_trips() -> None:
+def test_lone_survivor_lists_in_a_script_at_dc_one() -> None:
+    simulation = filled(1, 1, 1)
+    for name in (SECOND, THIRD):
+        simulation.crash(name)
+    simulation.run_for(3.0)
+
+    assert parsed(simulation.ask(A, Level.DC_ONE, *count_of_all(b"EVAL"))) == len(KEYS)
+
+
+def test_lists_take_few_round_trips() -> None:
     simulation = filled(1, 1, 1)
     simulation.network.delay_min_s = simulation.network.delay_max_s = 0.005
 
     assert len(parsed(simulation.ask(A, Level.DC_QUORUM, b"KEYS", b"*", within_s=0.15))) == len(KEYS)
+    assert simulation.ask(A, Level.DC_QUORUM, b"FLUSHALL") == b"+OK\r\n"
+    assert simulation.ask(A, Level.DC_QUORUM, b"RANDOMKEY", within_s=0.15) == b"$-1\r\n"
 
 
 @pytest.mark.parametrize("after_s", [0.0, 3.0])

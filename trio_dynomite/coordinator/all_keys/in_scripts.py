@@ -57,7 +57,7 @@ def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
     slots = (0, SLOTS - 1) if key is None else (surveyor.store.slot_of(key),) * 2
     if lent := recalls.between(*slots):
         recalls.recall_some(lent)
-    elif key is not None or _are_others_settled(surveyor, surveyor.router.executor.route):
+    elif key is not None or reach is None or _are_others_settled(surveyor, surveyor.router.executor.route):
         return None
     if reach is not None:
         reach.failure = TOO_EARLY
@@ -67,6 +67,8 @@ def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
 def _are_others_settled(surveyor: Surveyor, own: Route | None) -> bool:
     """Whether the routes beside a script's own have all acknowledged writes here, and none that may be
     withdrawn. Its reply waits only for the replicas of its own."""
+    if own is not None and own.read_shortfall[Level.DC_QUORUM] and own.write_shortfall[Level.DC_QUORUM]:
+        return True  # so it runs at DC_ONE
     others = [route for route in surveyor.table.routes if route is not own and route.is_guarded]
     is_writing = surveyor.quorums.comparing.unsettled.is_writing
     return all([route.may_list(Level.DC_QUORUM) and not is_writing(route) for route in others])

@@ -44,6 +44,7 @@ if TYPE_CHECKING:
 
 _SYNTAX = replies.error(SYNTAX)
 _COUNT_DEFAULT = 10
+_RANDOM_SLICES = 3
 _FLUSHES = frozenset(["flushall", "flushdb"])
 _NO_LIST = replies.error("ERR this cluster's storage cannot list its keys (memcached, or a plain cache)")
 
@@ -102,9 +103,15 @@ def _randomkey(walker: Walker, args: list[bytes], caller: Caller) -> bytes | Non
         return replies.bulk(chosen[0]) if chosen else replies.NULL[caller.resp]
 
     asked = partial(RandomKey, level=caller.read_level, database=caller.database)
-    everything = list(_shared(stretches(walker.surveyor.table, SLOTS_A_SLICE), caller))
-    everything.sort(key=lambda stretch: walker.surveyor.router.keyspace.rng.random())
-    return Walk(walker, asked, iter(everything), fold, finish, caller.read_level).start(caller.block)
+    ring = _shuffled(walker, SLOTS_A_SLICE, caller)
+    if caller.read_level:  # each stretch takes round trips, and most may be empty
+        ring = ring[:_RANDOM_SLICES] + _shuffled(walker, SLOTS, caller)
+    return Walk(walker, asked, iter(ring), fold, finish, caller.read_level).start(caller.block)
+
+
+def _shuffled(walker: Walker, slots_max: int, caller: Caller) -> list[Stretch]:
+    ring = _shared(stretches(walker.surveyor.table, slots_max), caller)
+    return sorted(ring, key=lambda stretch: walker.surveyor.router.keyspace.rng.random())
 
 
 def _flush(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:

@@ -77,15 +77,13 @@ def is_quorum_list(survey: Survey) -> bool:
 
 
 def _list_as_primary(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
-    route, level = surveyor.table.of_position(survey.first), survey.level
-    term, shortfall = route.term, route.read_shortfall[level]
+    route, quorums = surveyor.table.of_position(survey.first), surveyor.quorums
+    term, shortfall = quorums.term_for_list(route, survey.level), route.read_shortfall[survey.level]
+    if term is not None:
 
-    def listed(found: Any) -> None:
-        surveyor.quorums.confirm_list(
-            route, level, term, lambda is_valid: answer(found if is_valid else None)
-        )
+        def listed(found: Any) -> None:
+            quorums.confirm_list(term, lambda is_valid: answer(found if is_valid else None))
 
-    if route.may_list(level):
         _recall_first(surveyor, survey, listed)
     elif shortfall and route.is_primary and not route.may_recover:
         answer(error(f"NOREPLICAS {shortfall}"))

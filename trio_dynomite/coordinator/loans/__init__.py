@@ -15,5 +15,5 @@ conflicts to retry. `tests/properties/test_loans_model.py` shows that each of th
 7. Each borrowing writes the loan again, which overrules a return that nobody acknowledged.
 8. The first patch of a value from an earlier primary is sent as the whole value, since a write that nobody
    acknowledged may still replace what it builds on (`copies.py`).
-9. A borrower drops its copies if another may have come between (`term.py`).
+9. A borrower drops its copies if another may have come between (`routing/term.py`).
 """

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.coordinator.loans.messages import WINDOW, Effect, Outcome, bodies_of, level_on
-from trio_dynomite.coordinator.loans.term import Term
+from trio_dynomite.coordinator.routing.term import Term
 from trio_dynomite.data.stamp import STAMP_BYTES, pack, unpack
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Applied, Apply, Borrow, GiveBack, Lent

@@ -18,8 +18,9 @@ from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.row import Gather, Row
 from trio_dynomite.coordinator.forwarding.group import Group
 from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison, not_stored
-from trio_dynomite.coordinator.requests.internal_commands import COMPARE, INTERNAL, TRY_READING
+from trio_dynomite.coordinator.requests.internal_commands import COMPARE, INTERNAL, RUNS_SCRIPTS, TRY_READING
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
+from trio_dynomite.coordinator.routing.term import Term
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error, is_error
 
@@ -33,7 +34,8 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
 
-_NO_TERM = -1
+_LISTS_MAX = 3
+"""How often a primary runs a script that lists keys. The time of these runs counts for no deadline."""
 
 
 @define(eq=False)
@@ -54,16 +56,21 @@ class QuorumRead(Comparison):
     """Whether it has read keys that it does not name, as scripts and SORT do. They are compared, too."""
     has_new_keys: bool = False
     """Whether its last run has found some."""
-    listed_in: int | None = None
-    """If its last run has listed keys, the route's `term` then; or `_NO_TERM`."""
+    has_listed: bool = False
+    """Whether its last run has listed keys."""
+    term: Term | None = None
+    """That of the last run of a script, if this node could list keys then."""
+    lists: int = 0
+    """How often this node has made a list that it could not confirm."""
 
     def answer(self) -> bytes:
         """Run the command on this node's records."""
-        executor, route = self.quorums.executor, self.route
-        executor.has_listed, self.listed_in = False, None
-        read = executor.read(self.row, self.args, self.resp, route)
-        if executor.has_listed:
-            self.listed_in = route.term if route.may_list(self.level) else _NO_TERM
+        executor = self.quorums.executor
+        if self.row is TRY_READING or self.row.name in RUNS_SCRIPTS:
+            self.term = self.quorums.term_for_list(self.route, self.level)
+        executor.has_listed = False
+        read = executor.read(self.row, self.args, self.resp, self.route)
+        self.has_listed = executor.has_listed
         if executor.found or self.has_new_keys:
             self._add_found_keys()
         self.seen = self.comparing.replica.digest_of(self._what)
@@ -102,27 +109,44 @@ class QuorumRead(Comparison):
 
     def _conclude(self) -> None:
         """A comparison misses the keys that a list lacks. So only the primary's list counts."""
-        if self.listed_in is None:
+        if not self.has_listed:
             super()._conclude()
+        elif self.term is not None:
+            self.quorums.confirm_list(self.term, self._list_confirmed)
+        else:
+            self._list_again()
+
+    def _list_confirmed(self, is_valid: bool) -> None:
+        if self.is_over:
+            return
+        if is_valid:
+            super()._conclude()
+        elif self.lists + 1 < _LISTS_MAX:
+            self.lists += 1
+            self._list_again()
+        else:
+            self._refuse_list()
+
+    def _list_again(self) -> None:
+        """Have the primary run the script, as soon as there is one."""
+        if self.is_over:
+            return
+        if self.route.is_retired or self.route.may_list(self.level):
+            self._compare_again()
         elif (primary := self._reading_primary()) is not None:
             self._ask_primary(primary)
         else:
-            self.quorums.confirm_list(self.route, self.level, self.listed_in, self._list_confirmed)
+            self.quorums.forwarder.parking.call(self._list_again)
 
-    def _list_confirmed(self, is_valid: bool) -> None:
-        if not is_valid:
-            self.quorums.forwarder.parking.call(self._go_on)
-        elif not self.is_over:
-            super()._conclude()
+    def _refuse_list(self) -> None:
+        self._finish(error(f"NOREPLICAS {no_list(self.level, 'these keys')}"))
 
     def expire(self) -> None:
         """Fail: the deadline has passed. A list outlasts a long script of its primary."""
-        if self.is_over or self.listed_in != _NO_TERM:
+        if self.is_over or not self.has_listed or self.term is not None:
             super().expire()
-        elif later_s := self.comparing.deadlines.extend_for_peers(self, self.comparing.turn.mono_s):
-            self.deadline_s = later_s
-        else:
-            self._finish(error(f"NOREPLICAS {no_list(self.level, 'these keys')}"))
+        elif not self.comparing.deadlines.extend_for_peers(self, self.comparing.turn.mono_s):
+            self._refuse_list()
 
     def _finish(self, reply: bytes) -> None:
         if reply or self.pieces is None:
@@ -154,15 +178,17 @@ class QuorumRead(Comparison):
             self._primary_answered,
             lambda failure: self._primary_answered(None),
         )
-        forwarder.groups.send_one(group, terms, self.args, NO_LANE, self.deadline_s, writes=False)
+        # Long scripts, here or there, postpone this read's own deadline.
+        until_s = forwarder.turn.mono_s + forwarder.deadlines.patience_s
+        forwarder.groups.send_one(group, terms, self.args, NO_LANE, until_s, writes=False)
 
     def _primary_answered(self, replies: list[bytes] | None) -> None:
         if self.is_over:
             return
-        if replies is not None and not (is_error(replies[0]) and self.listed_in is None):
+        if replies is not None and (self.has_listed or not is_error(replies[0])):
             self._finish(replies[0])
-        elif self.listed_in is not None:
-            self._list_confirmed(is_valid=False)
+        elif self.has_listed:
+            self.quorums.forwarder.parking.call(self._list_again)
         elif self.route.serves and not self.route.is_changing:
             self._compare_again()
         else:
@@ -422,16 +448,21 @@ class Quorums:
         confirmation.begin(_waiter(caller, announcer), compared)
         return None
 
-    def confirm_list(self, route: Route, level: Level, term: int, then: Callable[[bool], None]) -> None:
+    def term_for_list(self, route: Route, level: Level) -> Term | None:
+        """Return the term in which this node lists keys now; None if it may not."""
+        return Term(route, self.comparing.unsettled.roster.own) if route.may_list(level) else None
+
+    def confirm_list(self, term: Term, then: Callable[[bool], None]) -> None:
         """Find out whether a list of keys is valid that this primary has made in `term`: no write in it can
         be withdrawn, and no other node was primary meanwhile. As in `confirm`, replicas are always asked."""
+        route, level = term.route, Level.DC_QUORUM
 
         def is_valid() -> bool:
-            return route.term == term and route.may_list(level)
+            return term.is_unbroken and not (route.is_in_doubt or route.read_shortfall[level])
 
         def ask() -> None:
-            if is_valid() and (compared := route.compared(Level.DC_QUORUM)):
-                confirmation = Confirmation(self.comparing, route, Level.DC_QUORUM, [], term=term)
+            if is_valid() and (compared := route.compared(level)):
+                confirmation = Confirmation(self.comparing, route, level, [], term=route.term)
                 confirmation.begin(ReplyTo(lambda failure: then(not failure and is_valid())), compared)
             else:
                 then(is_valid())

@@ -1,8 +1,8 @@
-"""A term of the borrower: the time in which no other node can have written the journal.
+"""A term of a primary: the time in which no other node can have written a route's keys.
 
-A long script outlasts the node's leases, and the journal's route then begins a new term. The borrower's goes
-on if a majority has accepted this node all the time. A replica that accepts another primary changes its view
-number, and reports that with the answer that renews the lease.
+A long script outlasts the node's leases, and the route then counts a new term. For the borrower and for lists
+of keys, the old one goes on if a majority has accepted this node all the time. A replica that accepts another
+primary changes its view number, and reports that with the answer that renews the lease.
 """
 
 from __future__ import annotations
@@ -38,6 +38,11 @@ class Term:
     def is_current(self) -> bool:
         """Whether the route is as `goes_on` has last found it ready."""
         return self.route.is_ready and self.route.term == self._number
+
+    @property
+    def is_unbroken(self) -> bool:
+        """Whether the term has lasted until now, although the leases may have lapsed."""
+        return self.is_current or self._is_unopposed()
 
     def goes_on(self) -> bool:
         """Whether the term lasts, or may go on when the leases are renewed."""
