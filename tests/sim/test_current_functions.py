@@ -102,3 +102,14 @@ def test_node_whose_neighbours_are_down_asks_the_replicas_of_another_range() -> 
     replies = send(simulation, C, "FCALL f 0")
     simulation.run_for(1.0)
     assert replies == [b"first"]
+
+
+def test_no_change_is_acknowledged_that_another_range_would_miss() -> None:
+    simulation = started(nodes=2)
+    simulation.isolate([A, B])
+    simulation.run_for(8.0)
+
+    replies = send(simulation, A, "FUNCTION DELETE lib")
+    simulation.run_for(3.0)
+
+    assert str(replies[0]).startswith("NOREPLICAS")

@@ -14,6 +14,7 @@ from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.commands.scripting.function_commands import function_command, repeated
 from trio_dynomite.commands.scripting.script_commands import script_command
 from trio_dynomite.commands.scripting.shared import Change
+from trio_dynomite.coordinator.routing.levels import shortfall
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.server import lua
@@ -53,9 +54,13 @@ def function(session: Session, args: list[bytes]) -> bytes | None:
 
 
 def _shortfall(engine: Engine, level: Level) -> str | None:
-    """Return why too few nodes can store a library. All get it, so the replicas of any range are enough."""
-    reasons = [route.write_shortfall[level] for route in engine.table.routes]
-    return reasons[0] if all(reasons) else None
+    """Return why too few nodes can store a library. The replicas of any range may confirm that it is current
+    (`current_functions.py`), so a quorum level needs those of every range."""
+    routes = engine.table.routes
+    if all([route.write_shortfall[level] for route in routes]):
+        return routes[0].write_shortfall[level]
+    reasons = [shortfall(level, route.racks, route.local, route.writers) for route in routes if level]
+    return next(filter(None, reasons), None)
 
 
 def _confirmed(engine: Engine, level: Level, reply: bytes) -> bytes:
