@@ -292,6 +292,27 @@ def test_a_push_does_not_outlive_a_write_to_its_own_primary(
     assert cluster.ask(HERE, QUORUM, b"EXISTS", job.encode(), b"{%b}" % job.encode()) == b":0\r\n"
 
 
+@pytest.mark.parametrize("has_waited", [False, True])
+@pytest.mark.parametrize("first", ["DBSIZE", "GET JOB; KEYS *", "PING; DBSIZE", "FLUSHALL"])
+def test_transaction_in_steps_announces_no_failed_write(
+    cluster: Simulation, first: str, has_waited: bool
+) -> None:
+    job, replies, node = key_of(cluster, HERE, "job"), [], cluster.nodes[HERE]
+    found = worker(cluster, HERE, "SUBSCRIBE QUEUE", job, "news")
+    cluster.isolate([HERE])
+    cluster.run_for(6 * has_waited)
+    connection = Connection.open(node, QUORUM)
+    connection.session.read_level = ONE
+
+    text = f"MULTI; {first}; SET JOB 1; PUBLISH QUEUE x; EXEC; PUBLISH QUEUE x"
+    send(connection, text, job, "news", replies.append)
+    cluster.run_for(8)
+
+    node.front.catch_up()
+    assert (found, words_of(replies)[-1]) == ([], "SKIPPED")
+    assert node.front.statistics.tallies.failures
+
+
 @pytest.mark.parametrize("first", ["PING", "CLIENT SETNAME a"])
 def test_writes_that_get_unknown_together_are_failures(cluster: Simulation, first: str) -> None:
     job, replies, node = key_of(cluster, HERE, "job"), [], cluster.nodes[HERE]

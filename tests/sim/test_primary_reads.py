@@ -147,3 +147,17 @@ def test_a_group_reads_the_other_streams_if_one_cannot_be_checked() -> None:
     reply = reader("XREADGROUP GROUP g one BLOCK 0 STREAMS $a $c > >")
 
     assert reply == [[cluster.keys["$c"], [[b"1-1", [b"a", b"b"]]]]]
+
+
+@pytest.mark.parametrize("first", [["DBSIZE"], ["GET $a", "KEYS *"], ["PUBLISH news x", "SCAN 0"]])
+def test_watch_guards_a_write_behind_a_list_of_keys(first: list[str]) -> None:
+    cluster = started()
+    clients = [cluster.client(name, QUORUM) for name in cluster.names]
+    for client in clients:
+        client("WATCH $a")
+
+    sent = [client.send("MULTI", *first, "INCR $a", "EXEC") for client in clients]
+    cluster.simulation.run_for(2.0)
+
+    assert [replies[-1] for replies in sent].count(None) == 2
+    assert clients[0]("GET $a") == b"1"

@@ -3,11 +3,12 @@
 The coordinator runs the commands on keys as one atomic unit and returns one array. Commands that this node
 answers itself (PING, PUBLISH, CLIENT…) run after that has succeeded, so that a refused transaction has no
 effect at all, and their replies are inserted. A command on all keys (FLUSHALL, DBSIZE) cannot be atomic,
-because its keys are on all nodes. It runs in its turn, between two atomic units. SELECT applies to the
-commands queued after it, and to the session once EXEC has run. EVALSHA gets its script from an earlier
-SCRIPT LOAD of the transaction, although that runs later. A change of functions that an FCALL follows runs
-before the unit of that FCALL. CLIENT CACHING applies to the reads behind it, although it runs later. CLIENT
-TRACKING ON cannot, so it invalidates what they have read.
+because its keys are on all nodes. It runs in its turn, between two atomic units. Each unit checks the watched
+keys, until something has changed. SELECT applies to the commands queued after it, and to the session once
+EXEC has run. EVALSHA gets its script from an earlier SCRIPT LOAD of the transaction, although that runs
+later. A change of functions that an FCALL follows runs before the unit of that FCALL. CLIENT CACHING applies
+to the reads behind it, although it runs later. CLIENT TRACKING ON cannot, so it invalidates what they have
+read.
 """
 
 from __future__ import annotations
@@ -15,8 +16,9 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from functools import cached_property, partial
+from functools import cached_property, partial, reduce
 from hashlib import sha1
+from operator import or_
 from time import perf_counter
 from typing import TYPE_CHECKING
 
@@ -26,9 +28,10 @@ from trio_dynomite.access import gate
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
+from trio_dynomite.coordinator.requests.announcements import of_requests, refusal_after
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.arrays import elements
-from trio_dynomite.protocol.replies import OK, array, error, is_error
+from trio_dynomite.protocol.replies import OK, array, error, is_error, is_failure
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server import permission
 from trio_dynomite.server.deferred import intercept, reply_of
@@ -199,9 +202,11 @@ class Execution:
     session: Session
     requests: list[Request]
     watched: list[tuple[bytes, int]]
-    """The watched keys with their versions, which the first step on keys checks."""
+    """The watched keys with their versions, which the steps on keys check until one has an effect."""
     _replies: dict[int, bytes] = field(factory=dict)
     """The replies by index in the transaction."""
+    _failure: bytes = b""
+    """The error of the cluster with which a write has failed, while the transaction went on."""
     _last_read: int = -1
     """The highest index of a read that has run."""
     _steps: deque[list[int]] = field(init=False)
@@ -242,9 +247,13 @@ class Execution:
 
     def start(self) -> bytes | None:
         """Run it; the reply, or None when it comes later."""
-        reply = self._go_on()
+        reply, kinds = self._go_on(), reduce(or_, [row.write_kind for row, _ in self.requests], 0)
         if reply is None:
             self._place = self.session.stall()
+            if kinds:
+                self.session.unanswered.add(kinds, None)
+        elif self._failure:
+            self.session.write_failed(kinds, self._failure)
         return reply
 
     def _go_on(self) -> bytes | None:
@@ -265,22 +274,26 @@ class Execution:
             if ended is None:
                 ended = self._go_on()
             if ended is not None and self._place is not None:
+                self._place.failure = self._failure
                 self._place.done(ended)
 
         return intercept(self.session, self._starter(step), then)
 
     def _starter(self, step: list[int]) -> Callable[[], bytes | None]:
-        session = self.session
+        session, watched, queued = self.session, self.watched, self.requests
+        if not all([_only_reads(queued[at][0]) for at in step]):
+            self.watched = []
+        if self._failure and of_requests(session.server.engine, [queued[at] for at in step]):
+            return lambda: error(refusal_after(self._failure))
         if not self._are_on_keys(step):
             return lambda: self._refusal(step[0]) or self._execute(step[0])
         for at in list(step):
             if (refusal := self._refusal(at)) is not None:
                 self._replies[at] = refusal
                 step.remove(at)
-        watched, self.watched = self.watched, []
         if not step and not watched:
             return lambda: array([])
-        queued, databases = self.requests, [self._databases[at] for at in step]
+        databases = [self._databases[at] for at in step]
         requests = [
             self._with_source(at) if queued[at][0].name in _WITH_SOURCE else queued[at] for at in step
         ]
@@ -330,6 +343,7 @@ class Execution:
         self._last_read = max([self._last_read, *[at for at in step if may_read(self.requests[at][0])]])
         if len(step) == 1 and not _is_on_keys(self.requests[step[0]][0]):
             self._replies[step[0]] = reply
+            self._note_failure(step, reply)
             if reply == OK and self._has_missed_reads(step[0]):
                 self.session.server.tracking.invalidate_all(self.session)
             return None
@@ -338,16 +352,28 @@ class Execution:
                 self._steps.clear()
                 return reply
             self._replies.update(dict.fromkeys(step, reply))
+            self._note_failure(step, reply)
             return None
         self._replies.update(zip(step, elements(reply), strict=True))
         return None
+
+    def _note_failure(self, step: list[int], reply: bytes) -> None:
+        """Note an error of the cluster. Within the array of replies, the session would not see it."""
+        self.session.server.statistics.tallies.answered(reply)
+        if is_failure(reply) and any([self.requests[at][0].write for at in step]):
+            self._failure = self._failure or reply
 
     def _has_missed_reads(self, at: int) -> bool:
         """Whether this is a CLIENT TRACKING, and a read behind it has run already."""
         return self.requests[at][0].name == "client|tracking" and self._last_read > at
 
     def _has_done_something(self) -> bool:
-        return any(not is_error(reply) for reply in self._replies.values())
+        done = [self.requests[at][0] for at, reply in self._replies.items() if not is_error(reply)]
+        return bool(self._failure) or not all(map(_only_reads, done))
+
+
+def _only_reads(row: Row) -> bool:
+    return not row.write and row.spread is not Spread.SESSION
 
 
 def _is_on_keys(row: Row) -> bool:
@@ -363,7 +389,11 @@ def _steps_of(requests: list[Request], *, is_watched: bool) -> Iterator[list[int
     after: list[int] = []
     has_change, is_bound = False, is_watched
     for at, (row, _) in enumerate(requests):
-        if row.spread is Spread.KEYSPACE:
+        if row.spread is Spread.KEYSPACE and is_watched and not (row.write or has_change):
+            yield from _both(together, [])  # the others wait, since WATCH may still abort it
+            yield [at]
+            together, is_bound = [], False
+        elif row.spread is Spread.KEYSPACE:
             yield from _both(together, after)
             yield [at]
             together, after, has_change, is_bound = [], [], False, False
