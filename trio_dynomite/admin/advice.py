@@ -204,7 +204,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
         "functions_missing": Advice(
             WARNING,
             "{name} lacks functions",
-            "There, {reason}. So FCALL fails on this node, and for its keys.",
+            "{reason} So FCALL fails on this node, and for its keys.",
             "The node tries again when a function is called. Else replace the library by a lighter one:",
             "FUNCTION LOAD REPLACE",
         ),

@@ -122,11 +122,11 @@ class Libraries:
         self._index()
 
     def retry(self, now_ms: int) -> None:
-        """Load the libraries again that have failed here. That takes time, so it is done only rarely."""
-        if now_ms >= self._retries_ms:
-            for library in [library for library in self.by_name.values() if library.failure]:
-                self._retries_ms = now_ms + _RETRY_MS
-                self.learn(library.name, library.code, library.stamp)
+        """Load the library again that has failed here longest ago. That takes time, so it is done rarely."""
+        library = next((one for one in self.by_name.values() if one.failure), None)
+        if library is not None and now_ms >= self._retries_ms:
+            self._retries_ms = now_ms + _RETRY_MS
+            self.learn(library.name, library.code, library.stamp)
 
     def reload(self, name: bytes) -> None:
         """Give a library its first state again. If it does not load now, it keeps its functions."""
