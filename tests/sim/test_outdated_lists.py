@@ -146,6 +146,23 @@ def test_every_node_lists_while_one_link_is_cut(name: str) -> None:
     assert parsed(simulation.ask(name, Level.DC_QUORUM, b"SCAN", b"0", b"COUNT", b"1000"))[0] == b"0"
 
 
+@pytest.mark.parametrize("name", [b"EVAL", b"EVAL_RO"])
+def test_script_at_a_primary_that_is_just_replaced_misses_no_write(name: bytes) -> None:
+    simulation = filled(1, 1, 1)
+    route = next(one for one in simulation.nodes[A].engine.table.routes if one.is_primary)
+    tag = next(b"{%b}" % key for key in KEYS if simulation.nodes[A].engine.table.of_key(key) is route)
+    _, second, third = route.local_names
+    simulation.nodes[A].pause()
+    simulation.run_for(4.0)
+    simulation.network.distances |= {(A, second): 0.6, (third, second): 0.6}
+    simulation.nodes[A].resume()
+    simulation.run_for(0.2)
+
+    assert simulation.ask(A, Level.DC_QUORUM, b"SET", tag + b"new", b"v") == b"+OK\r\n"
+
+    assert simulation.ask(second, Level.DC_QUORUM, name, COUNT, b"1", tag) != b":0\r\n"
+
+
 def test_lone_survivor_lists_in_a_script_at_dc_one() -> None:
     simulation = filled(1, 1, 1)
     for name in (SECOND, THIRD):

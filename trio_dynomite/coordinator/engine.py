@@ -257,6 +257,7 @@ class Engine:
         self.roster.flush()
         if self.executor.found_in_turn:
             self.executor.found, self.executor.found_in_turn = {}, {}
+        self.executor.listed_in_turn.clear()
 
     def tick(self) -> None:
         """Do the periodic work. Called a few times a second, inside a turn."""

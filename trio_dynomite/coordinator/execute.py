@@ -58,6 +58,8 @@ class Executor:
     """Those of all requests in this turn."""
     has_listed: bool = field(default=False, init=False)
     """Whether a script has listed keys since this was cleared."""
+    listed_in_turn: dict[Route | None, list[Route]] = field(factory=dict, init=False)
+    """The routes of the scripts that have in this turn, with the other routes that they have listed."""
     _is_nested: bool = field(default=False, init=False)
     _is_request: bool = field(default=True, init=False)
     """Whether a client has sent the running command, and not a script."""
@@ -112,6 +114,12 @@ class Executor:
         store, keys = self.keyspace.store, row.all_keys(self.keyspace, args)
         missing = set(store.missing(keys) if store.capabilities.is_remote else ())
         self.note_found([key for key in keys if key not in missing])
+
+    def note_list(self, routes: list[Route]) -> None:
+        """Note that the running script lists keys of its own route, and of these."""
+        self.has_listed = True
+        others = self.listed_in_turn.setdefault(self.route, [])
+        others += [route for route in routes if route is not self.route and route not in others]
 
     def note_found(self, keys: list[bytes]) -> None:
         """Note keys that the running request uses, so that a comparison of replicas covers them."""

@@ -86,7 +86,7 @@ def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int, re
         first, last = 0, partitioner.ring_size - 1
     else:
         raise CommandError(_SPREAD)
-    surveyor.router.executor.has_listed = True
+    surveyor.router.executor.note_list(table.routes if key is None else [])
     if row.name == "dbsize":
         return integer(survey.count_keys(surveyor, CountKeys(first, last, Level.DC_ONE, database)))
     if row.name == "randomkey":

@@ -78,11 +78,12 @@ def is_quorum_list(survey: Survey) -> bool:
 
 def _list_as_primary(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
     route, quorums = surveyor.table.of_position(survey.first), surveyor.quorums
-    term, shortfall = quorums.term_for_list(route, survey.level), route.read_shortfall[survey.level]
-    if term is not None:
+    shortfall = route.read_shortfall[survey.level]
+    if route.may_list(survey.level):
+        terms = [quorums.term_of(route)]
 
         def listed(found: Any) -> None:
-            quorums.confirm_list(term, lambda is_valid: answer(found if is_valid else None))
+            quorums.confirm_list(terms, lambda is_valid: answer(found if is_valid else None))
 
         _recall_first(surveyor, survey, listed)
     elif shortfall and route.is_primary and not route.may_recover:

@@ -22,7 +22,7 @@ from trio_dynomite.coordinator.requests.internal_commands import COMPARE, INTERN
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
 from trio_dynomite.coordinator.routing.term import Term
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.replies import error, is_error
+from trio_dynomite.protocol.replies import error, is_error, is_failure
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -58,8 +58,8 @@ class QuorumRead(Comparison):
     """Whether its last run has found some."""
     has_listed: bool = False
     """Whether its last run has listed keys."""
-    term: Term | None = None
-    """That of the last run of a script, if this node could list keys then."""
+    terms: list[Term] = field(factory=list)
+    """Those of the last run of a script, if this node could list keys then."""
     lists: int = 0
     """How often this node has made a list that it could not confirm."""
 
@@ -67,10 +67,12 @@ class QuorumRead(Comparison):
         """Run the command on this node's records."""
         executor = self.quorums.executor
         if self.row is TRY_READING or self.row.name in RUNS_SCRIPTS:
-            self.term = self.quorums.term_for_list(self.route, self.level)
+            self.terms = [self.quorums.term_of(self.route)] if self.route.may_list(self.level) else []
         executor.has_listed = False
         read = executor.read(self.row, self.args, self.resp, self.route)
         self.has_listed = executor.has_listed
+        if self.has_listed and self.terms:
+            self.terms += map(self.quorums.term_of, executor.listed_in_turn[self.route])
         if executor.found or self.has_new_keys:
             self._add_found_keys()
         self.seen = self.comparing.replica.digest_of(self._what)
@@ -111,8 +113,8 @@ class QuorumRead(Comparison):
         """A comparison misses the keys that a list lacks. So only the primary's list counts."""
         if not self.has_listed:
             super()._conclude()
-        elif self.term is not None:
-            self.quorums.confirm_list(self.term, self._list_confirmed)
+        elif self.terms:
+            self.quorums.confirm_list(self.terms, self._list_confirmed)
         else:
             self._list_again()
 
@@ -143,7 +145,7 @@ class QuorumRead(Comparison):
 
     def expire(self) -> None:
         """Fail: the deadline has passed. A list outlasts a long script of its primary."""
-        if self.is_over or not self.has_listed or self.term is not None:
+        if self.is_over or not self.has_listed or self.terms:
             super().expire()
         elif not self.comparing.deadlines.extend_for_peers(self, self.comparing.turn.mono_s):
             self._refuse_list()
@@ -445,16 +447,40 @@ class Quorums:
         keys = keys + self.found_beside(route, keys)
         confirmation = Confirmation(self.comparing, route, caller.write_level, keys, term=route.term)
         confirmation.reply = reply
-        confirmation.begin(_waiter(caller, announcer), compared)
+        waiter = _waiter(caller, announcer)
+        if (others := self.executor.listed_in_turn.get(route)) is not None:
+            terms = [self.term_of(one) for one in (route, *others)]
+            waiter = ReplyTo(partial(self._answer_after_list, terms, caller.write_level, waiter))
+        confirmation.begin(waiter, compared)
         return None
 
-    def term_for_list(self, route: Route, level: Level) -> Term | None:
-        """Return the term in which this node lists keys now; None if it may not."""
-        return Term(route, self.comparing.unsettled.roster.own) if route.may_list(level) else None
+    def _answer_after_list(self, terms: list[Term], level: Level, waiter: Waiter, reply: bytes) -> None:
+        if is_failure(reply):
+            waiter.done(reply)
+        else:
+            refusal = nothing_done(no_list(level, "these keys"))
+            self.confirm_list(terms, lambda is_valid: waiter.done(reply if is_valid else refusal))
 
-    def confirm_list(self, term: Term, then: Callable[[bool], None]) -> None:
-        """Find out whether a list of keys is valid that this primary has made in `term`: no write in it can
-        be withdrawn, and no other node was primary meanwhile. As in `confirm`, replicas are always asked."""
+    def term_of(self, route: Route) -> Term:
+        """Return the term in which this primary lists keys now."""
+        return Term(route, self.comparing.unsettled.roster.own)
+
+    def confirm_list(self, terms: list[Term], then: Callable[[bool], None]) -> None:
+        """Find out whether a list of keys is valid that this primary has made in these terms, one for each
+        route: no write in it can be withdrawn, and no other node was primary meanwhile."""
+        left, are_valid = len(terms), True
+
+        def confirmed(is_valid: bool) -> None:
+            nonlocal left, are_valid
+            left, are_valid = left - 1, are_valid and is_valid
+            if not left:
+                then(are_valid)
+
+        for term in terms:
+            self._confirm_term(term, confirmed)
+
+    def _confirm_term(self, term: Term, then: Callable[[bool], None]) -> None:
+        """As in `confirm`, replicas are always asked."""
         route, level = term.route, Level.DC_QUORUM
 
         def is_valid() -> bool:
