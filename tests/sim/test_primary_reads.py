@@ -161,3 +161,70 @@ def test_watch_guards_a_write_behind_a_list_of_keys(first: list[str]) -> None:
 
     assert [replies[-1] for replies in sent].count(None) == 2
     assert clients[0]("GET $a") == b"1"
+
+
+@pytest.mark.parametrize(
+    "first",
+    [
+        ["SET $b 1", "DBSIZE"],
+        ["SORT $b", "DBSIZE", "GET $b", "DBSIZE"],
+        [["EVAL", "return 1", "0"], "DBSIZE"],
+        ["FUNCTION FLUSH", "DBSIZE"],
+        ["SELECT 1", "FLUSHDB", "SELECT 0"],
+    ],
+)
+def test_watch_guards_a_write_behind_a_step_that_may_have_written(first: list) -> None:
+    cluster = started()
+    clients = [cluster.client(name, QUORUM) for name in cluster.names]
+    for client in clients:
+        client("WATCH $a")
+
+    sent = [client.send("MULTI", *first, "INCR $a", "PUBLISH news x", "EXEC") for client in clients]
+    cluster.simulation.run_for(2.0)
+
+    ends = {tuple([str(one).split()[0] for one in replies[-1][-2:]]) for replies in sent if replies[-1]}
+    assert ends == {("1", "0"), ("SKIPPED", "SKIPPED")}
+    assert clients[0]("GET $a") == b"1"
+
+
+@pytest.mark.parametrize("watched", ["$a", "$a $b"])
+@pytest.mark.parametrize("database", [0, 1])
+def test_own_writes_of_earlier_steps_are_no_change_for_watch(watched: str, database: int) -> None:
+    cluster = started()
+    client = cluster.client(cluster.borrower, QUORUM)
+    client(f"SELECT {database}", "RPUSH $a x", f"WATCH {watched}")
+    writes = ["RPUSH $a y", "RENAME $a $c", "INCR $a", "DEL $a", "SADD $a x", "EXPIRE $a 99", "SPOP $a"]
+    steps = [one for write in [*writes, "INCR $a", "FLUSHDB"] for one in (write, "DBSIZE")]
+
+    replies = client("MULTI", *steps, "INCR $a", "EXEC")
+
+    assert replies[::2] == [2, b"OK", 1, 1, 1, 1, b"x", 1, b"OK", 1]
+
+
+def test_watch_guards_a_flush_behind_a_list_of_keys() -> None:
+    cluster = started()
+    client, other = cluster.client(level=QUORUM), cluster.client(level=QUORUM)
+    client("WATCH $a")
+    replies = client.send("MULTI", *["KEYS *"] * 5, "FLUSHALL", "EXEC")
+
+    other("SET $a 1")
+    cluster.simulation.run_for(2.0)
+
+    assert (replies[-1], other("GET $a")) == (None, b"1")
+
+
+@pytest.mark.parametrize("first", [["FUNCTION FLUSH"], ["PING", "FLUSHALL"]])
+def test_nothing_is_written_behind_a_step_that_has_failed(first: list[str]) -> None:
+    cluster = started([1, 2, 2])
+    client = cluster.client("d1r1n1", QUORUM)
+    code = "#!lua name=lib\nredis.register_function('add', function(k) return redis.call('INCR', k[1]) end)"
+    client(["FUNCTION", "LOAD", code])
+    for name in ("d1r2n2", "d1r3n2"):
+        cluster.simulation.crash(name)
+    cluster.simulation.run_for(3.0)
+    key = next(f"k{at}" for at in range(99) if client(f"GET k{at}") is None)
+
+    replies = client("MULTI", *first, f"FCALL add 1 {key}", "EXEC")
+
+    assert str(replies[-1]).startswith("SKIPPED an earlier step")
+    assert client(f"GET {key}") is None

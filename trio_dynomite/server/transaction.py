@@ -2,13 +2,16 @@
 
 The coordinator runs the commands on keys as one atomic unit and returns one array. Commands that this node
 answers itself (PING, PUBLISH, CLIENT…) run after that has succeeded, so that a refused transaction has no
-effect at all, and their replies are inserted. A command on all keys (FLUSHALL, DBSIZE) cannot be atomic,
-because its keys are on all nodes. It runs in its turn, between two atomic units. Each unit checks the watched
-keys, until something has changed. SELECT applies to the commands queued after it, and to the session once
-EXEC has run. EVALSHA gets its script from an earlier SCRIPT LOAD of the transaction, although that runs
-later. A change of functions that an FCALL follows runs before the unit of that FCALL. CLIENT CACHING applies
-to the reads behind it, although it runs later. CLIENT TRACKING ON cannot, so it invalidates what they have
-read.
+effect at all, and their replies are inserted.
+
+A command on all keys (FLUSHALL, DBSIZE) cannot be atomic, because its keys are on all nodes. It runs in its
+turn, between two atomic units. Up to the last write, each unit checks the watched keys, and tells the next
+which versions it has left. If that check or a write fails, nothing more is written.
+
+SELECT applies to the commands queued after it, and to the session once EXEC has run. EVALSHA gets its script
+from an earlier SCRIPT LOAD of the transaction, although that runs later. A change of functions that an FCALL
+follows runs before the unit of that FCALL. CLIENT CACHING applies to the reads behind it, although it runs
+later. CLIENT TRACKING ON cannot, so it invalidates what they have read.
 """
 
 from __future__ import annotations
@@ -28,7 +31,9 @@ from trio_dynomite.access import gate
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
-from trio_dynomite.coordinator.requests.announcements import of_requests, refusal_after
+from trio_dynomite.coordinator.requests.announcements import of_requests
+from trio_dynomite.coordinator.requests.internal_commands import VERSIONS
+from trio_dynomite.data.databases import split
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import OK, array, error, is_error, is_failure
@@ -54,6 +59,11 @@ _CHANGE_WITHIN = (
     "EXECABORT Transaction discarded because of: functions cannot change between an FCALL and an earlier"
     " FCALL or WATCH; send the FUNCTION command outside the transaction"
 )
+_CHANGED_BETWEEN = error(
+    "SKIPPED a watched key has changed after the first steps of this transaction, which stay; send commands"
+    " on all keys outside it"
+)
+_AFTER_FAILURE = error("SKIPPED an earlier step of this transaction has failed or met a changed key of WATCH")
 _NULLS = (b"*-1\r\n", b"_\r\n")
 
 
@@ -142,11 +152,14 @@ def _submit(
     watched: list[tuple[bytes, int]],
     *,
     is_tracked: bool,
+    adds_versions: bool = False,
 ) -> bytes | None:
     started = perf_counter()
     commands = [
         _for_nodes(session, *one, shares=not watched) for one in zip(requests, databases, strict=True)
     ]
+    if adds_versions:
+        commands.append((VERSIONS, [VERSIONS.name.encode(), *[key for key, _ in watched]]))
     submit = partial(atomic.submit_transaction, session.server.engine, commands, watched, session)
     if watched and (new := [args for row, args in requests if session.server.scripts.is_new(row.name, args)]):
         submit = partial(reply_of, session, partial(_share_after, session, submit, new), stalls=True)
@@ -202,11 +215,11 @@ class Execution:
     session: Session
     requests: list[Request]
     watched: list[tuple[bytes, int]]
-    """The watched keys with their versions, which the steps on keys check until one has an effect."""
+    """The watched keys with the versions that the next step on keys expects."""
     _replies: dict[int, bytes] = field(factory=dict)
     """The replies by index in the transaction."""
     _failure: bytes = b""
-    """The error of the cluster with which a write has failed, while the transaction went on."""
+    """The error after which the transaction goes on without writes."""
     _last_read: int = -1
     """The highest index of a read that has run."""
     _steps: deque[list[int]] = field(init=False)
@@ -230,6 +243,12 @@ class Execution:
         """By SHA-1, the index of the first SCRIPT LOAD of a script, and its source."""
         loads = [(at, args[2]) for at, (row, args) in enumerate(self.requests) if row.name == "script|load"]
         return {sha1(source).hexdigest().encode(): (at, source) for at, source in reversed(loads)}
+
+    @cached_property
+    def _last_write(self) -> int:
+        """The highest index of a request that may write keys."""
+        rows = enumerate([row for row, _ in self.requests])
+        return max([at for at, row in rows if row.write and row.spread is not Spread.SESSION], default=-1)
 
     @_databases.default
     def _find_databases(self) -> list[int]:
@@ -281,10 +300,8 @@ class Execution:
 
     def _starter(self, step: list[int]) -> Callable[[], bytes | None]:
         session, watched, queued = self.session, self.watched, self.requests
-        if not all([_only_reads(queued[at][0]) for at in step]):
-            self.watched = []
-        if self._failure and of_requests(session.server.engine, [queued[at] for at in step]):
-            return lambda: error(refusal_after(self._failure))
+        if self._failure and self._needs_earlier_writes(step):
+            return lambda: _AFTER_FAILURE
         if not self._are_on_keys(step):
             return lambda: self._refusal(step[0]) or self._execute(step[0])
         for at in list(step):
@@ -297,7 +314,20 @@ class Execution:
         requests = [
             self._with_source(at) if queued[at][0].name in _WITH_SOURCE else queued[at] for at in step
         ]
-        return lambda: _submit(session, requests, databases, watched, is_tracked=self._tracks(step))
+        submit = partial(_submit, session, requests, databases, watched, is_tracked=self._tracks(step))
+        return partial(submit, adds_versions=self._is_guarded(step) and self._writes(step))
+
+    def _writes(self, step: list[int]) -> bool:
+        return any([self.requests[at][0].write or self.requests[at][0].name in _CHANGES for at in step])
+
+    def _is_guarded(self, step: list[int]) -> bool:
+        """Whether WATCH must guard a write behind this step."""
+        return bool(self.watched) and max(step, default=-1) < self._last_write
+
+    def _needs_earlier_writes(self, step: list[int]) -> bool:
+        requests = [self.requests[at] for at in step]
+        calls = any([row.name in _CALLS for row, _ in requests])
+        return calls or self._writes(step) or bool(of_requests(self.session.server.engine, requests))
 
     def _tracks(self, step: list[int]) -> bool:
         """Whether the reads of a step are remembered: all of them, if the client may cache one."""
@@ -343,7 +373,9 @@ class Execution:
         self._last_read = max([self._last_read, *[at for at in step if may_read(self.requests[at][0])]])
         if len(step) == 1 and not _is_on_keys(self.requests[step[0]][0]):
             self._replies[step[0]] = reply
-            self._note_failure(step, reply)
+            self._note_reply(reply, ends_writes=is_failure(reply) and self._writes(step))
+            if reply == OK and self._writes(step):
+                self._unwatch_flushed(step[0])
             if reply == OK and self._has_missed_reads(step[0]):
                 self.session.server.tracking.invalidate_all(self.session)
             return None
@@ -351,17 +383,32 @@ class Execution:
             if not self._has_done_something():
                 self._steps.clear()
                 return reply
+            reply = _CHANGED_BETWEEN if reply in _NULLS else reply
             self._replies.update(dict.fromkeys(step, reply))
-            self._note_failure(step, reply)
+            self._note_reply(reply, ends_writes=self._writes(step) or bool(self.watched))
             return None
-        self._replies.update(zip(step, elements(reply), strict=True))
+        replies = elements(reply)
+        if len(replies) > len(step):
+            versions = zip(self.watched, elements(replies.pop()), strict=True)
+            self.watched = [(key, int(version[1:])) for (key, _), version in versions]
+        elif self._writes(step):
+            self.watched = []
+        self._replies.update(zip(step, replies, strict=True))
         return None
 
-    def _note_failure(self, step: list[int], reply: bytes) -> None:
-        """Note an error of the cluster. Within the array of replies, the session would not see it."""
+    def _note_reply(self, reply: bytes, *, ends_writes: bool) -> None:
+        """Count a step's error. Within the array of replies, the session would not see it."""
         self.session.server.statistics.tallies.answered(reply)
-        if is_failure(reply) and any([self.requests[at][0].write for at in step]):
-            self._failure = self._failure or reply
+        if ends_writes:
+            self._failure, self.watched = self._failure or reply, []
+
+    def _unwatch_flushed(self, at: int) -> None:
+        """Stop watching the keys of a flush, since it cannot tell which versions it has left."""
+        name = self.requests[at][0].name
+        if name == "flushdb" and self._is_guarded([at]):
+            self.watched = [one for one in self.watched if split(one[0])[0] != self._databases[at]]
+        elif name not in _CHANGES:
+            self.watched = []
 
     def _has_missed_reads(self, at: int) -> bool:
         """Whether this is a CLIENT TRACKING, and a read behind it has run already."""
@@ -394,6 +441,8 @@ def _steps_of(requests: list[Request], *, is_watched: bool) -> Iterator[list[int
             yield [at]
             together, is_bound = [], False
         elif row.spread is Spread.KEYSPACE:
+            if is_watched and not together:
+                yield []  # it checks the watched keys
             yield from _both(together, after)
             yield [at]
             together, after, has_change, is_bound = [], [], False, False
