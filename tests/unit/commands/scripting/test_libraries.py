@@ -82,3 +82,9 @@ def test_the_api_of_loading_is_of_no_use_later(node: Node) -> None:
     load(node, code, 1)
     assert b"can only be called on FUNCTION LOAD command" in node.ask("FCALL", "again", "0")
     assert b"Attempt to modify a readonly table" in node.ask("FCALL", "write", "0")
+
+
+def test_no_library_is_added_beside_one_whose_functions_are_unknown(node: Node) -> None:
+    node.host.learn([(b"library:one", b"#!lua name=one\nsyntax error")], 1)
+    with pytest.raises(CommandError, match="library 'one' did not load on this node"):
+        load(node, library("two", "f"), 2)
