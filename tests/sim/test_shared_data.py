@@ -265,6 +265,25 @@ def test_change_during_a_rolling_restart_applies_to_all_nodes() -> None:
     assert accepted(simulation) == ["second"] * 3
 
 
+@pytest.mark.parametrize("name", [A, C])
+@pytest.mark.parametrize(("last", "expected"), [("third", "second third"), (None, "")])
+def test_change_during_a_rolling_restart_builds_on_the_new_file(
+    name: str, last: str | None, expected: str
+) -> None:
+    simulation = with_file("first")
+    say(simulation, C, "ACL", "SETUSER", "shop", "on", ">first")
+    edit(simulation, last)
+    for restarted, rule in ((A, "-debug"), (B, ">second")):
+        restart(simulation, [restarted])
+        say(simulation, name, "ACL", "SETUSER", "shop", rule)
+    assert accepted(simulation) == [expected, expected, "first second"]
+    assert "second" not in repr(simulation.nodes[name].front.users.changes())
+
+    restart(simulation, [C, A])
+
+    assert accepted(simulation) == [expected] * 3
+
+
 def test_node_that_was_cut_off_brings_no_old_password_back() -> None:
     simulation = with_file("first")
     change(simulation, "SETUSER")

@@ -12,16 +12,20 @@ read the file since.
 
 Such a change also says which file has it. Nodes that share this very file count it as read, so they notice
 an edit that restores the earlier content. For a node with a copy of the file, that content is no edit.
+
+While nodes restart with a new file, a changed definition has the rest of one file's user, such as its old
+password. So a serving node with another base repeats the change's **steps** on its own user instead.
 """
 
 import hashlib
 from collections.abc import Container, Iterable, Sequence
+from copy import copy
 
 from attrs import define, field, frozen
 
 from trio_dynomite.access.log import AccessLog
 from trio_dynomite.access.passwords import hashed, is_among
-from trio_dynomite.access.user import Definition, User
+from trio_dynomite.access.user import Definition, User, with_hashes
 from trio_dynomite.access.words import ALL_RIGHTS, DEFAULT, has_spaces
 from trio_dynomite.data import stamp
 from trio_dynomite.errors import CommandError
@@ -38,8 +42,22 @@ _BASES = b" bases"
 the entry for its timestamp 0."""
 _FILES = b" files"
 """Like `_BASES`, with pairs of a name and the id of the file that has its change."""
+_STEPS = b" steps"
+"""Like `_BASES`, with a name and the fields of a `Step`."""
+_STEPS_MAX = 8
+"""A node that has missed more steps of a user takes the whole definition."""
 _IN_FILE = b"file"
 """The base of a change that is in a file."""
+
+
+@frozen
+class Step:
+    """One ACL SETUSER."""
+
+    parent: int
+    """The timestamp of the change before it."""
+    since: int
+    rules: list[bytes]
 
 
 @frozen
@@ -51,6 +69,8 @@ class Change:
     is_in_file: bool = False
     file_id: bytes = b""
     """Which file that is, if it is known."""
+    steps: Sequence[Step] = ()
+    """The latest that have led to it."""
 
 
 _UNCHANGED = Change(0)
@@ -158,7 +178,7 @@ class Users:
             return None
         return user if user.needs_no_password or (fits and user.passwords) else None
 
-    def change(self, name: bytes, rules: Iterable[bytes], since: int) -> User:
+    def change(self, name: bytes, rules: Sequence[bytes], since: int) -> User:
         """Create or change a user (ACL SETUSER). Raises CommandError without changing anything."""
         if has_spaces(name):
             raise CommandError("ERR Usernames can't contain spaces or null characters")
@@ -167,7 +187,9 @@ class Users:
         user = self._known.get(name) or User(name)
         user.change(rules)
         self._known[name], self._digest = user, b""
-        self._changes[name] = Change(since, user.definition)
+        before = self._changes.get(name, _UNCHANGED)
+        steps = [*before.steps, Step(before.since, since, with_hashes(rules))]
+        self._changes[name] = Change(since, user.definition, steps=steps[-_STEPS_MAX:])
         return user
 
     def delete(self, names: Iterable[bytes], since: int) -> list[User]:
@@ -185,16 +207,17 @@ class Users:
     def changes(self, names: Container[bytes] | None = None) -> Changes:
         """Return the changes of all users or of these, made here or elsewhere, for another node."""
         changes: Changes = []
-        bases, files = [], []
+        bases, files, steps = [], [], []
         for name, change in self._changes.items():
             if names is None or name in names:
                 changes.append((name, stamp.pack(change.since), change.definition))
                 bases.append([name, _IN_FILE if change.is_in_file else self._base(name)])
                 if change.file_id:
                     files.append([name, change.file_id])
-        if files:
-            changes.append((_FILES, stamp.pack(0), files))
-        return [*changes, (_BASES, stamp.pack(0), bases)] if changes else []
+                for step in change.steps:
+                    steps.append([name, stamp.pack(step.parent), stamp.pack(step.since), *step.rules])
+        entries = (_STEPS, steps), (_FILES, files), (_BASES, bases)
+        return changes + [(entry, stamp.pack(0), rows) for entry, rows in entries if rows]
 
     def _base(self, name: bytes) -> bytes:
         return self._unread.get(name) or _digest(self._in_file.get(name))
@@ -217,14 +240,17 @@ class Users:
         A deleted user has no permissions any more, and `find` does not return it. A user whose definition
         this node does not understand has none either, but is still replicated as it is.
         """
-        bases, files = _pairs(changes, _BASES), _pairs(changes, _FILES)
+        bases, files, all_steps = _pairs(changes, _BASES), _pairs(changes, _FILES), _steps(changes)
         changed = []
         for name, packed, definition in changes:
             since, base = stamp.unpack(packed), bases.get(name)
             if since <= self._changes.get(name, _UNCHANGED).since or since < self._skipped.get(name, 0):
                 continue
             if self._is_in_force(name, since, base):
-                change = Change(since, definition, is_in_file=base == _IN_FILE, file_id=files.get(name, b""))
+                steps = all_steps.get(name, [])
+                if base != self._base(name):
+                    definition = self._after_steps(name, steps) or definition
+                change = Change(since, definition, base == _IN_FILE, files.get(name, b""), steps)
                 self._changes[name] = change
                 if change.is_in_file:
                     self._note_in_file(name, change)
@@ -235,6 +261,16 @@ class Users:
                 if self._changes.pop(name, None) is not None:
                     changed += self._take_over(name, self._in_file.get(name))
         return changed
+
+    def _after_steps(self, name: bytes, steps: list[Step]) -> Definition | None:
+        """Return this node's user after the steps that are newer; None if some are missing."""
+        known = self._changes.get(name, _UNCHANGED).since or self._serves_from or 0
+        newer = [step for step in steps if step.since > known]
+        if not newer or newer[0].parent > known:
+            return None
+        user = copy(self._known.get(name) or User(name))
+        user.repeat([rule for step in newer for rule in step.rules])
+        return user.definition
 
     def _note_in_file(self, name: bytes, change: Change) -> None:
         if not self.file_id or change.file_id != self.file_id:
@@ -281,6 +317,14 @@ def _defined(users: Configured) -> dict[bytes, Definition]:
 
 def _pairs(changes: Changes, entry: bytes) -> dict[bytes, bytes]:
     return {user: value for name, _, pairs in changes if name == entry for user, value in pairs or ()}
+
+
+def _steps(changes: Changes) -> dict[bytes, list[Step]]:
+    found: dict[bytes, list[Step]] = {}
+    for name, _, rows in changes:
+        for user, parent, since, *rules in rows if name == _STEPS and rows else ():
+            found.setdefault(user, []).append(Step(stamp.unpack(parent), stamp.unpack(since), rules))
+    return found
 
 
 def _digest(definitions: object) -> bytes:
