@@ -14,6 +14,7 @@ PROBLEMS = {
     "data_missing": ["data.missing"],
     "digests_drifted": ["digest.drifted"],
     "disk_damaged": ["disk.damaged"],
+    "disk_lost_data": ["disk.lost_data"],
     "disk_full": ["disk.full"],
     "eviction_refused": ["eviction.refused"],
     "flush_failed": ["memcached.flush_failed"],

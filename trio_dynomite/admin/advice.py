@@ -227,6 +227,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{reason} Requests for these keys fail there, and repair does not replace them.",
             "Check its disk. Restart it with an empty directory if other replicas serve, or with a backup.",
         ),
+        "disk_lost_data": Advice(
+            WARNING,
+            "The files of {name} have lost data",
+            "A power failure, damage or a deleted file has cost it writes. It copies them from any replicas.",
+            "Check its disk, and that nothing deletes its files *.log. Import a backup if keys are missing.",
+        ),
         "members_unstored": Advice(
             WARNING,
             "{name} cannot use its file of members",

@@ -39,6 +39,7 @@ WARNINGS = {
     "command.failed": _REPORT,
     "disk.full": _CHECK_DISK,
     "disk.damaged": REPLACE_DATA,
+    "disk.lost_data": "check the disk; restore a backup unless other replicas have the data",
     "memory.full": "delete keys, or give the storage server more memory (redis.memory)",
     "eviction.refused": "permit EVAL_RO, SCAN, OBJECT and MEMORY USAGE on the storage server",
     "hints.damaged": _CHECK_DISK,

@@ -348,7 +348,7 @@ class NodeProcess:
             await self.is_normal.wait()
         able, witness = self.engine.store.capabilities, self.engine.store.witness
         await self._note_run(has_stopped=False)
-        if able.is_remote and able.can_list and uses_files(self.settings):
+        if witness or (able.is_remote and able.can_list and uses_files(self.settings)):
             self.services.start_soon("witness notes", partial(self._note_witness, witness))
         task_status.started()
 

@@ -39,7 +39,7 @@ from trio_dynomite.node.leftovers import (
 )
 from trio_dynomite.storage import last_run
 from trio_dynomite.storage.files import free_bytes
-from trio_dynomite.storage.folder import EXTERNAL, read_damage, write_damage
+from trio_dynomite.storage.folder import EXTERNAL, has_data, read_damage, write_damage
 from trio_dynomite.storage.members_file import (
     copy_members,
     drop_remembered,
@@ -93,6 +93,10 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
             store.start = store.start.remembering(remembered_members(path))
             if not uses_files(settings):
                 remember_members(path, store, log_event)
+            elif not store.capabilities.is_remote:
+                store.start = store.start.on_disk(store.witness or has_data(path, engine))
+        if store.start.lost_files:
+            log_event("disk.lost_data", reason=store.start.lost_files)
         return store
 
     return make_store
@@ -108,6 +112,9 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool, witness: int =
         drop_stray_members(path)
     elif engine == kinds.ROCKSDB:  # it has the members now
         drop_remembered(path)
+    elif engine == kinds.MEMORY:  # a node that is killed before its next snapshot must still know of a loss
+        last = last_run.read_last_run(path)
+        witness = int(has_data(path, engine) or bool(last and last.engine == engine and last.witness))
     if has_stopped and uses_files(settings):
         state = COMPLETE
     elif engine == kinds.ROCKSDB:

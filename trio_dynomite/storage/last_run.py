@@ -1,8 +1,8 @@
 """A note in a node's directory on how its last run ended, so that the next knows whether writes are missing.
 
 The first line has the engine, the state, and for a running node the id of the machine's boot. With an
-external Redis, a second line has its address and database. A third line has a recent witness of a Redis, so
-that the next run notices if the server has lost data.
+external Redis, a second line has its address and database. A third line has a recent witness of the storage,
+so that the next run notices if that has lost data. With snapshots, it is 1 once a run has seen one.
 """
 
 from __future__ import annotations

@@ -40,12 +40,14 @@ class Start:
     may_lack_writes: bool = False
     """The records may be older than the last write that the node acknowledged."""
     has_lost_data: bool = False
-    """A snapshot was damaged, the storage server has gone back before `witness`, or the data was in memory
-    and other nodes keep theirs."""
+    """A file was damaged, the storage has gone back before `witness`, or the data was in memory and other
+    nodes keep theirs."""
     witness: int = 0
-    """The storage server had at least this `Store.witness`."""
+    """The storage had at least this `Store.witness`."""
     members: bytes = b""
-    """The last members that were sent to that server or memory."""
+    """The last members that were sent to a storage server or memory."""
+    lost_files: str = ""
+    """What the files in the node's directory have lost; "" if nothing."""
 
     def behind_if(self, is_behind: bool) -> Start:
         """Add a sign that the storage lacks writes."""
@@ -70,6 +72,16 @@ class Start:
         """Add what the storage server has. After a restart, its files may have lacked the last writes."""
         has_lost_data = self.has_lost_data or witness < self.witness
         return evolve(self, has_lost_data=has_lost_data).behind_if(has_lost_data or has_restarted)
+
+    def on_disk(self, witness: int) -> Start:
+        """Add what the files in the node's directory have, unless a loss is known already."""
+        if witness >= self.witness or self.has_lost_data:
+            return self
+        return self.without("files are missing, or older than the node's last run")
+
+    def without(self, lost_files: str) -> Start:
+        """Add a loss in these files."""
+        return evolve(self, may_lack_writes=True, has_lost_data=True, lost_files=lost_files)
 
     def next_run(self, witness: int, members: bytes, *, has_caught_up: bool) -> Start:
         """Begin anew, from the end of a run that has lost its storage server, which may have restarted."""

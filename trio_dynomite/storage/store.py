@@ -465,7 +465,7 @@ class Store(Listing):
 
     @property
     def witness(self) -> int:
-        """A number on a storage server that rises with the writes; 0 if there is none."""
+        """A number that is stored with the records, and rises with the writes; 0 if there is none."""
         return 0
 
     def may_count_on(self, slot: int, dead: Record) -> bool:

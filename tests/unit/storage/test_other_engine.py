@@ -1,5 +1,6 @@
 """A node notices files of another storage engine in its directory, and files that may lack writes."""
 
+import shutil
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -279,3 +280,63 @@ def test_damage_of_a_rocksdb_is_remembered_after_a_restart(tmp_path: Path) -> No
         store.keep_damage("Corruption")
         store.close()
     assert found == ["", "Corruption"]
+
+
+@pytest.mark.parametrize("durability", ["always", "none"])
+@pytest.mark.parametrize("fault", ["none", "torn end", "flipped bit", "cut", "deleted"])
+def test_store_notices_what_its_log_has_lost(tmp_path: Path, durability: str, fault: str) -> None:
+    def settings(path: str) -> Settings:
+        plain = with_storage(3, Storage(engine="rocksdb", path=str(tmp_path / path)))
+        return evolve(plain, rocksdb=evolve(plain.rocksdb, durability=durability))
+
+    first = store_maker(settings("running"), NODE)(SLOTS)
+    for number in range(100):
+        first.set(SLOTS.slot(b"key"), b"key", (number + 1, b"x" * 1000, 0, 0, None))
+        first.commit()
+        if number == (0 if fault == "flipped bit" else 90):
+            first.synced(first.unsynced(), 0.0, None)
+            note_run(settings("running"), NODE, has_stopped=False, witness=first.witness)
+    (log,) = shutil.copytree(tmp_path / "running", tmp_path / "killed").glob("*/*.log")
+    first.close()
+    data = bytearray(log.read_bytes())
+    data[50_000] ^= fault == "flipped bit"
+    log.write_bytes(data[: {"torn end": -10, "cut": 50_000}.get(fault)])
+    if fault == "deleted":
+        log.unlink()
+
+    second = store_maker(settings("killed"), NODE)(SLOTS)
+    second.close()
+
+    assert (
+        second.start.may_lack_writes == bool(second.start.lost_files) == (fault not in ("none", "torn end"))
+    )
+
+
+def test_store_misses_its_snapshot_until_it_has_written_another(tmp_path: Path) -> None:
+    settings = with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))
+
+    def has_lost_data() -> bool:
+        note_run(settings, NODE, has_stopped=False)
+        (tmp_path / NODE / "snapshot").unlink(missing_ok=True)
+        return store_maker(settings, NODE)(SLOTS).start.has_lost_data
+
+    assert [has_lost_data(), has_lost_data()] == [False, False]
+    (tmp_path / NODE / "snapshot").touch()
+    assert [has_lost_data(), has_lost_data()] == [True, True]
+
+
+def test_tables_stay_if_the_file_that_names_them_is_missing(tmp_path: Path) -> None:
+    settings = with_storage(3, Storage(engine="rocksdb", path=str(tmp_path)))
+    first = store_maker(settings, NODE)(SLOTS)
+    first.keep_members(MEMBERS)
+    first.close()
+    (tmp_path / NODE / "CURRENT").unlink()
+
+    for _ in range(2):
+        with pytest.raises(ConfigError, match="no file CURRENT"):
+            store_maker(settings, NODE)(SLOTS)
+    (tmp_path / NODE / "CURRENT").write_text(max(tmp_path.glob("*/MANIFEST*")).name + "\n")
+
+    second = store_maker(settings, NODE)(SLOTS)
+    second.close()
+    assert second.members == MEMBERS

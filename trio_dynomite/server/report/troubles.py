@@ -110,6 +110,7 @@ def incident_totals(server: Server) -> dict[str, int]:
         "server_refuses": engine.store.server_refusals,
         "eviction_refused": engine.store.eviction_refusals,
         "server_lost_data": int(has_gone_back and engine.roster.holdings.were_most_behind),
+        "disk_lost_data": int(bool(engine.store.start.lost_files)),
         "name_conflicts": engine.roster.gossip_view.name_conflicts,
         "flush_failed": statistics.failed_flushes,
         "clients_refused": statistics.rejected,

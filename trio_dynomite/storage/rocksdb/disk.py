@@ -75,6 +75,8 @@ class Disk:
         self.database: Any = opened.database  # its own types allow more than bytes
         self.commits = 0
         """The number of commits that wrote something."""
+        self.sequence: int = self.database.latest_sequence_number()
+        """RocksDB's own count of all changes, over all runs."""
         self._last_bytes = 0
         self.reopened = 0
         self.hollow: list[tuple[bytes, bytes]] = []
@@ -159,6 +161,7 @@ class Disk:
 
     def _committed_all(self) -> None:
         self.commits += 1
+        self.sequence = self.database.latest_sequence_number()
         for area in self.written.values():
             area.committed()
         self.written.clear()

@@ -6,13 +6,16 @@ database is therefore limited, whatever its size. Only open files need some kilo
 and a whole one would be read for each key.
 """
 
-from attrs import frozen
+from pathlib import Path
+
+from attrs import evolve, frozen
 from rocksdict import (
     AccessType,
     BlockBasedIndexType,
     BlockBasedOptions,
     Cache,
     DBCompressionType,
+    DBRecoveryMode,
     Options,
     Rdict,
     WriteBufferManager,
@@ -55,10 +58,34 @@ class Opened:
     options: Options
     """The options with which it was opened; they have its statistics."""
     cache: Cache
+    log_damage: str = ""
+    """Why only a part of its log could be read."""
 
 
 def open_database(path: str, tuning: Tuning, *, is_read_only: bool = False) -> Opened:
-    """Open the RocksDB in the directory `path`, or make it. Raises Exception if that fails."""
+    """Open the RocksDB in the directory `path`, or make it. Raises Exception if that fails.
+
+    By default, RocksDB drops its log from the first damaged record on, and does not say so."""
+    _refuse_remains(Path(path))
+    access = AccessType.read_only(False) if is_read_only else AccessType.read_write()
+    try:
+        return _open(path, tuning, access, DBRecoveryMode.tolerate_corrupted_tail_records())
+    except Exception as why:
+        if is_read_only or not str(why).startswith("Corruption"):
+            raise
+        return evolve(_open(path, tuning, access, DBRecoveryMode.point_in_time()), log_damage=str(why))
+
+
+def _refuse_remains(folder: Path) -> None:
+    """Without the file CURRENT, RocksDB would make a new database, and delete the tables."""
+    if not (folder / "CURRENT").exists() and any(folder.glob("[0-9]*.sst")):
+        raise FileNotFoundError(
+            "it has tables, but no file CURRENT: write the name of the newest MANIFEST file into that, or"
+            " move the directory away to start empty"
+        )
+
+
+def _open(path: str, tuning: Tuning, access: AccessType, recovery: DBRecoveryMode) -> Opened:
     cache = Cache.new_hyper_clock_cache(tuning.cache, 0)
     options = Options(raw_mode=True)
     options.create_if_missing(True)
@@ -74,7 +101,7 @@ def open_database(path: str, tuning: Tuning, *, is_read_only: bool = False) -> O
     options.add_compact_on_deletion_collector_factory(_DELETES_WINDOW, _DELETES_TRIGGER, 0.0)
     options.set_keep_log_file_num(2)
     options.set_max_log_file_size(_INFO_LOG_BYTES)
-    access = AccessType.read_only(False) if is_read_only else AccessType.read_write()
+    options.set_wal_recovery_mode(recovery)
     # Unless the column family is named, rocksdict takes its options from the last run, with a cache of 8 MB.
     return Opened(Rdict(path, options, {"default": options}, access), options, cache)
 

@@ -87,6 +87,8 @@ class RocksStore(Store):
     """The last commit after which congestion was checked."""
     _refused_at: int = -1
     """The last commit before the newest failure that was reported."""
+    _syncing_sequence: int = 0
+    _synced_sequence: int = 0
     _opened: Sequence[int] = ()
     """The slots of the waiter that is being called. It waits no more."""
     records: list[Slot] = field(init=False)
@@ -100,6 +102,9 @@ class RocksStore(Store):
         super().__attrs_post_init__()
         if self.disk.tuning.durability == ALWAYS:
             self.gate = Gate(self.disk.commits, self.disk.commits)
+        self._synced_sequence = self.disk.sequence
+        if damage := self.disk.opened.log_damage:
+            self.start = self.start.without(f"RocksDB's log is damaged ({damage})")
         self.expiry_index = self._calendar = DiskExpiryIndex(self.disk)
         self.patches.is_on_disk = True
         self._book = self._make_book()
@@ -368,9 +373,14 @@ class RocksStore(Store):
             self.abandon_turn(error)
         self.writes = self._book.writes
 
+    @property
+    def witness(self) -> int:
+        """As in `Store`. It covers no write whose reply waits for a sync."""
+        return self.disk.sequence if self.gate is None else self._synced_sequence
+
     def unsynced(self) -> int | None:
-        """The newest commit, if it must still be synced."""
-        commits = self.disk.commits
+        """Begin a sync. Return the newest commit, or None if that needs none."""
+        commits, self._syncing_sequence = self.disk.commits, self.disk.sequence
         return None if commits == self.syncs.number or self.disk.error is not None else commits
 
     def synced(self, number: int, took_s: float, failure: str | None) -> None:
@@ -381,6 +391,7 @@ class RocksStore(Store):
             self.has_unstored = True
             return
         self.syncs.note(number, took_s)
+        self._synced_sequence = self._syncing_sequence
         if self.gate is not None:
             self.gate.confirm(number)
             if self.gate.is_shut:
