@@ -556,3 +556,33 @@ def test_node_that_waits_for_its_storage_has_metrics_and_a_status(monkeypatch: p
     assert simulation.nodes[A].engine.own.state is NodeState.INIT
     assert metric(simulation, A, 'problem{kind="keys_unavailable"') == 1
     assert trio.run(observer(simulation, A).document)["status"] == "critical"
+
+
+@pytest.mark.parametrize("racks", [([1, 1],), ([1], [1])])
+@pytest.mark.parametrize("story", ["in turn", "after a full stop", "synced between"])
+def test_list_that_is_discarded_after_its_writer_has_restarted_is_a_warning(racks: tuple, story: str) -> None:
+    simulation = Simulation(layout(*racks), 1)
+    simulation.give_disks()
+    simulation.start()
+    first, second = simulation.nodes
+
+    def run_only(*names: str) -> None:
+        for node in simulation.nodes.values():
+            if node.is_up and node.name not in names:
+                node.stop()
+            elif not node.is_up and node.name in names:
+                node.start()
+        simulation.run_for(4.0)
+
+    if story == "after a full stop":
+        run_only()
+    run_only(first)
+    simulation.ask(first, Level.DC_ONE, b"RPUSH", b"jobs", b"1")
+    if story == "synced between":
+        run_only(first, second)
+    run_only(second)
+    simulation.ask(second, Level.DC_ONE, b"RPUSH", b"jobs", b"2")
+    run_only(first, second)
+
+    is_lost = simulation.ask(first, Level.DC_ONE, b"LLEN", b"jobs") == b":1\r\n"
+    assert ("writes_discarded" in problems(simulation)) == is_lost == (story != "synced between")

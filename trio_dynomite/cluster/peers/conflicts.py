@@ -17,14 +17,14 @@ So the count is a sign of conflicts, not the number of lost elements. A write ca
 reached the node that made the second through another replica. That is not counted between nodes of one
 datacenter that have written only at the quorum levels.
 
-It can miss a conflict after a partition if a writer has restarted meanwhile, or if the key is written anew
-before the nodes have exchanged it. A node remembers only its last changed strings (`_PATCHED_MAX`). Without a
-partition, it misses a plain SET or DEL that loses against a change of a new key, a counter, a small
-HyperLogLog, or an item with memcached flags.
+The times without a connection are stored with the data. A node can miss a conflict after a partition if it
+has lost data meanwhile, or if the key is written anew before the nodes have exchanged it. It remembers only
+the last changed strings of this run (`_PATCHED_MAX`). Without a partition, it misses a plain SET or DEL that
+loses against a change of a new key, a counter, a small HyperLogLog, or an item with memcached flags.
 """
 
 from collections import OrderedDict
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from attrs import define, field
@@ -58,6 +58,8 @@ class Conflicts:
     """Whether this node and the one with this id cannot have acknowledged concurrent writes."""
     alone_until: Callable[[str], int] = lambda name: 0
     """The timestamp until which a member knew no other (`latecomers.py`)."""
+    keep: Callable[[], None] = lambda: None
+    """Called when `stored` has changed."""
     _wiped: dict[int, tuple[str, int]] = field(factory=dict)
     """By node id: its name, and the milliseconds at which it began anew without its data."""
     _apart: dict[int, tuple[int, int | None]] = field(factory=dict)
@@ -70,11 +72,29 @@ class Conflicts:
     def parted(self, node: int, since_s: float) -> None:
         """Note that no write has reached the node with this id since a monotonic time."""
         self._apart[node] = self._now_ms - int((self.turn.mono_s - since_s) * 1000), None
+        self.keep()
+
+    def unreached(self, node: int) -> None:
+        """Like `parted`, for a node that may have had no connection in this run."""
+        if not self._is_apart(node):
+            self.parted(node, self.turn.mono_s)
 
     def met(self, node: int) -> None:
         """Note that a node is connected again."""
-        if node in self._apart:
+        if self._is_apart(node):
             self._apart[node] = self._apart[node][0], self._now_ms
+            self.keep()
+
+    def _is_apart(self, node: int) -> bool:
+        return node in self._apart and self._apart[node][1] is None
+
+    def stored(self, nodes: Iterable[Node]) -> dict[str, int]:
+        """Those of these nodes that are disconnected, and since when."""
+        return {node.name: self._apart[node.id][0] for node in nodes if self._is_apart(node.id)}
+
+    def recall(self, stored: Mapping[str, int], nodes: Iterable[Node]) -> None:
+        """Take the times of these nodes from an earlier run."""
+        self._apart |= {node.id: (stored[node.name], None) for node in nodes if node.name in stored}
 
     def wiped(self, node: Node, began_ms: int) -> None:
         """Note when a node, which may be this one, began anew without its data."""

@@ -109,12 +109,22 @@ class Identity:
         if roster.holdings.is_emptied and store.last_members:
             roster.holdings.remember(store.last_members, self._cluster_name, roster.own.view)
         roster.members.keep()
+        if is_own and not is_copy:
+            self._recall_partitions(kept.get("apart", {}))
         if not (is_copy or roster.members.is_open):
             roster.holdings.recall_past(kept.get("holdings") or {}, roster.own.view, roster.runs.has_met)
             roster.unlisted.recall(kept, roster.own.view.nodes, roster.turn.mono_s)
             if self._awaits_deleted:
                 roster.unlisted.await_deleted(kept, roster.own.view.nodes, roster.holdings.former_nodes)
         self.keep()
+
+    def _recall_partitions(self, stored: dict[str, Any]) -> None:
+        """Outdated data may lack the end of a partition. Each failover since would look like a conflict."""
+        roster = self.roster
+        nodes = [*roster.own.view.nodes.values()]
+        if roster.store.start.may_lack_writes:
+            nodes = [node for node in nodes if node.datacenter != roster.node.datacenter]
+        roster.conflicts.recall(stored, nodes)
 
     def why_no_seeds(self) -> str:
         """Why seeds cannot be turned on yet; "" if they can. With them, deleted nodes count as forgotten.
@@ -149,6 +159,7 @@ class Identity:
             elif seeds := self.roster.members.seeds.stored():
                 stored["seeds"] = seeds
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
+            stored["apart"] = self.roster.conflicts.stored(self.roster.own.view.nodes.values())
             stored |= self.roster.runs.stored(self.roster.peers)
         stored |= self.roster.unlisted.stored(self.roster.turn.mono_s)
         if self.run and (identity := _encode(stored)) != store.identity:

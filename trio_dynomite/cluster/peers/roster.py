@@ -147,7 +147,7 @@ class Roster:
             alone_until=self.latecomers.until,
         )
         self.store.on_effect, self.store.on_record = self.conflicts.check_effect, self.conflicts.check_record
-        self.hints.on_patch = self.conflicts.missed
+        self.hints.on_patch, self.conflicts.keep = self.conflicts.missed, lambda: self.identity.keep()
         self.syncs = Syncs(self)
         self.unsaved = Unsaved(self.own, self.turn)
         self.loan_gate = LoanGate(self.node, self.own, self.neighbours, self.store)
@@ -187,9 +187,10 @@ class Roster:
         return report
 
     def _are_in_order(self, node_id: int) -> bool:
-        return any(
+        """A peer that has not connected in this run is taken to write at the levels of this node."""
+        return bool(self.own.abilities & Ability.ONLY_QUORUMS) and any(
             [
-                peer.abilities & self.own.abilities & Ability.ONLY_QUORUMS
+                peer.abilities & Ability.ONLY_QUORUMS or not (peer.abilities or peer.is_open)
                 for peer in self.peers.values()
                 if peer.node.id == node_id and peer.node.datacenter == self.node.datacenter
             ]
@@ -475,6 +476,8 @@ class Roster:
             self._declare_down(peer, "silent" if peer.is_up else peer.reason)
 
     def _declare_down(self, peer: Peer, reason: str) -> None:
+        if peer.is_neighbour:
+            self.conflicts.unreached(peer.node.id)
         self._become(peer, Liveness.DOWN, reason)
         self.coordinator.routes_changed(peer)
         self.on_down(peer)
