@@ -291,6 +291,7 @@ class Server:
         """Close the connections that have replies to send, now or later: writes could not be stored."""
         for session in list(self.clients.values()):
             if session.has_replies(is_blocked=self.engine.blocking.only_waits(session)):
+                self.statistics.tallies.failures += 1  # storage may recover before anybody looks
                 session.pipe.close("a write could not be stored")
 
     def forget(self, session: Session) -> None:
