@@ -10,19 +10,29 @@ from redis import ResponseError
 from tests.integration.certificates import certify
 from tests.integration.cluster import ONE, QUORUM, Writers, assert_kept, client, key_led_by, set_all
 from tests.integration.conftest import MakeCluster
-from tests.released import FIRST, check_out, run_released
+from tests.integration.released_data import ENGINES, READS, WRITES, sections
+from tests.released import FIRST, LATEST, check_out, run_released
 from trio_dynomite.testing.local import LocalNode
 
 pytestmark = pytest.mark.integration
 
 
+def code_of(commit: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    directory = tmp_path_factory.mktemp("released")
+    if not check_out(commit, directory):
+        pytest.skip(f"commit {commit} is not in this checkout")
+    return directory
+
+
 @pytest.fixture(scope="module")
 def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The directory of the released version's code."""
-    directory = tmp_path_factory.mktemp("released")
-    if not check_out(FIRST, directory):
-        pytest.skip(f"commit {FIRST} is not in this checkout")
-    return directory
+    """The directory of the first release's code."""
+    return code_of(FIRST, tmp_path_factory)
+
+
+@pytest.fixture(scope="module")
+def latest(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return code_of(LATEST, tmp_path_factory)
 
 
 def run_this(node: LocalNode) -> None:
@@ -60,6 +70,30 @@ def test_nothing_is_lost_while_nodes_are_upgraded_one_by_one(
         assert_kept(writers, node, QUORUM)
         with client(node, db=1) as connected:
             assert connected.dbsize() == 0
+
+
+@pytest.mark.parametrize("engine", ENGINES)
+def test_data_of_the_latest_release_opens_whole(
+    make_cluster: MakeCluster, latest: Path, tmp_path: Path, engine: str
+) -> None:
+    cluster = make_cluster({"dc1": [1]}, sections(engine, tmp_path), start=False)
+    node = cluster["node1"]
+    run_released(node, latest)
+    cluster.start()
+    for request in [*WRITES, ["COPY", "list", "copy", "DB", 3]]:
+        assert not isinstance(node.command(*request), Exception), request
+    before = node.info("dynomite")
+    assert "spanning_requests" not in node.info("stats"), "this is other code"
+
+    assert node.stop() == 0
+    run_this(node)
+    node.start()
+    node.wait_ready()
+
+    assert [(request, node.command(*request)) for request, _ in READS] == READS
+    with client(node, db=3) as connected:
+        assert connected.lrange("copy", 0, -1) == [b"b", b"c"]
+    assert node.info("dynomite")["data_id"] == before["data_id"]
 
 
 def test_pipelines_go_through_nodes_of_both_versions(make_cluster: MakeCluster, released: Path) -> None:
