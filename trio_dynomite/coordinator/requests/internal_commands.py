@@ -43,7 +43,7 @@ LISTS = b"!lists "
 script that lists one. Nothing was written. A key with the tag follows."""
 ON_BORROWER = (
     "ERR a script that borrows keys can list keys only if one node is primary for all keys: use only keys"
-    " with the pattern's hash tag, or call KEYS or SCAN outside"
+    " with the pattern's hash tag (with four racks or more, in EVAL_RO), or call KEYS or SCAN outside"
 )
 RUNS_SCRIPTS = frozenset(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"])
 _PASSED_MAX = 10_000
