@@ -921,6 +921,7 @@ def test_older_nodes_get_no_guarded_frames() -> None:
         ("SADD k a; SREM k a", "INCR k", "GET k"),
         ("SET k 0 PX 300 NX; INCR k", "SET k 0 EX 60 NX; INCR k", "GET k"),
         ("SET k 7 PX 300", "SETNX k 0; INCR k", "GET k"),
+        ("HSET k f 7; PEXPIRE k 300", "HSETNX k f 0; HINCRBY k f 1", "HGET k f"),
         ("HINCRBY k f 1; PEXPIRE k 300", "HINCRBY k f 1", "HGET k f"),
         ("HSET k f 1 g 1; HPEXPIRE k 300 FIELDS 1 f", "HINCRBY k f 1", "HGET k f"),
         ("HSET k f 1; HPEXPIRE k 300 FIELDS 1 f", "HINCRBY k f 1", "HGET k f"),

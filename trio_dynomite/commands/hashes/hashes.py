@@ -52,7 +52,10 @@ def hsetnx(ks: Keyspace, args: list[bytes]) -> bytes:
     view = ks.hash_at(args[1])
     if args[2] in view:
         return ZERO
-    view.put(((args[2], args[3]),))
+    if args[3] == b"0":  # it begins a counter, for the reason that `strings.create` gives
+        view.count(args[2], 0)
+    else:
+        view.put(((args[2], args[3]),))
     if ks.wants_events:
         ks.event("hset", args[1])
     return ONE
