@@ -297,3 +297,19 @@ def test_node_that_was_cut_off_brings_no_old_password_back() -> None:
     simulation.network.heal()
     wait_serving(simulation)
     assert accepted(simulation) == ["third", "third", "second"]
+
+
+def test_node_that_has_missed_many_changes_gives_no_other_the_old_password() -> None:
+    simulation = with_file("first")
+    edit(simulation, "third")
+    restart(simulation, [A])
+    simulation.isolate([A])
+    simulation.run_for(4.0)
+    for number in range(9):
+        say(simulation, C, "ACL", "SETUSER", "shop", f"&news{number}")
+    simulation.network.heal()
+    simulation.run_for(3.0)
+
+    restart(simulation, [B, C, A])
+
+    assert accepted(simulation) == ["third"] * 3

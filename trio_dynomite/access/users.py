@@ -93,7 +93,8 @@ class Users:
     _in_file: dict[bytes, Definition] = field(factory=dict)
     """The users as this node's file defines them."""
     _unread: dict[bytes, bytes] = field(factory=dict)
-    """The bases of users that other nodes have found in their copy of the file, or written into it."""
+    """The bases of users that other nodes have found in their copy of the file, or written into it, and of
+    those that this node has taken from another file as a whole."""
     _skipped: dict[bytes, int] = field(factory=dict)
     """The timestamp of the newest change of each user that the file has replaced."""
     _serves_from: int | None = None
@@ -248,8 +249,11 @@ class Users:
                 continue
             if self._is_in_force(name, since, base):
                 steps = all_steps.get(name, [])
-                if base != self._base(name):
-                    definition = self._after_steps(name, steps) or definition
+                if steps and base and base != self._base(name):
+                    if own := self._after_steps(name, steps):
+                        definition = own
+                    else:  # or nodes that start with this file would take the other one's user, too
+                        self._unread[name] = base
                 change = Change(since, definition, base == _IN_FILE, files.get(name, b""), steps)
                 self._changes[name] = change
                 if change.is_in_file:
