@@ -39,10 +39,9 @@ from trio_dynomite.node.leftovers import (
 )
 from trio_dynomite.storage import last_run
 from trio_dynomite.storage.files import free_bytes
-from trio_dynomite.storage.folder import EXTERNAL, has_data, read_damage, write_damage
+from trio_dynomite.storage.folder import EXTERNAL, has_data, has_stray_tables, read_damage, write_damage
 from trio_dynomite.storage.members_file import (
     copy_members,
-    drop_remembered,
     drop_stray_members,
     remember_members,
     remembered_members,
@@ -59,6 +58,10 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.snapshotter import Snapshotter
 
 _M_ARENA_MAX = -8
+_STRAY_TABLES = (
+    "has tables, but no file CURRENT: write the name of the newest MANIFEST file into that, or move the"
+    " directory away to start empty"
+)
 
 
 def folder_of(settings: Settings, name: str) -> Path:
@@ -85,7 +88,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
         if engine == kinds.ROCKSDB:
             store.damage, store.keep_damage = read_damage(path), partial(write_damage, path)
         members = b""
-        if settings.storage.engine == kinds.REDIS and settings.records_outlive_node:
+        if settings.storage.engine in (kinds.REDIS, kinds.ROCKSDB) and settings.records_outlive_node:
             members = copy_members(path, store)
         if not is_cache(settings):
             boot = last_run.boot_id()
@@ -110,8 +113,6 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool, witness: int =
             path.mkdir(parents=True, exist_ok=True)
     if is_cache(settings):  # a full stop now begins another cluster
         drop_stray_members(path)
-    elif engine == kinds.ROCKSDB:  # it has the members now
-        drop_remembered(path)
     elif engine == kinds.MEMORY:  # a node that is killed before its next snapshot must still know of a loss
         last = last_run.read_last_run(path)
         witness = int(has_data(path, engine) or bool(last and last.engine == engine and last.witness))
@@ -150,6 +151,8 @@ def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Sto
 
     def on_disk(partitioner: Partitioner) -> Store:
         _make(path)
+        if has_stray_tables(path):
+            raise ConfigError(str(path), (ConfigProblem("storage.path", _STRAY_TABLES),))
         _use_one_arena()
         store = open_store(
             str(path),

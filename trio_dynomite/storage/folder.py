@@ -43,6 +43,11 @@ def has_data(folder: Path, engine: str) -> bool:
     return engine in _MARKS and (folder / _MARKS[engine][0]).exists()
 
 
+def has_stray_tables(folder: Path) -> bool:
+    """Whether RocksDB would make a new database here, and delete the tables of another."""
+    return not has_data(folder, "rocksdb") and any(folder.glob("[0-9]*.sst"))
+
+
 def has_any_data(folder: Path) -> bool:
     """Whether a node's directory has the data of any engine."""
     return any([has_data(folder, engine) for engine in _MARKS])

@@ -1,4 +1,4 @@
-"""The members in a file of a node's directory. Snapshots are older, and Redis and memory lose them."""
+"""The members in a file of a node's directory. Snapshots are older, and other storage can lose them."""
 
 import os
 from collections.abc import Callable
@@ -41,7 +41,7 @@ def remember_members(folder: Path, store: Store, log: Callable[..., None]) -> No
     def keep(members: bytes) -> None:
         store.members_failure = ""
         if not is_beside_disks(members):
-            drop_remembered(folder)
+            _drop_remembered(folder)
             drop_stray_members(folder)
             return
         try:
@@ -60,7 +60,7 @@ def remembered_members(folder: Path) -> bytes:
     return members if is_beside_disks(members) else b""
 
 
-def drop_remembered(folder: Path) -> None:
+def _drop_remembered(folder: Path) -> None:
     """Delete what `remember_members` has kept."""
     if remembered_members(folder):
         with suppress(OSError):
@@ -73,9 +73,9 @@ def _report(store: Store, log: Callable[..., None], reason: str) -> None:
 
 
 def copy_members(folder: Path, store: Store) -> bytes:
-    """Keep a copy of the members of a store on a server in `folder`. Return the last one.
+    """Keep a copy of the members of a RocksDB or a Redis in `folder`. Return the last one.
 
-    Failures are not reported, since the server has the members, too."""
+    Failures are not reported, since the store has the members, too."""
     store.on_members = lambda members: _keep_members(folder / MEMBERS, lambda reason: None, members)
     return _read_members(folder / MEMBERS, lambda reason: None)
 

@@ -45,7 +45,7 @@ class Start:
     witness: int = 0
     """The storage had at least this `Store.witness`."""
     members: bytes = b""
-    """The last members that were sent to a storage server or memory."""
+    """The last members that were sent to that storage, or to memory."""
     lost_files: str = ""
     """What the files in the node's directory have lost; "" if nothing."""
 

@@ -290,6 +290,7 @@ def test_store_notices_what_its_log_has_lost(tmp_path: Path, durability: str, fa
         return evolve(plain, rocksdb=evolve(plain.rocksdb, durability=durability))
 
     first = store_maker(settings("running"), NODE)(SLOTS)
+    first.keep_members(MEMBERS)
     for number in range(100):
         first.set(SLOTS.slot(b"key"), b"key", (number + 1, b"x" * 1000, 0, 0, None))
         first.commit()
@@ -307,6 +308,7 @@ def test_store_notices_what_its_log_has_lost(tmp_path: Path, durability: str, fa
     second = store_maker(settings("killed"), NODE)(SLOTS)
     second.close()
 
+    assert second.last_members == MEMBERS
     assert (
         second.start.may_lack_writes == bool(second.start.lost_files) == (fault not in ("none", "torn end"))
     )

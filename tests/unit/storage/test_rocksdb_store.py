@@ -307,6 +307,7 @@ class Delayed:
 
     def __init__(self, database: Any) -> None:
         self.write, self._number = database.write, database.property_int_value
+        self.latest_sequence_number = database.latest_sequence_number
 
     def property_int_value(self, name: str) -> int:
         number = self._number(name)

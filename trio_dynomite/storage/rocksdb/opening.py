@@ -6,8 +6,6 @@ database is therefore limited, whatever its size. Only open files need some kilo
 and a whole one would be read for each key.
 """
 
-from pathlib import Path
-
 from attrs import evolve, frozen
 from rocksdict import (
     AccessType,
@@ -66,7 +64,6 @@ def open_database(path: str, tuning: Tuning, *, is_read_only: bool = False) -> O
     """Open the RocksDB in the directory `path`, or make it. Raises Exception if that fails.
 
     By default, RocksDB drops its log from the first damaged record on, and does not say so."""
-    _refuse_remains(Path(path))
     access = AccessType.read_only(False) if is_read_only else AccessType.read_write()
     try:
         return _open(path, tuning, access, DBRecoveryMode.tolerate_corrupted_tail_records())
@@ -74,15 +71,6 @@ def open_database(path: str, tuning: Tuning, *, is_read_only: bool = False) -> O
         if is_read_only or not str(why).startswith("Corruption"):
             raise
         return evolve(_open(path, tuning, access, DBRecoveryMode.point_in_time()), log_damage=str(why))
-
-
-def _refuse_remains(folder: Path) -> None:
-    """Without the file CURRENT, RocksDB would make a new database, and delete the tables."""
-    if not (folder / "CURRENT").exists() and any(folder.glob("[0-9]*.sst")):
-        raise FileNotFoundError(
-            "it has tables, but no file CURRENT: write the name of the newest MANIFEST file into that, or"
-            " move the directory away to start empty"
-        )
 
 
 def _open(path: str, tuning: Tuning, access: AccessType, recovery: DBRecoveryMode) -> Opened:

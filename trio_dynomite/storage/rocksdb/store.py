@@ -243,7 +243,7 @@ class RocksStore(Store):
 
     def keep_members(self, members: bytes) -> None:
         """As in `Store`. The turn's commit writes them."""
-        self.members = members
+        super().keep_members(members)
         self.disk.area(_MEMBERS).put(_MEMBERS, members)
 
     def keep_libraries(self, libraries: bytes) -> None:
