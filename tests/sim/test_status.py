@@ -586,3 +586,22 @@ def test_list_that_is_discarded_after_its_writer_has_restarted_is_a_warning(rack
 
     is_lost = simulation.ask(first, Level.DC_ONE, b"LLEN", b"jobs") == b":1\r\n"
     assert ("writes_discarded" in problems(simulation)) == is_lost == (story != "synced between")
+
+
+@pytest.mark.parametrize("stopped", [[B], [B, C]])
+def test_stops_in_turn_are_a_conflict_only_without_a_replica_that_stays(stopped: list[str]) -> None:
+    simulation = Simulation(layout([1, 1, 1]), 1)
+    simulation.give_disks()
+    simulation.start()
+    for down in ([A], stopped, []):
+        for name in down:
+            simulation.crash(name)
+        for name in NAMES:
+            if name not in down and not simulation.nodes[name].is_up:
+                simulation.restart(name)
+        simulation.run_for(4.0)
+        for number in range(20):
+            simulation.ask(B if A in down else A, Level.DC_ONE, b"RPUSH", b"jobs%d" % number, b"x")
+        simulation.run_for(0.1)
+
+    assert ("writes_discarded" in problems(simulation)) == (C in stopped)

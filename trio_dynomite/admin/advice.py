@@ -233,6 +233,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "A power failure, damage or a deleted file has cost it writes. It copies them from any replicas.",
             "Check its disk, and that nothing deletes its files *.log. Import a backup if keys are missing.",
         ),
+        "range_lost": Advice(
+            WARNING,
+            "{name} has lost its keys",
+            "It has started with an empty directory, and no replica had them. They read as absent.",
+            "Check storage.path and its volume. Restart the node with its former directory, or a backup.",
+        ),
         "members_unstored": Advice(
             WARNING,
             "{name} cannot use its file of members",

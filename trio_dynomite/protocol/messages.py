@@ -83,6 +83,8 @@ class History(Fields):
     """In a WELCOME: the sender's (`peers/past_rings.py`)."""
     other_ring: PastRing | None = None
     """In a WELCOME: the ring of the sender's data, if the caller runs with another one."""
+    lost_ms: int = 0
+    """When all replicas of a range of the sender last lost their data (`peers/lost_ranges.py`)."""
 
 
 class Expectation(Fields):

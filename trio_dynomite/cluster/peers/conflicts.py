@@ -24,7 +24,7 @@ loses against a change of a new key, a counter, a small HyperLogLog, or an item 
 """
 
 from collections import OrderedDict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from attrs import define, field
@@ -56,6 +56,8 @@ class Conflicts:
     """Whether this node's last write of a key was not acknowledged, and may be withdrawn."""
     are_in_order: Callable[[int], bool] = lambda node: False
     """Whether this node and the one with this id cannot have acknowledged concurrent writes."""
+    was_alone: Callable[[int], bool] = lambda node: True
+    """Whether this node or the one with this id has `Ability.WAS_ALONE`."""
     alone_until: Callable[[str], int] = lambda name: 0
     """The timestamp until which a member knew no other (`latecomers.py`)."""
     keep: Callable[[], None] = lambda: None
@@ -64,6 +66,8 @@ class Conflicts:
     """By node id: its name, and the milliseconds at which it began anew without its data."""
     _apart: dict[int, tuple[int, int | None]] = field(factory=dict)
     """By node id: the milliseconds from and until which it was last disconnected; None: it still is."""
+    _relayed: set[int] = field(factory=set)
+    """Those of them that can have missed this node's writes only if one of the two `was_alone`."""
     _patched: OrderedDict[int, int] = field(factory=OrderedDict)
     """By the hash of a string's key, the clock of its last patch that a replica has missed. Its record does
     not show how it was written."""
@@ -72,6 +76,7 @@ class Conflicts:
     def parted(self, node: int, since_s: float) -> None:
         """Note that no write has reached the node with this id since a monotonic time."""
         self._apart[node] = self._now_ms - int((self.turn.mono_s - since_s) * 1000), None
+        self._relayed.discard(node)
         self.keep()
 
     def unreached(self, node: int) -> None:
@@ -92,9 +97,11 @@ class Conflicts:
         """Those of these nodes that are disconnected, and since when."""
         return {node.name: self._apart[node.id][0] for node in nodes if self._is_apart(node.id)}
 
-    def recall(self, stored: Mapping[str, int], nodes: Iterable[Node]) -> None:
-        """Take the times of these nodes from an earlier run."""
-        self._apart |= {node.id: (stored[node.name], None) for node in nodes if node.name in stored}
+    def recall(self, node: int, since_ms: int, *, has_relay: bool) -> None:
+        """Take a time from the last run. `has_relay`: other replicas of both nodes have got its writes."""
+        self._apart[node] = since_ms, None
+        if has_relay:
+            self._relayed.add(node)
 
     def wiped(self, node: Node, began_ms: int) -> None:
         """Note when a node, which may be this one, began anew without its data."""
@@ -160,8 +167,8 @@ class Conflicts:
 
     def _were_apart(self, mine: int, theirs: int) -> bool:
         """Whether both writes were made while this node and the other one were not connected."""
-        apart = self._apart.get(theirs & NODE_MASK)
-        if apart is None:
+        apart = self._apart.get(node := theirs & NODE_MASK)
+        if apart is None or (node in self._relayed and not self.was_alone(node)):
             return False
         first_ms, last_ms = apart[0], apart[1] or self._now_ms
         return all(first_ms < milliseconds(stamp) <= last_ms for stamp in (mine, theirs))

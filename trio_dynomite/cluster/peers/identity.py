@@ -23,15 +23,17 @@ from itertools import compress
 from typing import TYPE_CHECKING, Any
 
 import msgspec
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.cluster.peers.holdings import is_left_out, ranges_of
 from trio_dynomite.cluster.peers.initial_sync import begin_again
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
+from trio_dynomite.cluster.peers.lost_ranges import LostRanges
 from trio_dynomite.cluster.peers.seeds import address_of
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.membership.stored import founders_of, is_beside_disks, since_ms_of
 from trio_dynomite.model import Node, NodeState
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.tombstones import slots_with_garbage
@@ -72,6 +74,7 @@ class Identity:
     """Called when another node with this name is running."""
     is_taken: bool = False
     """`on_taken` was called."""
+    lost_ranges: LostRanges = field(factory=LostRanges)
     _met_s: float | None = None
     """Since when a majority without founders is connected."""
     _has_begun: bool = False
@@ -96,6 +99,7 @@ class Identity:
                 self.founders = frozenset(founders_of(store.last_members, self._cluster_name))
             self.data = kept["data"] if is_own else self.run
         self._is_upgraded = kept.get("is_upgraded", store.is_restored)
+        self.lost_ranges.lost_ms = kept.get("lost_ms", 0)
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
         roster.members.seeds.recall(() if is_copy else kept.get("seeds", ()))
         roster.members.begin(had_no_seeds="awaited" in kept)
@@ -110,7 +114,7 @@ class Identity:
             roster.holdings.remember(store.last_members, self._cluster_name, roster.own.view)
         roster.members.keep()
         if is_own and not is_copy:
-            self._recall_partitions(kept.get("apart", {}))
+            self._recall_partitions(kept)
         if not (is_copy or roster.members.is_open):
             roster.holdings.recall_past(kept.get("holdings") or {}, roster.own.view, roster.runs.has_met)
             roster.unlisted.recall(kept, roster.own.view.nodes, roster.turn.mono_s)
@@ -118,13 +122,15 @@ class Identity:
                 roster.unlisted.await_deleted(kept, roster.own.view.nodes, roster.holdings.former_nodes)
         self.keep()
 
-    def _recall_partitions(self, stored: dict[str, Any]) -> None:
+    def _recall_partitions(self, kept: dict[str, Any]) -> None:
         """Outdated data may lack the end of a partition. Each failover since would look like a conflict."""
         roster = self.roster
-        nodes = [*roster.own.view.nodes.values()]
-        if roster.store.start.may_lack_writes:
-            nodes = [node for node in nodes if node.datacenter != roster.node.datacenter]
-        roster.conflicts.recall(stored, nodes)
+        for name, since_ms in kept.get("apart", {}).items():
+            if (node := roster.own.view.nodes.get(name)) is None:
+                continue
+            is_near = node.datacenter == roster.node.datacenter
+            if not (is_near and roster.store.start.may_lack_writes):
+                roster.conflicts.recall(node.id, since_ms, has_relay=is_near and not kept["was_alone"])
 
     def why_no_seeds(self) -> str:
         """Why seeds cannot be turned on yet; "" if they can. With them, deleted nodes count as forgotten.
@@ -159,6 +165,8 @@ class Identity:
             elif seeds := self.roster.members.seeds.stored():
                 stored["seeds"] = seeds
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
+            stored["lost_ms"] = self.lost_ranges.lost_ms
+            stored["was_alone"] = bool(self.roster.own.abilities & Ability.WAS_ALONE)
             stored["apart"] = self.roster.conflicts.stored(self.roster.own.view.nodes.values())
             stored |= self.roster.runs.stored(self.roster.peers)
         stored |= self.roster.unlisted.stored(self.roster.turn.mono_s)
@@ -207,6 +215,7 @@ class Identity:
         history = self.roster.runs.history(caller.node if caller else None, self.roster.own.view.nodes)
         if caller is not None and report is not None:
             self._tell_edits(history, caller, report)
+        history.lost_ms = self.lost_ranges.lost_ms
         history.deleted_far, expects = tuple(self.roster.unlisted.awaited), None
         peer = self.roster.peers.get(caller.name if caller else callee or "")
         if peer is not None and not peer.is_up:
@@ -264,6 +273,14 @@ class Identity:
         if slots.difference(*map(roster.replica.slots_shared_with, unmet)):
             roster.members.note_late([peer.name for peer in unmet])
 
+    def _note_lost_range(self, peer: Peer, lost_ms: int) -> None:
+        """Make the replica with data from before a loss a latecomer, before any cutoff reaches it."""
+        roster, lost = self.roster, self.lost_ranges
+        if lost.differs(lost_ms) and roster.replica.slots_shared_with(peer):
+            older = peer.name if lost_ms < lost.lost_ms else roster.node.name
+            lost.hear(lost_ms, has_served=roster.has_served)
+            roster.members.note_late([older])
+
     def _has_met_all_but(self, peer: Peer) -> bool:
         others = (one for one in self.roster.peers.values() if one is not peer)
         members = self.roster.members
@@ -280,6 +297,8 @@ class Identity:
                 self.keep()
             return
         is_news = bool(history.runs_ms) and self._note_age(peer, history)  # without runs, no store is open
+        if history.runs_ms:
+            self._note_lost_range(peer, history.lost_ms)
         is_near = peer.node.datacenter == self.roster.node.datacenter
         is_news |= self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
         if not self.roster.members.is_open:

@@ -147,6 +147,7 @@ class Roster:
             alone_until=self.latecomers.until,
         )
         self.store.on_effect, self.store.on_record = self.conflicts.check_effect, self.conflicts.check_record
+        self.conflicts.was_alone = self._was_alone
         self.hints.on_patch, self.conflicts.keep = self.conflicts.missed, lambda: self.identity.keep()
         self.syncs = Syncs(self)
         self.unsaved = Unsaved(self.own, self.turn)
@@ -195,6 +196,19 @@ class Roster:
                 if peer.node.id == node_id and peer.node.datacenter == self.node.datacenter
             ]
         )
+
+    def _was_alone(self, node_id: int) -> bool:
+        both = [self.own.abilities, *[peer.abilities for peer in self.awake if peer.node.id == node_id]]
+        return any([abilities & Ability.WAS_ALONE for abilities in both])
+
+    def note_minority(self) -> None:
+        """Note if this node serves a range without most of its replicas, so that its writes may conflict."""
+        me, own = self.node, self.own
+        present = {me.name, *[peer.name for peer in self.awake if peer.is_open]}
+        groups = {part.placement.in_datacenter(me.datacenter) for part in own.view.ranges}
+        is_alone = any([me.name in one and 2 * len(present.intersection(one)) <= len(one) for one in groups])
+        if is_alone and own.abilities:
+            own.abilities |= int(Ability.WAS_ALONE)
 
     def flush(self) -> None:
         """Send what the connections have collected in this turn. Called after the commit."""
@@ -255,6 +269,8 @@ class Roster:
         if peer.name not in self.holdings.read:
             self.holdings.waits_for = ""  # the initial sync decides again when it has read this peer
         self._become(peer, Liveness.UP, "connected")
+        if all([one.is_open and not one.hints for one in self.awake]):  # none has missed a write
+            self.own.abilities &= ~int(Ability.WAS_ALONE)
         self.conflicts.met(peer.node.id)
         peer.synced, peer.agreed = False, frozenset()
         self.coordinator.peer_back(peer)
@@ -280,6 +296,8 @@ class Roster:
             since_s = link.heard_s + self.settings.heartbeat_s
             if peer.node.datacenter != self.node.datacenter:  # it writes without waiting for ours
                 since_s = min(since_s, self.turn.mono_s - link.lag_s(self.turn.mono_s) - _STAMPED_S)
+            if self.own.state is NodeState.NORMAL:
+                self.note_minority()
             self.conflicts.parted(peer.node.id, since_s)
             self.coordinator.routes_changed(peer)
 

@@ -104,6 +104,7 @@ def incident_totals(server: Server) -> dict[str, int]:
     """Return how often each kind of incident has happened."""
     engine, statistics = server.engine, server.statistics
     has_gone_back = engine.store.start.has_lost_data and engine.store.capabilities.is_remote
+    is_loss_known = engine.store.start.has_lost_data or engine.roster.settings.accepts_loss
     return {
         "writes_discarded": engine.roster.conflicts.count,
         "out_of_memory": engine.counters.out_of_memory,
@@ -111,6 +112,7 @@ def incident_totals(server: Server) -> dict[str, int]:
         "eviction_refused": engine.store.eviction_refusals,
         "server_lost_data": int(has_gone_back and engine.roster.holdings.were_most_behind),
         "disk_lost_data": int(bool(engine.store.start.lost_files)),
+        "range_lost": int(engine.roster.identity.lost_ranges.is_in_this_run and not is_loss_known),
         "name_conflicts": engine.roster.gossip_view.name_conflicts,
         "flush_failed": statistics.failed_flushes,
         "clients_refused": statistics.rejected,
@@ -237,7 +239,10 @@ def _of_moves(engine: Engine) -> Iterator[Trouble]:
 
 
 def _lags(roster: Roster) -> dict[str, float]:
-    """The lag of each peer that serves outdated data. One that has just returned has time for its hints."""
+    """The lag of each peer that serves outdated data. One that has just returned has time for its hints,
+    and one that stores nothing reports that itself."""
     now_s = roster.turn.mono_s
     settled = [peer for peer in roster.awake if peer.is_serving and now_s - peer.since_s > LAG_S]
-    return {peer.name: lag_s for peer in settled if (lag_s := peer.lag_s(now_s)) > LAG_S}
+    return {
+        peer.name: lag_s for peer in settled if peer.acknowledges and (lag_s := peer.lag_s(now_s)) > LAG_S
+    }

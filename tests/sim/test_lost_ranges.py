@@ -1,0 +1,60 @@
+"""The keys of a range come back with their disks, although its replicas have served it empty meanwhile."""
+
+import pytest
+
+from tests.sim.test_equal_slots import SOON
+from tests.sim.test_missing_data import ABSENT, KEYS, VALUE, A, collect_tombstones, fill, restart, values
+from tests.sim.test_status import problems
+from trio_dynomite.model import Level
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+REPLICAS = FIRST, SECOND, THIRD = "d1r1n2", "d1r2n2", "d1r3n2"
+
+
+def filled() -> tuple[Simulation, dict[str, bytes]]:
+    """Also return backups of the replicas of one range. That of FIRST is from before the keys."""
+    simulation = Simulation(layout([2, 2, 2], repair=SOON), seed=1)
+    simulation.give_disks()
+    simulation.start()
+    backups = {FIRST: simulation.nodes[FIRST].disk.back_up()}
+    fill(simulation, A)
+    return simulation, backups | {name: simulation.nodes[name].disk.back_up() for name in (SECOND, THIRD)}
+
+
+def restore(simulation: Simulation, backups: dict[str, bytes | None]) -> None:
+    for name, backup in backups.items():
+        simulation.crash(name)
+        simulation.nodes[name].disk.restore(backup)
+    restart(simulation, *backups)
+    collect_tombstones(simulation, A)
+
+
+@pytest.mark.parametrize("order", [[SECOND], [FIRST, SECOND]])
+def test_cutoffs_of_empty_replicas_delete_no_restored_key(order: list[str]) -> None:
+    simulation, backups = filled()
+    restore(simulation, dict.fromkeys(REPLICAS))
+    assert values(simulation, A, Level.DC_QUORUM) == {VALUE, ABSENT}
+    assert "range_lost" in problems(simulation)
+    restart(simulation, THIRD)
+
+    for name in order:
+        restore(simulation, {name: backups[name]})
+
+    assert [values(simulation, name) for name in REPLICAS] == [{VALUE}] * 3
+
+
+@pytest.mark.parametrize("wiped", [REPLICAS[:2], REPLICAS])
+def test_backup_that_is_not_from_before_such_a_loss_brings_no_deleted_key_back(wiped: tuple) -> None:
+    simulation, backups = filled()
+    restore(simulation, dict.fromkeys(wiped))
+    assert ("range_lost" in problems(simulation)) == (wiped == REPLICAS)
+    if wiped == REPLICAS:
+        fill(simulation, A)
+        backups[SECOND] = simulation.nodes[SECOND].disk.back_up()
+    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
+    simulation.run_for(5.0)
+
+    restore(simulation, {SECOND: backups[SECOND]})
+
+    assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
