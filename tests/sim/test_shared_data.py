@@ -313,3 +313,20 @@ def test_node_that_has_missed_many_changes_gives_no_other_the_old_password() -> 
     restart(simulation, [B, C, A])
 
     assert accepted(simulation) == ["third"] * 3
+
+
+@pytest.mark.parametrize("last", ["third", None])
+def test_rewrite_of_an_old_file_changes_no_node_with_the_new_one(last: str | None) -> None:
+    simulation = with_file("first")
+    change(simulation, "SETUSER")
+    edit(simulation, last)
+    restart(simulation, [A])
+
+    saved = evolve(simulation.settings, access=access("second"))
+    for name in (B, C):
+        node = simulation.nodes[name]
+        node.turn(lambda node=node: rewrite.written(node.front, saved, lambda: None))
+        simulation.run_for(0.1)
+    restart(simulation, [B, C])
+
+    assert accepted(simulation) == [last or ""] * 3

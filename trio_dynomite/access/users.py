@@ -52,7 +52,7 @@ _IN_FILE = b"file"
 
 @frozen
 class Step:
-    """One ACL SETUSER."""
+    """One ACL SETUSER; without rules, a CONFIG REWRITE."""
 
     parent: int
     """The timestamp of the change before it."""
@@ -147,7 +147,8 @@ class Users:
         for name, change in self._changes.items():
             is_known = change.is_in_file and change.definition == before.get(name)
             if not is_known and change.definition == now.get(name):
-                self._changes[name] = Change(since, change.definition, is_in_file=True, file_id=self.file_id)
+                steps = [Step(change.since, since, [])]
+                self._changes[name] = Change(since, change.definition, True, self.file_id, steps)
 
     def serve_from(self, since: int) -> None:
         """Note when the node first serves. Later changes are newer than its file, whatever their base."""
@@ -247,9 +248,11 @@ class Users:
             since, base = stamp.unpack(packed), bases.get(name)
             if since <= self._changes.get(name, _UNCHANGED).since or since < self._skipped.get(name, 0):
                 continue
-            if self._is_in_force(name, since, base):
-                steps = all_steps.get(name, [])
-                if steps and base and base != self._base(name):
+            steps = all_steps.get(name, [])
+            if base == _IN_FILE and steps and self._saves_replaced_user(name, steps[-1], definition):
+                self._skipped[name] = since
+            elif self._is_in_force(name, since, base):
+                if steps and base and base not in (_IN_FILE, self._base(name)):
                     if own := self._after_steps(name, steps):
                         definition = own
                     else:  # or nodes that start with this file would take the other one's user, too
@@ -265,6 +268,12 @@ class Users:
                 if self._changes.pop(name, None) is not None:
                     changed += self._take_over(name, self._in_file.get(name))
         return changed
+
+    def _saves_replaced_user(self, name: bytes, rewrite: Step, definition: Definition | None) -> bool:
+        """Whether a node with another file has saved a change that has had another result here."""
+        seen = {self._skipped.get(name), self._changes.get(name, _UNCHANGED).since}
+        own = self._known[name].definition if name in self._known else None
+        return own != definition and not seen.isdisjoint([rewrite.parent, rewrite.since])
 
     def _after_steps(self, name: bytes, steps: list[Step]) -> Definition | None:
         """Return this node's user after the steps that are newer; None if some are missing."""
