@@ -55,6 +55,29 @@ def test_backup_that_is_not_from_before_such_a_loss_brings_no_deleted_key_back(w
     simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
     simulation.run_for(5.0)
 
+    simulation.crash(SECOND)
+    simulation.nodes[SECOND].disk.restore(None)
+    simulation.restart(SECOND)
+    simulation.run_for(0.2)
     restore(simulation, {SECOND: backups[SECOND]})
 
     assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
+
+
+def test_wiped_replica_with_keys_of_another_range_is_no_survivor() -> None:
+    simulation, large = Simulation(layout([2, 1], repair=SOON), seed=1), "d1r2n1"
+    simulation.give_disks()
+    simulation.start()
+    fill(simulation, A)
+    backup = simulation.nodes[large].disk.back_up()
+    for name in (FIRST, large):
+        simulation.crash(name)
+        simulation.nodes[name].disk.restore(None)
+    for name in (large, FIRST):
+        simulation.restart(name)
+        simulation.run_for(4.0)
+    collect_tombstones(simulation, A)
+
+    restore(simulation, {large: backup})
+
+    assert values(simulation, A, Level.DC_QUORUM) == {VALUE}

@@ -83,8 +83,9 @@ class History(Fields):
     """In a WELCOME: the sender's (`peers/past_rings.py`)."""
     other_ring: PastRing | None = None
     """In a WELCOME: the ring of the sender's data, if the caller runs with another one."""
-    lost_ms: int = 0
-    """When all replicas of a range of the sender last lost their data (`peers/lost_ranges.py`)."""
+    lost_ms: int | None = None
+    """When all replicas of a range of the sender last lost their data (`peers/lost_ranges.py`). None while
+    it starts without data."""
 
 
 class Expectation(Fields):

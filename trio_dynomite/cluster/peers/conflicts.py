@@ -18,9 +18,10 @@ reached the node that made the second through another replica. That is not count
 datacenter that have written only at the quorum levels.
 
 The times without a connection are stored with the data. A node can miss a conflict after a partition if it
-has lost data meanwhile, or if the key is written anew before the nodes have exchanged it. It remembers only
-the last changed strings of this run (`_PATCHED_MAX`). Without a partition, it misses a plain SET or DEL that
-loses against a change of a new key, a counter, a small HyperLogLog, or an item with memcached flags.
+was killed before it noticed that, has lost data, or if the key is written anew before the nodes have
+exchanged it. It remembers only the last changed strings of this run (`_PATCHED_MAX`). Without a partition, it
+misses a plain SET or DEL that loses against a change of a new key, a counter, a small HyperLogLog, or an item
+with memcached flags.
 """
 
 from collections import OrderedDict

@@ -215,7 +215,7 @@ class Identity:
         history = self.roster.runs.history(caller.node if caller else None, self.roster.own.view.nodes)
         if caller is not None and report is not None:
             self._tell_edits(history, caller, report)
-        history.lost_ms = self.lost_ranges.lost_ms
+        history.lost_ms = None if self._starts_empty else self.lost_ranges.lost_ms
         history.deleted_far, expects = tuple(self.roster.unlisted.awaited), None
         peer = self.roster.peers.get(caller.name if caller else callee or "")
         if peer is not None and not peer.is_up:
@@ -278,8 +278,13 @@ class Identity:
         roster, lost = self.roster, self.lost_ranges
         if lost.differs(lost_ms) and roster.replica.slots_shared_with(peer):
             older = peer.name if lost_ms < lost.lost_ms else roster.node.name
-            lost.hear(lost_ms, has_served=roster.has_served)
-            roster.members.note_late([older])
+            lost.hear(lost_ms, is_restoring=roster.store.is_restored and not roster.has_served)
+            if older == peer.name or not self._starts_empty:
+                roster.members.note_late([older])
+
+    @property
+    def _starts_empty(self) -> bool:
+        return not (self.roster.store.is_restored or self.roster.has_served)
 
     def _has_met_all_but(self, peer: Peer) -> bool:
         others = (one for one in self.roster.peers.values() if one is not peer)
@@ -297,7 +302,7 @@ class Identity:
                 self.keep()
             return
         is_news = bool(history.runs_ms) and self._note_age(peer, history)  # without runs, no store is open
-        if history.runs_ms:
+        if history.runs_ms and history.lost_ms is not None:
             self._note_lost_range(peer, history.lost_ms)
         is_near = peer.node.datacenter == self.roster.node.datacenter
         is_news |= self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)

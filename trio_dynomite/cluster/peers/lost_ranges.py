@@ -27,7 +27,8 @@ class LostRanges:
         holdings = runs.holdings
         self.lost_ms = max(self.lost_ms, self._heard_ms)
         has_lost_data = holdings.ring is None and (holdings.is_wiped or holdings.is_emptied)
-        survivors = holdings.seen_with_keys | runs.saw_later_run
+        # A wiped peer may have copied the keys of its other ranges already.
+        survivors = (holdings.seen_with_keys - runs.were_behind) | runs.saw_later_run
         holders = (part.replicas.union(*holdings.formers_of(part)) for part in missing)
         if has_lost_data and any(map(survivors.isdisjoint, holders)):
             self.lost_ms, self.is_in_this_run = now_ms, True
@@ -36,8 +37,8 @@ class LostRanges:
         """Whether one of this node and a replica with this time has data from before a loss."""
         return abs(lost_ms - self.lost_ms) > _SAME_LOSS_MS
 
-    def hear(self, lost_ms: int, *, has_served: bool) -> None:
-        """Take a replica's time. Until this node serves, every peer must see that its data is older."""
+    def hear(self, lost_ms: int, *, is_restoring: bool) -> None:
+        """Take a replica's time. While this node starts with older data, every peer must see that."""
         self._heard_ms = max(self._heard_ms, lost_ms)
-        if has_served:
+        if not is_restoring:
             self.lost_ms = max(self.lost_ms, lost_ms)
