@@ -55,10 +55,8 @@ def test_backup_that_is_not_from_before_such_a_loss_brings_no_deleted_key_back(w
     simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
     simulation.run_for(5.0)
 
-    simulation.crash(SECOND)
-    simulation.nodes[SECOND].disk.restore(None)
-    simulation.restart(SECOND)
-    simulation.run_for(0.2)
+    restore(simulation, {SECOND: None})
+    assert not simulation.nodes[FIRST].engine.roster.latecomers.until(SECOND)
     restore(simulation, {SECOND: backups[SECOND]})
 
     assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
