@@ -29,6 +29,7 @@ from trio_dynomite.access.user import Definition, User, with_hashes
 from trio_dynomite.access.words import ALL_RIGHTS, DEFAULT, has_spaces
 from trio_dynomite.data import stamp
 from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.frames import decode_body, encode_body
 
 _NOBODY = (hashed(b""),)
 """The hash that the password of an unknown user is compared with, so that it takes the same time."""
@@ -43,7 +44,7 @@ the entry for its timestamp 0."""
 _FILES = b" files"
 """Like `_BASES`, with pairs of a name and the id of the file that has its change."""
 _STEPS = b" steps"
-"""Like `_BASES`, with a name and the fields of a `Step`."""
+"""Like `_BASES`, with pairs of a name and its `Change.steps`."""
 _STEPS_MAX = 8
 """A node that has missed more steps of a user takes the whole definition."""
 _IN_FILE = b"file"
@@ -69,8 +70,8 @@ class Change:
     is_in_file: bool = False
     file_id: bytes = b""
     """Which file that is, if it is known."""
-    steps: Sequence[Step] = ()
-    """The latest that have led to it."""
+    steps: bytes = b""
+    """The latest that have led to it. They stay packed, since every message has all changes."""
 
 
 _UNCHANGED = Change(0)
@@ -147,7 +148,7 @@ class Users:
         for name, change in self._changes.items():
             is_known = change.is_in_file and change.definition == before.get(name)
             if not is_known and change.definition == now.get(name):
-                steps = [Step(change.since, since, [])]
+                steps = _pack([Step(change.since, since, [])])
                 self._changes[name] = Change(since, change.definition, True, self.file_id, steps)
 
     def serve_from(self, since: int) -> None:
@@ -190,8 +191,8 @@ class Users:
         user.change(rules)
         self._known[name], self._digest = user, b""
         before = self._changes.get(name, _UNCHANGED)
-        steps = [*before.steps, Step(before.since, since, with_hashes(rules))]
-        self._changes[name] = Change(since, user.definition, steps=steps[-_STEPS_MAX:])
+        steps = [*_unpack(before.steps), Step(before.since, since, with_hashes(rules))]
+        self._changes[name] = Change(since, user.definition, steps=_pack(steps[-_STEPS_MAX:]))
         return user
 
     def delete(self, names: Iterable[bytes], since: int) -> list[User]:
@@ -216,8 +217,8 @@ class Users:
                 bases.append([name, _IN_FILE if change.is_in_file else self._base(name)])
                 if change.file_id:
                     files.append([name, change.file_id])
-                for step in change.steps:
-                    steps.append([name, stamp.pack(step.parent), stamp.pack(step.since), *step.rules])
+                if change.steps:
+                    steps.append([name, change.steps])
         entries = (_STEPS, steps), (_FILES, files), (_BASES, bases)
         return changes + [(entry, stamp.pack(0), rows) for entry, rows in entries if rows]
 
@@ -242,13 +243,13 @@ class Users:
         A deleted user has no permissions any more, and `find` does not return it. A user whose definition
         this node does not understand has none either, but is still replicated as it is.
         """
-        bases, files, all_steps = _pairs(changes, _BASES), _pairs(changes, _FILES), _steps(changes)
+        bases, files, all_steps = _pairs(changes, _BASES), _pairs(changes, _FILES), _pairs(changes, _STEPS)
         changed = []
         for name, packed, definition in changes:
             since, base = stamp.unpack(packed), bases.get(name)
             if since <= self._changes.get(name, _UNCHANGED).since or since < self._skipped.get(name, 0):
                 continue
-            steps = all_steps.get(name, [])
+            steps = _unpack(packed_steps := all_steps.get(name, b""))
             if base == _IN_FILE and steps and self._saves_replaced_user(name, steps[-1], definition):
                 self._skipped[name] = since
             elif self._is_in_force(name, since, base):
@@ -257,7 +258,7 @@ class Users:
                         definition = own
                     else:  # or nodes that start with this file would take the other one's user, too
                         self._unread[name] = base
-                change = Change(since, definition, base == _IN_FILE, files.get(name, b""), steps)
+                change = Change(since, definition, base == _IN_FILE, files.get(name, b""), packed_steps)
                 self._changes[name] = change
                 if change.is_in_file:
                     self._note_in_file(name, change)
@@ -332,12 +333,13 @@ def _pairs(changes: Changes, entry: bytes) -> dict[bytes, bytes]:
     return {user: value for name, _, pairs in changes if name == entry for user, value in pairs or ()}
 
 
-def _steps(changes: Changes) -> dict[bytes, list[Step]]:
-    found: dict[bytes, list[Step]] = {}
-    for name, _, rows in changes:
-        for user, parent, since, *rules in rows if name == _STEPS and rows else ():
-            found.setdefault(user, []).append(Step(stamp.unpack(parent), stamp.unpack(since), rules))
-    return found
+def _pack(steps: list[Step]) -> bytes:
+    return encode_body([(stamp.pack(step.parent), stamp.pack(step.since), step.rules) for step in steps])
+
+
+def _unpack(steps: bytes) -> list[Step]:
+    rows = decode_body(steps) if steps else ()
+    return [Step(stamp.unpack(parent), stamp.unpack(since), rules) for parent, since, rules in rows]
 
 
 def _digest(definitions: object) -> bytes:
