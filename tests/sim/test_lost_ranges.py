@@ -79,3 +79,29 @@ def test_wiped_replica_with_keys_of_another_range_is_no_survivor() -> None:
     restore(simulation, {large: backup})
 
     assert values(simulation, A, Level.DC_QUORUM) == {VALUE}
+
+
+def test_second_loss_soon_after_the_first_deletes_no_restored_key() -> None:
+    simulation, backups = filled()
+    for _ in range(2):
+        restore(simulation, dict.fromkeys(REPLICAS))
+        restore(simulation, {SECOND: backups[SECOND]})
+        backups[SECOND] = simulation.nodes[SECOND].disk.back_up()
+
+        assert values(simulation, FIRST, Level.DC_QUORUM) == {VALUE}
+
+
+def test_neighbour_that_shares_no_lost_slot_brings_no_deleted_key_back() -> None:
+    simulation = Simulation(layout([2, 3], repair=SOON), seed=1)
+    simulation.give_disks()
+    simulation.start()
+    fill(simulation, A)
+    backup = simulation.nodes[SECOND].disk.back_up()
+    restore(simulation, dict.fromkeys([A, "d1r2n1"]))
+    assert "range_lost" in problems(simulation)
+    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
+    simulation.run_for(5.0)
+
+    restore(simulation, {SECOND: backup})
+
+    assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}

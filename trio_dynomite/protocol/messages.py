@@ -57,6 +57,10 @@ class Message(Fields):
 # Connections
 
 
+LostRange = tuple[int, int, int]
+"""The first and the last slot, and the milliseconds from which they were served empty."""
+
+
 class History(Fields):
     """What shows whether a node's data has all that the node once acknowledged (`peers/runs.py`)."""
 
@@ -83,9 +87,10 @@ class History(Fields):
     """In a WELCOME: the sender's (`peers/past_rings.py`)."""
     other_ring: PastRing | None = None
     """In a WELCOME: the ring of the sender's data, if the caller runs with another one."""
-    lost_ms: int | None = None
-    """When all replicas of a range of the sender last lost their data (`peers/lost_ranges.py`). None while
-    it starts without data."""
+    lost_ranges: tuple[LostRange, ...] = ()
+    """The ranges whose replicas have all lost their data (`peers/lost_ranges.py`)."""
+    found_ms: int = 0
+    """As in `LostRanges`."""
 
 
 class Expectation(Fields):

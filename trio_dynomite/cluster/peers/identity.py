@@ -28,8 +28,9 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.holdings import is_left_out, ranges_of
 from trio_dynomite.cluster.peers.initial_sync import begin_again
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
-from trio_dynomite.cluster.peers.lost_ranges import LostRanges
+from trio_dynomite.cluster.peers.lost_ranges import LostRanges, predates
 from trio_dynomite.cluster.peers.seeds import address_of
+from trio_dynomite.data.stamp import milliseconds
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.membership.stored import founders_of, is_beside_disks, since_ms_of
 from trio_dynomite.model import Node, NodeState
@@ -99,7 +100,8 @@ class Identity:
                 self.founders = frozenset(founders_of(store.last_members, self._cluster_name))
             self.data = kept["data"] if is_own else self.run
         self._is_upgraded = kept.get("is_upgraded", store.is_restored)
-        self.lost_ranges.lost_ms = kept.get("lost_ms", 0)
+        found_ms = milliseconds(store.newest) if store.is_restored else 0
+        self.lost_ranges = LostRanges(tuple(map(tuple, kept.get("lost_ranges", ()))), found_ms)
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
         roster.members.seeds.recall(() if is_copy else kept.get("seeds", ()))
         roster.members.begin(had_no_seeds="awaited" in kept)
@@ -165,7 +167,7 @@ class Identity:
             elif seeds := self.roster.members.seeds.stored():
                 stored["seeds"] = seeds
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
-            stored["lost_ms"] = self.lost_ranges.lost_ms
+            stored["lost_ranges"] = self.lost_ranges.known
             stored["was_alone"] = bool(self.roster.own.abilities & Ability.WAS_ALONE)
             stored["apart"] = self.roster.conflicts.stored(self.roster.own.view.nodes.values())
             stored |= self.roster.runs.stored(self.roster.peers)
@@ -215,7 +217,7 @@ class Identity:
         history = self.roster.runs.history(caller.node if caller else None, self.roster.own.view.nodes)
         if caller is not None and report is not None:
             self._tell_edits(history, caller, report)
-        history.lost_ms = None if self._starts_empty else self.lost_ranges.lost_ms
+        history.lost_ranges, history.found_ms = self.lost_ranges.known, self.lost_ranges.found_ms
         history.deleted_far, expects = tuple(self.roster.unlisted.awaited), None
         peer = self.roster.peers.get(caller.name if caller else callee or "")
         if peer is not None and not peer.is_up:
@@ -273,18 +275,18 @@ class Identity:
         if slots.difference(*map(roster.replica.slots_shared_with, unmet)):
             roster.members.note_late([peer.name for peer in unmet])
 
-    def _note_lost_range(self, peer: Peer, lost_ms: int) -> None:
-        """Make the replica with data from before a loss a latecomer, before any cutoff reaches it."""
-        roster, lost = self.roster, self.lost_ranges
-        if lost.differs(lost_ms) and roster.replica.slots_shared_with(peer):
-            older = peer.name if lost_ms < lost.lost_ms else roster.node.name
-            lost.hear(lost_ms, is_restoring=roster.store.is_restored and not roster.has_served)
-            if older == peer.name or not self._starts_empty:
-                roster.members.note_late([older])
-
-    @property
-    def _starts_empty(self) -> bool:
-        return not (self.roster.store.is_restored or self.roster.has_served)
+    def _note_lost_ranges(self, peer: Peer, history: History) -> None:
+        """Make a replica with data from before a loss a latecomer, before any cutoff reaches it."""
+        roster, own, theirs = self.roster, self.lost_ranges, history.lost_ranges
+        if own.known == theirs:
+            return
+        slots = roster.replica.slots_shared_with(peer)
+        if predates(history.found_ms, theirs, own.known, slots):
+            roster.members.note_late([peer.name])
+        if predates(own.found_ms, own.known, theirs, slots):
+            roster.members.note_late([roster.node.name])
+        shared = [loss for loss in theirs if any(loss[0] <= slot <= loss[1] for slot in slots)]
+        own.hear(shared, has_served=roster.has_served)
 
     def _has_met_all_but(self, peer: Peer) -> bool:
         others = (one for one in self.roster.peers.values() if one is not peer)
@@ -302,8 +304,7 @@ class Identity:
                 self.keep()
             return
         is_news = bool(history.runs_ms) and self._note_age(peer, history)  # without runs, no store is open
-        if history.runs_ms and history.lost_ms is not None:
-            self._note_lost_range(peer, history.lost_ms)
+        self._note_lost_ranges(peer, history)
         is_near = peer.node.datacenter == self.roster.node.datacenter
         is_news |= self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
         if not self.roster.members.is_open:

@@ -1,44 +1,56 @@
 """Ranges that were served empty, because all their replicas had lost their data.
 
 A volume or a backup may bring the keys back later. The cutoffs since then would pass them off as deleted. So
-the replicas note the time of the loss, and a node whose data does not know it is a latecomer.
+the replicas note the time of the loss, and one that starts with data from before it is a latecomer.
 """
 
-from attrs import define
+from collections.abc import Iterable
+
+from attrs import define, field
 
 from trio_dynomite.cluster.peers.holdings import Missing
 from trio_dynomite.cluster.peers.runs import Runs
-
-_SAME_LOSS_MS = 60_000
-"""Each replica notes its own time."""
+from trio_dynomite.protocol.messages import LostRange
+from trio_dynomite.storage.contract import SLOTS
 
 
 @define(eq=False)
 class LostRanges:
     """What one node knows of such losses."""
 
-    lost_ms: int = 0
-    """When the last one happened that this node's data knows; 0 if none did."""
+    known: tuple[LostRange, ...] = ()
+    found_ms: int = 0
+    """The time of the newest write in the data with which this run began; 0 if it began empty."""
     is_in_this_run: bool = False
-    _heard_ms: int = 0
+    _heard: set[LostRange] = field(factory=set)
 
     def begin_serving(self, runs: Runs, missing: list[Missing], now_ms: int) -> None:
         """Note a loss if this node has had data, and found no other with the keys of some part."""
-        holdings = runs.holdings
-        self.lost_ms = max(self.lost_ms, self._heard_ms)
-        has_lost_data = holdings.ring is None and (holdings.is_wiped or holdings.is_emptied)
-        # A wiped peer may have copied the keys of its other ranges already.
-        survivors = (holdings.seen_with_keys - runs.were_behind) | runs.saw_later_run
-        holders = (part.replicas.union(*holdings.formers_of(part)) for part in missing)
-        if has_lost_data and any(map(survivors.isdisjoint, holders)):
-            self.lost_ms, self.is_in_this_run = now_ms, True
+        holdings, lost = runs.holdings, []
+        if holdings.ring is None and (holdings.is_wiped or holdings.is_emptied):
+            # A wiped peer may have copied the keys of its other ranges already.
+            survivors = (holdings.seen_with_keys - runs.were_behind) | runs.saw_later_run
+            lost = [one for one in missing if not survivors & one.replicas.union(*holdings.formers_of(one))]
+        self.is_in_this_run |= bool(lost)
+        self.hear([(part.slots[0], part.slots[-1], now_ms) for part in lost], has_served=True)
 
-    def differs(self, lost_ms: int) -> bool:
-        """Whether one of this node and a replica with this time has data from before a loss."""
-        return abs(lost_ms - self.lost_ms) > _SAME_LOSS_MS
+    def hear(self, losses: Iterable[LostRange], *, has_served: bool) -> None:
+        """Add losses. Until this node serves, every peer must see that its data does not know them."""
+        self._heard.update(losses)
+        if has_served:
+            latest = {(first, last): ms for first, last, ms in sorted(self._heard.union(self.known))}
+            self.known = tuple([(*slots, ms) for slots, ms in latest.items()])
 
-    def hear(self, lost_ms: int, *, is_restoring: bool) -> None:
-        """Take a replica's time. While this node starts with older data, every peer must see that."""
-        self._heard_ms = max(self._heard_ms, lost_ms)
-        if not is_restoring:
-            self.lost_ms = max(self.lost_ms, lost_ms)
+
+def predates(
+    found_ms: int, known: Iterable[LostRange], losses: Iterable[LostRange], slots: Iterable[int]
+) -> bool:
+    """Whether data is from before one of the `losses` in these slots, and does not know of it."""
+    known_ms = _by_slot(known)
+    newer = {slot for slot, ms in _by_slot(losses).items() if ms > max(found_ms, known_ms.get(slot, 0))}
+    return bool(found_ms) and not newer.isdisjoint(slots)
+
+
+def _by_slot(losses: Iterable[LostRange]) -> dict[int, int]:
+    in_order = sorted(losses, key=lambda loss: loss[2])
+    return {slot: ms for first, last, ms in in_order for slot in range(SLOTS)[first : last + 1]}

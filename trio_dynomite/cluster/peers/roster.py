@@ -144,11 +144,12 @@ class Roster:
             self.turn,
             self.log,
             are_in_order=self._are_in_order,
+            was_alone=self._was_alone,
             alone_until=self.latecomers.until,
+            keep=lambda: self.identity.keep() if self.has_served else None,  # the initial sync ends with that
         )
         self.store.on_effect, self.store.on_record = self.conflicts.check_effect, self.conflicts.check_record
-        self.conflicts.was_alone = self._was_alone
-        self.hints.on_patch, self.conflicts.keep = self.conflicts.missed, lambda: self.identity.keep()
+        self.hints.on_patch = self.conflicts.missed
         self.syncs = Syncs(self)
         self.unsaved = Unsaved(self.own, self.turn)
         self.loan_gate = LoanGate(self.node, self.own, self.neighbours, self.store)
