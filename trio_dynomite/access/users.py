@@ -148,7 +148,8 @@ class Users:
         for name, change in self._changes.items():
             is_known = change.is_in_file and change.definition == before.get(name)
             if not is_known and change.definition == now.get(name):
-                steps = _pack([Step(change.since, since, [])])
+                rewrites = _unpack(change.steps) if change.is_in_file else []
+                steps = _pack([Step(rewrites[0].parent if rewrites else change.since, since, [])])
                 self._changes[name] = Change(since, change.definition, True, self.file_id, steps)
 
     def serve_from(self, since: int) -> None:
@@ -251,8 +252,8 @@ class Users:
                 continue
             steps = _unpack(packed_steps := all_steps.get(name, b""))
             if base == _IN_FILE and steps and self._saves_replaced_user(name, steps[-1], definition):
-                self._skipped[name] = since
-            elif self._is_in_force(name, since, base):
+                continue
+            if self._is_in_force(name, since, base):
                 if steps and base and base not in (_IN_FILE, self._base(name)):
                     if own := self._after_steps(name, steps):
                         definition = own
@@ -272,9 +273,9 @@ class Users:
 
     def _saves_replaced_user(self, name: bytes, rewrite: Step, definition: Definition | None) -> bool:
         """Whether a node with another file has saved a change that has had another result here."""
-        seen = {self._skipped.get(name), self._changes.get(name, _UNCHANGED).since}
+        seen = max(self._skipped.get(name, 0), self._changes.get(name, _UNCHANGED).since)
         own = self._known[name].definition if name in self._known else None
-        return own != definition and not seen.isdisjoint([rewrite.parent, rewrite.since])
+        return own != definition and rewrite.parent <= seen
 
     def _after_steps(self, name: bytes, steps: list[Step]) -> Definition | None:
         """Return this node's user after the steps that are newer; None if some are missing."""
