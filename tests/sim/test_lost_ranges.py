@@ -105,3 +105,19 @@ def test_neighbour_that_shares_no_lost_slot_brings_no_deleted_key_back() -> None
     restore(simulation, {SECOND: backup})
 
     assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
+
+
+def test_restored_keys_stay_if_their_node_writes_and_restarts_before_it_meets_its_replicas() -> None:
+    simulation, backups = filled()
+    restore(simulation, dict.fromkeys(REPLICAS))
+    for name in REPLICAS:
+        simulation.crash(name)
+    simulation.nodes[SECOND].disk.restore(backups[SECOND])
+    restart(simulation, SECOND)
+    for number in range(10):
+        assert simulation.ask(SECOND, Level.DC_ONE, b"INCR", b"new%d" % number) == b":1\r\n"
+
+    restart(simulation, SECOND)
+    restart(simulation, FIRST, THIRD)
+
+    assert values(simulation, FIRST, Level.DC_QUORUM) == {VALUE}

@@ -100,7 +100,7 @@ class Identity:
                 self.founders = frozenset(founders_of(store.last_members, self._cluster_name))
             self.data = kept["data"] if is_own else self.run
         self._is_upgraded = kept.get("is_upgraded", store.is_restored)
-        found_ms = milliseconds(store.newest) if store.is_restored else 0
+        found_ms = (kept.get("found_ms") or milliseconds(store.newest)) if store.is_restored else 0
         self.lost_ranges = LostRanges(tuple(map(tuple, kept.get("lost_ranges", ()))), found_ms)
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
         roster.members.seeds.recall(() if is_copy else kept.get("seeds", ()))
@@ -170,6 +170,8 @@ class Identity:
             stored["lost_ranges"] = self.lost_ranges.known
             stored["was_alone"] = bool(self.roster.own.abilities & Ability.WAS_ALONE)
             stored["apart"] = self.roster.conflicts.stored(self.roster.own.view.nodes.values())
+            if stored["apart"] or not self.roster.has_served:  # a replica may yet tell of a loss
+                stored["found_ms"] = self.lost_ranges.found_ms
             stored |= self.roster.runs.stored(self.roster.peers)
         stored |= self.roster.unlisted.stored(self.roster.turn.mono_s)
         if self.run and (identity := _encode(stored)) != store.identity:

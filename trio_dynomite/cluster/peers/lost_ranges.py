@@ -20,7 +20,8 @@ class LostRanges:
 
     known: tuple[LostRange, ...] = ()
     found_ms: int = 0
-    """The time of the newest write in the data with which this run began; 0 if it began empty."""
+    """The time of the newest write in the data with which this run began; 0 if it began empty. It stays the
+    same over restarts until the node has met its replicas."""
     is_in_this_run: bool = False
     _heard: set[LostRange] = field(factory=set)
 
