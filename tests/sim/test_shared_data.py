@@ -265,25 +265,6 @@ def test_change_during_a_rolling_restart_applies_to_all_nodes() -> None:
     assert accepted(simulation) == ["second"] * 3
 
 
-@pytest.mark.parametrize("name", [A, C])
-@pytest.mark.parametrize(("last", "expected"), [("third", "second third"), (None, "")])
-def test_change_during_a_rolling_restart_builds_on_the_new_file(
-    name: str, last: str | None, expected: str
-) -> None:
-    simulation = with_file("first")
-    say(simulation, C, "ACL", "SETUSER", "shop", "on", ">first")
-    edit(simulation, last)
-    for restarted, rule in ((A, "-debug"), (B, ">second")):
-        restart(simulation, [restarted])
-        say(simulation, name, "ACL", "SETUSER", "shop", rule)
-    assert accepted(simulation) == [expected, expected, "first second"]
-    assert "second" not in repr(simulation.nodes[name].front.users.changes())
-
-    restart(simulation, [C, A])
-
-    assert accepted(simulation) == [expected] * 3
-
-
 def test_node_that_was_cut_off_brings_no_old_password_back() -> None:
     simulation = with_file("first")
     change(simulation, "SETUSER")
@@ -297,36 +278,3 @@ def test_node_that_was_cut_off_brings_no_old_password_back() -> None:
     simulation.network.heal()
     wait_serving(simulation)
     assert accepted(simulation) == ["third", "third", "second"]
-
-
-def test_node_that_has_missed_many_changes_gives_no_other_the_old_password() -> None:
-    simulation = with_file("first")
-    edit(simulation, "third")
-    restart(simulation, [A])
-    simulation.isolate([A])
-    simulation.run_for(4.0)
-    for number in range(9):
-        say(simulation, C, "ACL", "SETUSER", "shop", f"&news{number}")
-    simulation.network.heal()
-    simulation.run_for(3.0)
-
-    restart(simulation, [B, C, A])
-
-    assert accepted(simulation) == ["third"] * 3
-
-
-@pytest.mark.parametrize("last", ["third", None])
-def test_rewrite_of_an_old_file_changes_no_node_with_the_new_one(last: str | None) -> None:
-    simulation = with_file("first")
-    change(simulation, "SETUSER")
-    edit(simulation, last)
-    restart(simulation, [A])
-
-    saved = evolve(simulation.settings, access=access("second"))
-    for name in (B, C):
-        node = simulation.nodes[name]
-        node.turn(lambda node=node: rewrite.written(node.front, saved, lambda: None))
-        simulation.run_for(0.1)
-    restart(simulation, [B, C])
-
-    assert accepted(simulation) == [last or ""] * 3

@@ -7,7 +7,6 @@ that a change immediately applies to all its sessions. Source: `ACLSetUser` in V
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from functools import cache
 from itertools import chain
 
@@ -61,14 +60,6 @@ class User:
             except ValueError as why:
                 shown = text_of(rule)
                 raise CommandError(f"ERR Error in ACL SETUSER modifier '{shown}': {why}") from None
-        self._become(draft)
-
-    def repeat(self, words: Iterable[bytes]) -> None:
-        """Apply rules that another node has accepted for its version of the user, as far as they fit."""
-        draft = Draft(self)
-        for rule in words:
-            with suppress(ValueError):  # such as the removal of a password that only its version has
-                draft.apply(rule)
         self._become(draft)
 
     def redefine(self, definition: Definition) -> None:
@@ -212,12 +203,6 @@ def merged(words: Iterable[bytes]) -> list[bytes]:
         shown = text_of(selector[0])
         raise CommandError(f"ERR Unmatched parenthesis in acl selector starting at '{shown}'.")
     return found
-
-
-def with_hashes(words: Iterable[bytes]) -> list[bytes]:
-    """Return valid rules for `User.repeat`, with hashes in place of passwords."""
-    marks = {b">": b"#", b"<": b"!"}
-    return [marks[rule[:1]] + _kept(rule) if rule[:1] in marks else rule for rule in merged(words)]
 
 
 def selector_of(words: Sequence[bytes]) -> Selector:

@@ -12,24 +12,19 @@ read the file since.
 
 Such a change also says which file has it. Nodes that share this very file count it as read, so they notice
 an edit that restores the earlier content. For a node with a copy of the file, that content is no edit.
-
-While nodes restart with a new file, a changed definition has the rest of one file's user, such as its old
-password. So a serving node with another base repeats the change's **steps** on its own user instead.
 """
 
 import hashlib
 from collections.abc import Container, Iterable, Sequence
-from copy import copy
 
 from attrs import define, field, frozen
 
 from trio_dynomite.access.log import AccessLog
 from trio_dynomite.access.passwords import hashed, is_among
-from trio_dynomite.access.user import Definition, User, with_hashes
+from trio_dynomite.access.user import Definition, User
 from trio_dynomite.access.words import ALL_RIGHTS, DEFAULT, has_spaces
 from trio_dynomite.data import stamp
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.frames import decode_body, encode_body
 
 _NOBODY = (hashed(b""),)
 """The hash that the password of an unknown user is compared with, so that it takes the same time."""
@@ -43,22 +38,8 @@ _BASES = b" bases"
 the entry for its timestamp 0."""
 _FILES = b" files"
 """Like `_BASES`, with pairs of a name and the id of the file that has its change."""
-_STEPS = b" steps"
-"""Like `_BASES`, with pairs of a name and its `Change.steps`."""
-_STEPS_MAX = 8
-"""A node that has missed more steps of a user takes the whole definition."""
 _IN_FILE = b"file"
 """The base of a change that is in a file."""
-
-
-@frozen
-class Step:
-    """One ACL SETUSER; without rules, a CONFIG REWRITE."""
-
-    parent: int
-    """The timestamp of the change before it."""
-    since: int
-    rules: list[bytes]
 
 
 @frozen
@@ -70,8 +51,6 @@ class Change:
     is_in_file: bool = False
     file_id: bytes = b""
     """Which file that is, if it is known."""
-    steps: bytes = b""
-    """The latest that have led to it. They stay packed, since every message has all changes."""
 
 
 _UNCHANGED = Change(0)
@@ -94,8 +73,7 @@ class Users:
     _in_file: dict[bytes, Definition] = field(factory=dict)
     """The users as this node's file defines them."""
     _unread: dict[bytes, bytes] = field(factory=dict)
-    """The bases of users that other nodes have found in their copy of the file, or written into it, and of
-    those that this node has taken from another file as a whole."""
+    """The bases of users that other nodes have found in their copy of the file, or written into it."""
     _skipped: dict[bytes, int] = field(factory=dict)
     """The timestamp of the newest change of each user that the file has replaced."""
     _serves_from: int | None = None
@@ -148,9 +126,7 @@ class Users:
         for name, change in self._changes.items():
             is_known = change.is_in_file and change.definition == before.get(name)
             if not is_known and change.definition == now.get(name):
-                rewrites = _unpack(change.steps) if change.is_in_file else []
-                steps = _pack([Step(rewrites[0].parent if rewrites else change.since, since, [])])
-                self._changes[name] = Change(since, change.definition, True, self.file_id, steps)
+                self._changes[name] = Change(since, change.definition, is_in_file=True, file_id=self.file_id)
 
     def serve_from(self, since: int) -> None:
         """Note when the node first serves. Later changes are newer than its file, whatever their base."""
@@ -182,7 +158,7 @@ class Users:
             return None
         return user if user.needs_no_password or (fits and user.passwords) else None
 
-    def change(self, name: bytes, rules: Sequence[bytes], since: int) -> User:
+    def change(self, name: bytes, rules: Iterable[bytes], since: int) -> User:
         """Create or change a user (ACL SETUSER). Raises CommandError without changing anything."""
         if has_spaces(name):
             raise CommandError("ERR Usernames can't contain spaces or null characters")
@@ -191,9 +167,7 @@ class Users:
         user = self._known.get(name) or User(name)
         user.change(rules)
         self._known[name], self._digest = user, b""
-        before = self._changes.get(name, _UNCHANGED)
-        steps = [*_unpack(before.steps), Step(before.since, since, with_hashes(rules))]
-        self._changes[name] = Change(since, user.definition, steps=_pack(steps[-_STEPS_MAX:]))
+        self._changes[name] = Change(since, user.definition)
         return user
 
     def delete(self, names: Iterable[bytes], since: int) -> list[User]:
@@ -211,17 +185,16 @@ class Users:
     def changes(self, names: Container[bytes] | None = None) -> Changes:
         """Return the changes of all users or of these, made here or elsewhere, for another node."""
         changes: Changes = []
-        bases, files, steps = [], [], []
+        bases, files = [], []
         for name, change in self._changes.items():
             if names is None or name in names:
                 changes.append((name, stamp.pack(change.since), change.definition))
                 bases.append([name, _IN_FILE if change.is_in_file else self._base(name)])
                 if change.file_id:
                     files.append([name, change.file_id])
-                if change.steps:
-                    steps.append([name, change.steps])
-        entries = (_STEPS, steps), (_FILES, files), (_BASES, bases)
-        return changes + [(entry, stamp.pack(0), rows) for entry, rows in entries if rows]
+        if files:
+            changes.append((_FILES, stamp.pack(0), files))
+        return [*changes, (_BASES, stamp.pack(0), bases)] if changes else []
 
     def _base(self, name: bytes) -> bytes:
         return self._unread.get(name) or _digest(self._in_file.get(name))
@@ -244,22 +217,14 @@ class Users:
         A deleted user has no permissions any more, and `find` does not return it. A user whose definition
         this node does not understand has none either, but is still replicated as it is.
         """
-        bases, files, all_steps = _pairs(changes, _BASES), _pairs(changes, _FILES), _pairs(changes, _STEPS)
+        bases, files = _pairs(changes, _BASES), _pairs(changes, _FILES)
         changed = []
         for name, packed, definition in changes:
             since, base = stamp.unpack(packed), bases.get(name)
             if since <= self._changes.get(name, _UNCHANGED).since or since < self._skipped.get(name, 0):
                 continue
-            steps = _unpack(packed_steps := all_steps.get(name, b""))
-            if base == _IN_FILE and steps and self._saves_replaced_user(name, steps[-1], definition):
-                continue
             if self._is_in_force(name, since, base):
-                if steps and base and base not in (_IN_FILE, self._base(name)):
-                    if own := self._after_steps(name, steps):
-                        definition = own
-                    else:  # or nodes that start with this file would take the other one's user, too
-                        self._unread[name] = base
-                change = Change(since, definition, base == _IN_FILE, files.get(name, b""), packed_steps)
+                change = Change(since, definition, is_in_file=base == _IN_FILE, file_id=files.get(name, b""))
                 self._changes[name] = change
                 if change.is_in_file:
                     self._note_in_file(name, change)
@@ -270,22 +235,6 @@ class Users:
                 if self._changes.pop(name, None) is not None:
                     changed += self._take_over(name, self._in_file.get(name))
         return changed
-
-    def _saves_replaced_user(self, name: bytes, rewrite: Step, definition: Definition | None) -> bool:
-        """Whether a node with another file has saved a change that has had another result here."""
-        seen = max(self._skipped.get(name, 0), self._changes.get(name, _UNCHANGED).since)
-        own = self._known[name].definition if name in self._known else None
-        return own != definition and rewrite.parent <= seen
-
-    def _after_steps(self, name: bytes, steps: list[Step]) -> Definition | None:
-        """Return this node's user after the steps that are newer; None if some are missing."""
-        known = self._changes.get(name, _UNCHANGED).since or self._serves_from or 0
-        newer = [step for step in steps if step.since > known]
-        if not newer or newer[0].parent > known:
-            return None
-        user = copy(self._known.get(name) or User(name))
-        user.repeat([rule for step in newer for rule in step.rules])
-        return user.definition
 
     def _note_in_file(self, name: bytes, change: Change) -> None:
         if not self.file_id or change.file_id != self.file_id:
@@ -332,15 +281,6 @@ def _defined(users: Configured) -> dict[bytes, Definition]:
 
 def _pairs(changes: Changes, entry: bytes) -> dict[bytes, bytes]:
     return {user: value for name, _, pairs in changes if name == entry for user, value in pairs or ()}
-
-
-def _pack(steps: list[Step]) -> bytes:
-    return encode_body([(stamp.pack(step.parent), stamp.pack(step.since), step.rules) for step in steps])
-
-
-def _unpack(steps: bytes) -> list[Step]:
-    rows = decode_body(steps) if steps else ()
-    return [Step(stamp.unpack(parent), stamp.unpack(since), rules) for parent, since, rules in rows]
 
 
 def _digest(definitions: object) -> bytes:

@@ -1,7 +1,5 @@
 """The users of a node: who gets in, and what nodes tell each other."""
 
-from itertools import permutations
-
 import pytest
 
 from trio_dynomite.access.passwords import hash_of, hashed, is_among
@@ -191,24 +189,3 @@ def test_user_limit_refuses_local_users_but_not_replicated_ones() -> None:
     others.change(b"bob", [b"on"], 4)
     users.merge(others.changes())
     assert users.find(b"bob") is not None
-
-
-@pytest.mark.parametrize("author", range(3))
-@pytest.mark.parametrize("order", list(permutations(range(3))))
-def test_rewrites_in_any_order_change_no_user(author: int, order: tuple[int, ...]) -> None:
-    passwords, nodes = [b"new", b"new", b"old"], [Users(), Users(), Users()]
-    for users, password in zip(nodes, passwords, strict=True):
-        users.configure([(b"ann", [b"off", b">" + password])])
-        users.serve_from(1)
-
-    def exchange() -> None:
-        for one, other in permutations(nodes, 2):
-            one.merge(other.changes())
-
-    nodes[author].change(b"ann", [b"on"], 2)
-    for since, at in enumerate(order, 3):
-        exchange()
-        nodes[at].saved([(b"ann", [b"on", b">" + passwords[at]])], since)
-    exchange()
-
-    assert all([users.authenticate(b"ann", word) for users, word in zip(nodes, passwords, strict=True)])

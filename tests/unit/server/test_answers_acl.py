@@ -162,7 +162,7 @@ def test_every_change_is_sent_to_the_other_nodes(subject: Subject) -> None:
     told: list[int] = []
 
     def share(then: Callable[[], None]) -> None:
-        told.append(sum([any(stamp) for _, stamp, _ in subject.server.users.changes()]))
+        told.append(len(subject.server.users.changes()[:-1]))
         then()
 
     subject.server.share_users = share
