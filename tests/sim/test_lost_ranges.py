@@ -114,10 +114,9 @@ def test_restored_keys_stay_if_their_node_writes_and_restarts_before_it_meets_it
         simulation.crash(name)
     simulation.nodes[SECOND].disk.restore(backups[SECOND])
     restart(simulation, SECOND)
-    for number in range(10):
-        assert simulation.ask(SECOND, Level.DC_ONE, b"INCR", b"new%d" % number) == b":1\r\n"
+    for key in KEYS:
+        assert simulation.ask(SECOND, Level.DC_ONE, b"SETNX", b"{%b}new" % key, b"v") == b":1\r\n"
 
-    restart(simulation, SECOND)
-    restart(simulation, FIRST, THIRD)
+    restart(simulation, *REPLICAS)
 
     assert values(simulation, FIRST, Level.DC_QUORUM) == {VALUE}
