@@ -314,7 +314,7 @@ def test_store_notices_what_its_log_has_lost(tmp_path: Path, durability: str, fa
     )
 
 
-def test_store_misses_its_snapshot_until_it_has_written_another(tmp_path: Path) -> None:
+def test_store_notices_a_missing_snapshot_also_at_later_starts(tmp_path: Path) -> None:
     settings = with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))
 
     def has_lost_data() -> bool:

@@ -57,7 +57,7 @@ class Conflicts:
     """Whether this node's last write of a key was not acknowledged, and may be withdrawn."""
     are_in_order: Callable[[int], bool] = lambda node: False
     """Whether this node and the one with this id cannot have acknowledged concurrent writes."""
-    was_alone: Callable[[int], bool] = lambda node: True
+    had_minority: Callable[[int], bool] = lambda node: True
     """Whether this node or the one with this id has `Ability.WAS_ALONE`."""
     alone_until: Callable[[str], int] = lambda name: 0
     """The timestamp until which a member knew no other (`latecomers.py`)."""
@@ -68,7 +68,7 @@ class Conflicts:
     _apart: dict[int, tuple[int, int | None]] = field(factory=dict)
     """By node id: the milliseconds from and until which it was last disconnected; None: it still is."""
     _relayed: set[int] = field(factory=set)
-    """Those of them that can have missed this node's writes only if one of the two `was_alone`."""
+    """Those of them that can have missed this node's writes only if one of the two `had_minority`."""
     _patched: OrderedDict[int, int] = field(factory=OrderedDict)
     """By the hash of a string's key, the clock of its last patch that a replica has missed. Its record does
     not show how it was written."""
@@ -169,7 +169,7 @@ class Conflicts:
     def _were_apart(self, mine: int, theirs: int) -> bool:
         """Whether both writes were made while this node and the other one were not connected."""
         apart = self._apart.get(node := theirs & NODE_MASK)
-        if apart is None or (node in self._relayed and not self.was_alone(node)):
+        if apart is None or (node in self._relayed and not self.had_minority(node)):
             return False
         first_ms, last_ms = apart[0], apart[1] or self._now_ms
         return all(first_ms < milliseconds(stamp) <= last_ms for stamp in (mine, theirs))

@@ -212,8 +212,7 @@ def _are_most_behind(roster: Roster, names: tuple[str, ...]) -> bool:
 
 def _quorum_groups(roster: Roster) -> set[tuple[str, ...]]:
     """The local replicas of each range, now and before an edit of `[[nodes]]`."""
-    groups = {part.placement.in_datacenter(roster.node.datacenter) for part in roster.own.view.ranges}
-    return groups | _former_groups(roster)
+    return roster.local_groups() | _former_groups(roster)
 
 
 def _former_groups(roster: Roster) -> set[tuple[str, ...]]:

@@ -47,9 +47,11 @@ def predates(
     found_ms: int, known: Iterable[LostRange], losses: Iterable[LostRange], slots: Iterable[int]
 ) -> bool:
     """Whether data is from before one of the `losses` in these slots, and does not know of it."""
+    if not found_ms:
+        return False
     known_ms = _by_slot(known)
     newer = {slot for slot, ms in _by_slot(losses).items() if ms > max(found_ms, known_ms.get(slot, 0))}
-    return bool(found_ms) and not newer.isdisjoint(slots)
+    return not newer.isdisjoint(slots)
 
 
 def _by_slot(losses: Iterable[LostRange]) -> dict[int, int]:

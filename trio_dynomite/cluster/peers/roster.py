@@ -144,7 +144,7 @@ class Roster:
             self.turn,
             self.log,
             are_in_order=self._are_in_order,
-            was_alone=self._was_alone,
+            had_minority=self._had_minority,
             alone_until=self.latecomers.until,
             keep=lambda: self.identity.keep() if self.has_served else None,  # the initial sync ends with that
         )
@@ -198,16 +198,20 @@ class Roster:
             ]
         )
 
-    def _was_alone(self, node_id: int) -> bool:
+    def _had_minority(self, node_id: int) -> bool:
         both = [self.own.abilities, *[peer.abilities for peer in self.awake if peer.node.id == node_id]]
         return any([abilities & Ability.WAS_ALONE for abilities in both])
+
+    def local_groups(self) -> set[tuple[str, ...]]:
+        """The replicas of each range in this node's datacenter."""
+        return {part.placement.in_datacenter(self.node.datacenter) for part in self.own.view.ranges}
 
     def note_minority(self) -> None:
         """Note if this node serves a range without most of its replicas, so that its writes may conflict."""
         me, own = self.node, self.own
         present = {me.name, *[peer.name for peer in self.awake if peer.is_open]}
-        groups = {part.placement.in_datacenter(me.datacenter) for part in own.view.ranges}
-        is_alone = any([me.name in one and 2 * len(present.intersection(one)) <= len(one) for one in groups])
+        groups = [names for names in self.local_groups() if me.name in names]
+        is_alone = any([2 * len(present.intersection(names)) <= len(names) for names in groups])
         if is_alone and own.abilities:
             own.abilities |= int(Ability.WAS_ALONE)
 
