@@ -149,8 +149,18 @@ def test_a_group_reads_the_other_streams_if_one_cannot_be_checked() -> None:
     assert reply == [[cluster.keys["$c"], [[b"1-1", [b"a", b"b"]]]]]
 
 
-@pytest.mark.parametrize("first", [["DBSIZE"], ["GET $a", "KEYS *"], ["PUBLISH news x", "SCAN 0"]])
-def test_watch_guards_a_write_behind_a_list_of_keys(first: list[str]) -> None:
+@pytest.mark.parametrize(
+    "first",
+    [
+        ["DBSIZE"],
+        ["GET $a", "KEYS *"],
+        ["PUBLISH news x", "SCAN 0"],
+        ["SET $b 1", "DBSIZE"],
+        ["SORT $b", "DBSIZE", "GET $b", "DBSIZE"],
+        [["EVAL", "return 1", "0"], "DBSIZE"],
+    ],
+)
+def test_watch_guards_a_write_behind_a_list_of_keys(first: list) -> None:
     cluster = started()
     clients = [cluster.client(name, QUORUM) for name in cluster.names]
     for client in clients:
@@ -166,9 +176,7 @@ def test_watch_guards_a_write_behind_a_list_of_keys(first: list[str]) -> None:
 @pytest.mark.parametrize(
     "first",
     [
-        ["SET $b 1", "DBSIZE"],
-        ["SORT $b", "DBSIZE", "GET $b", "DBSIZE"],
-        [["EVAL", "return 1", "0"], "DBSIZE"],
+        ["SET $b 1", *["DBSIZE"] * 21],
         ["FUNCTION FLUSH", "DBSIZE"],
         ["SELECT 1", "FLUSHDB", "SELECT 0"],
     ],

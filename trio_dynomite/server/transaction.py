@@ -4,9 +4,10 @@ The coordinator runs the commands on keys as one atomic unit and returns one arr
 answers itself (PING, PUBLISH, CLIENT…) run after that has succeeded, so that a refused transaction has no
 effect at all, and their replies are inserted.
 
-A command on all keys (FLUSHALL, DBSIZE) cannot be atomic, because its keys are on all nodes. It runs in its
-turn, between two atomic units. Up to the last write, each unit checks the watched keys, and tells the next
-which versions it has left. If that check or a write fails, nothing more is written.
+A command on all keys cannot be a part of that unit, because its keys are on all nodes. One that only lists
+them moves to an end, if it can (`listings.py`). A flush divides the transaction: it runs in its turn, between
+two units. Up to the last write, each unit checks the watched keys, and tells the next which versions it has
+left. If that check or a write fails, nothing more is written.
 
 SELECT applies to the commands queued after it, and to the session once EXEC has run. EVALSHA gets its script
 from an earlier SCRIPT LOAD of the transaction, although that runs later. A change of functions that an FCALL
@@ -40,6 +41,7 @@ from trio_dynomite.protocol.replies import OK, array, error, is_error, is_failur
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server import permission
 from trio_dynomite.server.deferred import intercept, reply_of
+from trio_dynomite.server.listings import Command, Listings, Request, arrange, is_on_keys
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import GATED, MULTI
 from trio_dynomite.server.tracking import end_caching, may_read
@@ -47,8 +49,6 @@ from trio_dynomite.server.tracking import end_caching, may_read
 if TYPE_CHECKING:
     from trio_dynomite.server.outbox import Place
     from trio_dynomite.server.session import Session
-
-Request = tuple[Row, list[bytes]]
 
 AT_ONCE = frozenset(["multi", "exec", "discard", "watch", "quit", "reset"])
 """Commands that are not queued after MULTI."""
@@ -152,15 +152,13 @@ def _submit(
     watched: list[tuple[bytes, int]],
     *,
     is_tracked: bool,
-    adds_versions: bool = False,
+    extended: Callable[[list[Command]], list[Command]] = list,
 ) -> bytes | None:
     started = perf_counter()
     commands = [
         _for_nodes(session, *one, shares=not watched) for one in zip(requests, databases, strict=True)
     ]
-    if adds_versions:
-        commands.append((VERSIONS, [VERSIONS.name.encode(), *[key for key, _ in watched]]))
-    submit = partial(atomic.submit_transaction, session.server.engine, commands, watched, session)
+    submit = partial(atomic.submit_transaction, session.server.engine, extended(commands), watched, session)
     if watched and (new := [args for row, args in requests if session.server.scripts.is_new(row.name, args)]):
         submit = partial(reply_of, session, partial(_share_after, session, submit, new), stalls=True)
     reply = session.server.tracking.submit_transaction(session, requests, submit) if is_tracked else submit()
@@ -187,10 +185,7 @@ def _share_after(
         then(reply)
 
 
-def _for_nodes(
-    session: Session, request: Request, database: int, *, shares: bool
-) -> tuple[Row | None, list[bytes] | bytes]:
-    """Return a request as it is sent to nodes, or without a row the reply that is already known."""
+def _for_nodes(session: Session, request: Request, database: int, *, shares: bool) -> Command:
     row, args = request
     try:
         return for_nodes(session, row, args, database, shares=shares)
@@ -222,7 +217,8 @@ class Execution:
     """The error after which the transaction goes on without writes."""
     _last_read: int = -1
     """The highest index of a read that has run."""
-    _steps: deque[list[int]] = field(init=False)
+    _listings: Listings = field(factory=Listings)
+    _steps: deque[list[int]] = field(factory=deque)
     """The remaining steps: several requests on keys together, any other on its own."""
     _place: Place | None = None
     _databases: list[int] = field(init=False)
@@ -254,18 +250,23 @@ class Execution:
     def _find_databases(self) -> list[int]:
         return databases_of(self.session, self.requests)
 
-    @_steps.default
-    def _plan(self) -> deque[list[int]]:
-        steps = deque(_steps_of(self.requests, is_watched=bool(self.watched)))
+    def _plan(self) -> None:
+        server, requests, steps = self.session.server, self.requests, self._steps
+        number_of = server.databases.number_of
+        if listings := arrange(server.engine, requests, self._databases, number_of, self.session.share):
+            self._listings = listings
+            steps += _steps_around(requests, listings)
+            return
+        steps += _steps_of(requests, is_watched=bool(self.watched))
         if self.watched and not (steps and self._are_on_keys(steps[0])):
             steps.appendleft([])
-        return steps
 
     def _are_on_keys(self, step: list[int]) -> bool:
-        return all([_is_on_keys(self.requests[at][0]) for at in step])
+        return all([is_on_keys(self.requests[at][0]) for at in step])
 
     def start(self) -> bytes | None:
         """Run it; the reply, or None when it comes later."""
+        self._plan()
         reply, kinds = self._go_on(), reduce(or_, [row.write_kind for row, _ in self.requests], 0)
         if reply is None:
             self._place = self.session.stall()
@@ -285,6 +286,10 @@ class Execution:
             if (ended := self._take(step, reply)) is not None:
                 return ended
         end_caching(self.session)
+        for at, listing in self._listings.moved.items():
+            self._replies[at] = listing.corrected(
+                self.session.server.engine, self._replies[at], self.session.resp
+            )
         return array([self._replies[at] for at in range(len(self.requests))])
 
     def _run(self, step: list[int]) -> bytes | None:
@@ -308,14 +313,22 @@ class Execution:
             if (refusal := self._refusal(at)) is not None:
                 self._replies[at] = refusal
                 step.remove(at)
-        if not step and not watched:
+        if not (step or watched or self._listings.moved):
             return lambda: array([])
         databases = [self._databases[at] for at in step]
         requests = [
             self._with_source(at) if queued[at][0].name in _WITH_SOURCE else queued[at] for at in step
         ]
         submit = partial(_submit, session, requests, databases, watched, is_tracked=self._tracks(step))
-        return partial(submit, adds_versions=self._is_guarded(step) and self._writes(step))
+        return partial(submit, extended=partial(self._extended, step))
+
+    def _extended(self, step: list[int], commands: list[Command]) -> list[Command]:
+        """Add the internal commands whose replies other steps need."""
+        if self._listings.moved:
+            return self._listings.with_probes(step, commands)
+        if self._is_guarded(step) and self._writes(step):
+            return [*commands, (VERSIONS, [VERSIONS.name.encode(), *[key for key, _ in self.watched]])]
+        return commands
 
     def _writes(self, step: list[int]) -> bool:
         return any([self.requests[at][0].write or self.requests[at][0].name in _CHANGES for at in step])
@@ -346,7 +359,8 @@ class Execution:
         return lookup(args), args
 
     def _execute(self, at: int) -> bytes | None:
-        session, (row, args) = self.session, self.requests[at]
+        session, listing = self.session, self._listings.moved.get(at)
+        row, args = (listing and listing.second_try) or self.requests[at]
         selected = session.database
         if row.spread is Spread.KEYSPACE:
             session.select(self._databases[at])
@@ -371,8 +385,10 @@ class Execution:
     def _take(self, step: list[int], reply: bytes) -> bytes | None:
         """Note the reply to a step; the reply to the whole when it ends with this one."""
         self._last_read = max([self._last_read, *[at for at in step if may_read(self.requests[at][0])]])
-        if len(step) == 1 and not _is_on_keys(self.requests[step[0]][0]):
+        if len(step) == 1 and not is_on_keys(self.requests[step[0]][0]):
             self._replies[step[0]] = reply
+            if (listing := self._listings.moved.get(step[0])) and listing.tries_again(reply):
+                self._steps.appendleft(step)
             self._note_reply(reply, ends_writes=is_failure(reply) and self._writes(step))
             if reply == OK and self._writes(step):
                 self._unwatch_flushed(step[0])
@@ -387,7 +403,7 @@ class Execution:
             self._replies.update(dict.fromkeys(step, reply))
             self._note_reply(reply, ends_writes=self._writes(step) or bool(self.watched))
             return None
-        replies = elements(reply)
+        replies = self._listings.take(elements(reply))
         if len(replies) > len(step):
             versions = zip(self.watched, elements(replies.pop()), strict=True)
             self.watched = [(key, int(version[1:])) for (key, _), version in versions]
@@ -423,8 +439,12 @@ def _only_reads(row: Row) -> bool:
     return not row.write and row.spread is not Spread.SESSION
 
 
-def _is_on_keys(row: Row) -> bool:
-    return row.spread not in (Spread.SESSION, Spread.KEYSPACE)
+def _steps_around(requests: list[Request], listings: Listings) -> list[list[int]]:
+    """Return the steps of a transaction with one unit. That checks the watched keys, even if it is empty."""
+    first = {at: None for at, listing in listings.moved.items() if listing.is_first}
+    unit = [at for at, (row, _) in enumerate(requests) if is_on_keys(row)]
+    after = [[at] for at, (row, _) in enumerate(requests) if not (is_on_keys(row) or at in first)]
+    return [*[[at] for at in first], unit, *after]
 
 
 def _steps_of(requests: list[Request], *, is_watched: bool) -> Iterator[list[int]]:

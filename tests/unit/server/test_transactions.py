@@ -183,7 +183,7 @@ def test_a_message_of_a_transaction_comes_after_its_reply(subject: Subject, book
     assert client.raw("EXEC") == b"*2\r\n:1\r\n+OK\r\n>3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nx\r\n"
 
 
-def test_commands_on_all_keys_run_when_their_turn_comes(subject: Subject, client: Client, book: Book) -> None:
+def test_lists_of_keys_do_not_divide_the_writes(subject: Subject, client: Client, book: Book) -> None:
     queue(client, "SET k 1", "DBSIZE", "SET l 1", "PING", "DBSIZE")
     client.raw("EXEC")
     for _ in range(3):
@@ -191,7 +191,7 @@ def test_commands_on_all_keys_run_when_their_turn_comes(subject: Subject, client
         subject.engine.begin(subject.engine.turn.now_ms, subject.engine.turn.mono_s)
         subject.server.end()
     assert b"".join(client.wire.sent) == b"*5\r\n+OK\r\n:1\r\n+OK\r\n+PONG\r\n:2\r\n"
-    assert book.wholes == [[b"SET"], [b"SET"]]
+    assert [whole.count(b"SET") for whole in book.wholes] == [2]
 
 
 def test_commands_after_a_transaction_wait_for_its_reply(

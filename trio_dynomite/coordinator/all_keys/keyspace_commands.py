@@ -177,11 +177,12 @@ def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     pattern, count, kind = scan_options(args[2:])
     partitioner = walker.surveyor.table.view.partitioner
     found: list[bytes] = []
+    database = caller.database  # a transaction selects it only for this call
     begin = cursor_position(partitioner, cursor)
     ring = _shared(_matching(walker, pattern, SLOTS, begin), caller)
 
     def asked(first: int, last: int) -> Scan:
-        return Scan(first, last, caller.read_level, cursor, count, pattern, kind, caller.database)
+        return Scan(first, last, caller.read_level, cursor, count, pattern, kind, database)
 
     def fold(page: ScanPage) -> bool:
         nonlocal cursor, count
@@ -195,7 +196,7 @@ def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
         else:
             cursor, count = page.cursor, count - page.looked
             walk.stretches = chain([walk.stretch], walk.stretches)
-        cursor = cursor if cursor < _END else 0
+        cursor = cursor if cursor < END else 0
         return cursor != 0 and count > 0
 
     def finish() -> bytes:
@@ -206,7 +207,8 @@ def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     return walk.start(caller.block)
 
 
-_END = SLOTS << PLACE_BITS
+END = SLOTS << PLACE_BITS
+"""The place behind all keys."""
 
 
 def _shown(walker: Walker, place: int) -> int:
@@ -222,9 +224,9 @@ def place_of(text: bytes) -> int:
     """Return the place that a client's cursor means. Cursors of released versions are larger, with few
     exceptions. Raises CommandError."""
     cursor = cursor_argument(text)
-    if cursor >= _END or not text.isdigit():
+    if cursor >= END or not text.isdigit():
         raise CommandError("ERR invalid cursor")
-    return cursor << FINE_BITS if cursor < _END >> FINE_BITS else cursor
+    return cursor << FINE_BITS if cursor < END >> FINE_BITS else cursor
 
 
 _TYPES = frozenset([b"string", b"list", b"set", b"zset", b"hash", b"stream"])

@@ -71,6 +71,10 @@ def _versions(ks: Any, args: list[bytes]) -> bytes:
     return array([integer(version(ks, key)) for key in args[1:]])
 
 
+def _kinds(ks: Any, args: list[bytes]) -> bytes:
+    return bulk(_encode([ks.kind(key) for key in args[1:]]))
+
+
 def _records(ks: Any, args: list[bytes]) -> bytes:
     store = ks.store
     return bulk(_encode([pack_record(store.get(store.slot_of(key), key)) for key in args[1:]]))
@@ -277,6 +281,8 @@ def _row(name: str, flags: str, handler: Any, **more: Any) -> Row:
 
 VERSIONS = _row("\0versions", "write", _versions, first=1, last=-1, spread=Spread.GATHER)
 """The version of each key, from its primary."""
+KINDS = _row("\0kinds", "write", _kinds, first=1, last=-1)
+"""The type of each key, within a transaction that writes them. It counts no hits or misses."""
 RECORDS = _row("\0records", "readonly", _records, first=1, last=-1)
 """The whole records of some keys."""
 OWNED = _row("\0owned", "write", _records, first=1, last=-1)
@@ -307,7 +313,7 @@ AWAIT = _row("\0await", "write", _await, first=1, last=1)
 
 _ROWS = (VERSIONS, RECORDS, OWNED, PROBE, TRANSACTION, AS, IN, DROP, COMPARE, SPAN, TRY, TRY_READING, AWAIT)
 INTERNAL: Mapping[bytes, Row] = MappingProxyType(
-    {row.name.encode(): row for row in (*_ROWS, NEAR, MOVE, *MEMCACHED_ROWS)}
+    {row.name.encode(): row for row in (*_ROWS, KINDS, NEAR, MOVE, *MEMCACHED_ROWS)}
 )
 
 

@@ -19,6 +19,7 @@ from trio_dynomite.server.modes import MONITORED
 from trio_dynomite.server.names import refuse_too_many, weight
 
 if TYPE_CHECKING:
+    from trio_dynomite.server.listings import Request
     from trio_dynomite.server.session import Session
 
 _UNSEEN = -1
@@ -45,7 +46,7 @@ def exec_(session: Session, args: list[bytes]) -> bytes | None:
     return transaction.run(session, queued.requests, watched)
 
 
-def _show(session: Session, requests: list[transaction.Request]) -> None:
+def _show(session: Session, requests: list[Request]) -> None:
     """Show the queued commands to MONITOR when they run, and EXEC after them."""
     if session.server.modes & MONITORED:
         for request, database in zip(requests, transaction.databases_of(session, requests), strict=True):

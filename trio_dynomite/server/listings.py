@@ -1,0 +1,170 @@
+"""Keep a transaction whole around its **listings**: KEYS, SCAN, DBSIZE and RANDOMKEY.
+
+A listing asks all nodes, so it runs before or after the atomic unit. It must still show the writes that were
+queued before it, and no later ones. So the unit reports the types of the keys that it writes in between: once
+at the listing's place, and once at that end. The listing's reply is corrected by these.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from math import inf
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.commands.databases import NumberOf, named
+from trio_dynomite.commands.patterns import compile_glob, pattern_argument
+from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.commands.table import lookup
+from trio_dynomite.coordinator.all_keys.keyspace_commands import END, place_of, scan_options
+from trio_dynomite.coordinator.all_keys.places import placed
+from trio_dynomite.coordinator.requests.internal_commands import KINDS, script_of, unpack
+from trio_dynomite.data.databases import key_of, split
+from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.arrays import elements
+from trio_dynomite.protocol.replies import NULL, array, bulk, integer, is_error
+
+if TYPE_CHECKING:
+    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.routing.routes import Route
+
+Request = tuple[Row, list[bytes]]
+Command = tuple[Row | None, list[bytes] | bytes]
+"""A request as it is sent to nodes, or without a row the reply that is already known."""
+
+_CORRECTED_MAX = 20
+"""Each can cost as much as the whole transaction, in one turn."""
+
+
+def is_on_keys(row: Row) -> bool:
+    """Whether a command can be a part of an atomic unit."""
+    return row.spread not in (Spread.SESSION, Spread.KEYSPACE)
+
+
+@define(eq=False)
+class Listing:
+    """A listing with writes behind it."""
+
+    request: Request
+    is_first: bool
+    """Whether it runs before the unit."""
+    names: list[bytes]
+    """The keys that it may list, and that are written between its place and that end."""
+    at_place: list[str | None] = field(factory=list)
+    at_end: list[str | None] = field(factory=list)
+    """Their types; None for an absent key."""
+    second_try: Request | None = None
+    """The SCAN that finds other keys, if RANDOMKEY has chosen one of `names`."""
+
+    def tries_again(self, reply: bytes) -> bool:
+        """Whether its `second_try` must run after this reply."""
+        if self.request[0].name != "randomkey" or self.second_try or reply not in self._keys():
+            return False
+        args = [b"SCAN", b"0", b"COUNT", b"%d" % (len(self.names) + 1)]
+        self.second_try = lookup(args), args
+        return True
+
+    def _keys(self) -> set[bytes]:
+        return {bulk(key_of(name)) for name in self.names}
+
+    def corrected(self, engine: Engine, reply: bytes, resp: int) -> bytes:
+        """Return the reply that it would have had at its place."""
+        if is_error(reply) or not self.names:
+            return reply
+        row, args = self.request
+        kinds = {name: kind for name, kind in zip(self.names, self.at_place, strict=True) if kind}
+        if row.name == "dbsize":
+            return integer(max(0, int(reply[1:]) - sum(map(bool, self.at_end))) + len(kinds))
+        if row.name == "keys":
+            return array(self._replaced(elements(reply), [*kinds], pattern_argument(args[1])))
+        if row.name == "randomkey":
+            found = elements(elements(reply)[1]) if self.second_try else [reply] * (reply not in NULL)
+            keys = self._replaced(found, [*kinds], None) or [NULL[resp]]
+            return keys[engine.keyspace.rng.randrange(len(keys))]
+        (cursor, page), (pattern, _, wanted) = elements(reply), scan_options(args[2:])
+        start, end = place_of(args[1]), place_of(cursor.split()[1]) or END
+        present = [
+            name
+            for name, kind in kinds.items()
+            if wanted in (None, kind.lower().encode())
+            and placed(engine.table.view.partitioner, engine.store.slot_of(name), [name], start, end)
+        ]
+        return array([cursor, array(self._replaced(elements(page), present, pattern))])
+
+    def _replaced(self, found: list[bytes], present: list[bytes], pattern: bytes | None) -> list[bytes]:
+        """Return encoded keys: those found that are not written, and the written ones that match."""
+        written, matches = self._keys(), compile_glob(b"*" if pattern is None else pattern)
+        own = [bulk(key) for key in map(key_of, present) if matches(key)]
+        return [key for key in found if key not in written] + own
+
+
+@define(eq=False)
+class Listings:
+    """The listings of a transaction that have writes behind them. All others run after the unit."""
+
+    moved: dict[int, Listing] = field(factory=dict)
+    """By index in the transaction."""
+    _probes: dict[int, list[str | None]] = field(factory=dict)
+    """By index in the unit: the list that takes the reply."""
+
+    def with_probes(self, unit: list[int], commands: list[Command]) -> list[Command]:
+        """Add the questions for types to the commands with these indexes in the transaction."""
+        entries: list[tuple[float, Command, list[str | None] | None]]
+        entries = [(at, command, None) for at, command in zip(unit, commands, strict=True)]
+        for at, one in self.moved.items():
+            if one.names:
+                probe = KINDS, [KINDS.name.encode(), *one.names]
+                entries += [(at, probe, one.at_place), (-inf if one.is_first else inf, probe, one.at_end)]
+        entries.sort(key=lambda entry: entry[0])
+        self._probes = {at: kinds for at, (_, _, kinds) in enumerate(entries) if kinds is not None}
+        return [command for _, command, _ in entries]
+
+    def take(self, replies: list[bytes]) -> list[bytes]:
+        """Note the types among the unit's replies, and return the others."""
+        for at, kinds in self._probes.items():
+            kinds.extend(unpack(replies[at]))
+        return [reply for at, reply in enumerate(replies) if at not in self._probes]
+
+
+def arrange(
+    engine: Engine,
+    requests: list[Request],
+    databases: list[int],
+    number_of: NumberOf,
+    share: Callable[[Route], bool] | None,
+) -> Listings | None:
+    """Choose an end for each listing. Return None if there is none, or the transaction must be divided."""
+    places = [at for at, (row, _) in enumerate(requests) if row.spread is Spread.KEYSPACE]
+    is_divided = any([row.is_module or (row.write and not is_on_keys(row)) for row, _ in requests])
+    if is_divided or not (places and engine.may_borrow):
+        return None
+    writes = dict(_written(requests, databases, number_of))
+    first, last = min(writes, default=-1), max(writes, default=-1)
+    between = [at for at in places if first < at < last]
+    if len(between) > _CORRECTED_MAX:
+        return None
+    moved = {at: Listing(requests[at], is_first=True, names=[]) for at in places if at < first}
+    undeclared = [at for at in writes if script_of(engine.keyspace, *requests[at])]
+    for at in between:
+        # After the unit, its keys may have expired, or blocked clients may have emptied them.
+        is_first = not undeclared or at < undeclared[0]
+        if not is_first and at < undeclared[-1]:
+            return None
+        names = dict.fromkeys([name for one in writes if (one < at) is is_first for name in writes[one]])
+        listed = [name for name in names if split(name)[0] == databases[at]]
+        listed = [name for name in listed if share is None or share(engine.table.of_key(name))]
+        moved[at] = Listing(requests[at], is_first, listed)
+    return Listings(moved)
+
+
+def _written(
+    requests: list[Request], databases: list[int], number_of: NumberOf
+) -> Iterator[tuple[int, list[bytes]]]:
+    """Iterate over the indexes of writes, with the names of their declared keys."""
+    for at, request in enumerate(requests):
+        if request[0].write:
+            with suppress(CommandError):  # which the command will say, too
+                row, args = named(*request, databases[at], number_of)
+                yield at, row.keys(args)
