@@ -2,10 +2,12 @@
 than its users, without an engine."""
 
 from collections.abc import Callable
+from functools import cached_property
 from typing import Any
 
 from attrs import define, field
 
+from tests.unit.server.answers_subject import without_peers
 from trio_dynomite.access.user import User
 from trio_dynomite.access.users import Users
 from trio_dynomite.commands.table import find, lookup
@@ -56,6 +58,10 @@ class AclServer:
     sessions: dict[int, "AclSession"] = field(factory=dict)
     shared: int = 0
     """How often the other nodes were told."""
+
+    @cached_property
+    def peer_users(self):
+        return without_peers(self.users)
 
     def share_users(self, then: Callable[[], None]) -> None:
         self.shared += 1

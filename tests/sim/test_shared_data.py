@@ -278,3 +278,40 @@ def test_node_that_was_cut_off_brings_no_old_password_back() -> None:
     simulation.network.heal()
     wait_serving(simulation)
     assert accepted(simulation) == ["third", "third", "second"]
+
+
+@pytest.mark.parametrize("last", ["third", None])
+@pytest.mark.parametrize("was_changed", [False, True])
+def test_change_that_would_spread_the_old_file_is_refused(last: str | None, was_changed: bool) -> None:
+    simulation = with_file("first")
+    if was_changed:
+        change(simulation, "SETUSER")
+    edit(simulation, last)
+    restart(simulation, [A])
+
+    assert f"'shop' is different on {A}," in str(say(simulation, C, "ACL", "SETUSER", "shop", "+get"))
+    restart(simulation, [B, C])
+
+    assert say(simulation, C, "ACL", "SETUSER", "shop", "+get") == b"OK"
+    assert accepted(simulation) == [last or ""] * 3
+
+
+def test_change_with_one_result_for_both_files_is_accepted() -> None:
+    simulation = with_file("first")
+    edit(simulation, "third")
+    restart(simulation, [A])
+
+    assert say(simulation, C, "ACL", "SETUSER", "shop", "resetpass", ">second") == b"OK"
+    assert say(simulation, C, "ACL", "SETUSER", "shop", "+get") == b"OK"
+    assert accepted(simulation) == ["second"] * 3
+
+
+@pytest.mark.parametrize(("file", "is_refused"), [("third", True), (None, True), ("first", False)])
+def test_rewrite_is_refused_if_it_would_undo_an_edit(file: str | None, is_refused: bool) -> None:
+    simulation = with_file("first")
+    change(simulation, "REWRITE", B)
+    edit(simulation, file)
+    restart(simulation, [A])
+    simulation.nodes[C].front.rewrite = lambda done: done(b"+OK\r\n")
+
+    assert ("is different" in str(say(simulation, C, "CONFIG", "REWRITE"))) is is_refused

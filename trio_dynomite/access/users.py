@@ -21,6 +21,7 @@ from attrs import define, field, frozen
 
 from trio_dynomite.access.log import AccessLog
 from trio_dynomite.access.passwords import hashed, is_among
+from trio_dynomite.access.standing import Standing, stay_different
 from trio_dynomite.access.user import Definition, User
 from trio_dynomite.access.words import ALL_RIGHTS, DEFAULT, has_spaces
 from trio_dynomite.data import stamp
@@ -121,12 +122,30 @@ class Users:
 
     def saved(self, users: Configured, since: int) -> None:
         """Note that CONFIG REWRITE has written these users into the file."""
-        before, now = self._in_file, _defined(users)
-        self._in_file, self._unread = now, {}
+        now = _defined(users)
         for name, change in self._changes.items():
-            is_known = change.is_in_file and change.definition == before.get(name)
-            if not is_known and change.definition == now.get(name):
+            if self._has_unsaved_change(name) and change.definition == now.get(name):
                 self._changes[name] = Change(since, change.definition, is_in_file=True, file_id=self.file_id)
+        self._in_file, self._unread = now, {}
+
+    def _has_unsaved_change(self, name: bytes) -> bool:
+        change = self._changes.get(name)
+        return change is not None and not (change.is_in_file and change.definition == self._in_file.get(name))
+
+    def would_override(self, name: bytes, other: Standing) -> bool:
+        """Whether `saved` would replace an edit of another node's file. One like this node's file is no edit:
+        that node has restarted before its own CONFIG REWRITE."""
+        is_edit = other.definition != self._in_file.get(name)
+        return is_edit and self._has_unsaved_change(name) and stay_different(self.standing(name), other)
+
+    def standing(self, name: bytes) -> Standing:
+        """Return how a user is defined here, and since when."""
+        change = self._changes.get(name) or Change(0, self._in_file.get(name))
+        return Standing(change.definition, change.since, self._skipped.get(name, 0))
+
+    def standings(self) -> dict[bytes, Standing]:
+        """Return the `standing` of all users, also of deleted ones."""
+        return {name: self.standing(name) for name in (*self._in_file, *self._changes, *self._skipped)}
 
     def serve_from(self, since: int) -> None:
         """Note when the node first serves. Later changes are newer than its file, whatever their base."""

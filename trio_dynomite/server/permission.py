@@ -124,9 +124,8 @@ def _check_blocked(session: Session) -> None:
         blocked.end_with(error(denial.reply))
 
 
-def set_default_password(server: Server, kept: bytes | None) -> None:
-    """Set the default user's only password (its hash); None: it needs none."""
-    rules = [b"resetpass", b"nopass" if kept is None else b"#" + kept]
+def change_default(server: Server, rules: list[bytes]) -> None:
+    """Apply valid rules to the default user."""
     after_change(server, [server.users.change(DEFAULT, rules, server.engine.keyspace.clock.next())])
 
 

@@ -36,6 +36,7 @@ from trio_dynomite.server.outbox import Outbox
 from trio_dynomite.server.output import DEFAULT_LIMITS, OutputLimit, class_of
 from trio_dynomite.server.paced import Paced
 from trio_dynomite.server.pause import Pause
+from trio_dynomite.server.peer_users import PeerUsers
 from trio_dynomite.server.permission import share
 from trio_dynomite.server.pubsub import PubSub
 from trio_dynomite.server.report import report
@@ -107,6 +108,7 @@ class Server:
     databases: Databases = field(init=False)
     census: Census = field(init=False)
     users: Users = field(factory=Users)
+    peer_users: PeerUsers = field(init=False)
     scripts: ScriptHost = field(init=False)
     functions: CurrentFunctions = field(init=False)
     share_users: Callable[[Callable[[], None]], None] = lambda then: then()
@@ -142,6 +144,7 @@ class Server:
         self.databases = Databases(self.engine, self.settings.cluster.databases)
         self.census = Census(self.engine)
         share(self)
+        self.peer_users = PeerUsers(self.engine.roster, lambda: self.users)
         self.scripts, self.functions = host_scripts(self), CurrentFunctions(self.engine)
         self.pubsub.listen(self.engine)
         self.audience = Audience(self.engine.roster, self.engine.common)

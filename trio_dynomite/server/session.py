@@ -29,7 +29,7 @@ from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.replies import is_failure
 from trio_dynomite.protocol.requests import Limits, RequestReader
-from trio_dynomite.server import current_functions, guards, permission
+from trio_dynomite.server import current_functions, guards, peer_users, permission
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import GATED, MONITORED, QUIET, SKIPPING, TRACKING
 from trio_dynomite.server.outbox import Place
@@ -483,7 +483,10 @@ class Session(Paced):
                 return lambda: self.lanes.are_busy
             if writes and self.pending_reads:
                 return lambda: self.pending_reads
-        if args[0].lower() in current_functions.COMMANDS and self.server.functions.holds(self, args):
+        word = args[0].lower()
+        if word in peer_users.COMMANDS and self.server.peer_users.holds(self, args):
+            return lambda: self.server.peer_users.has(self)
+        if word in current_functions.COMMANDS and self.server.functions.holds(self, args):
             return lambda: self.server.functions.has(self)
         return None
 

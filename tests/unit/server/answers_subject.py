@@ -2,10 +2,12 @@
 
 from random import Random
 from typing import Any
+from unittest.mock import Mock
 
 import hiredis
 from attrs import define, field
 
+from trio_dynomite.access.users import Users
 from trio_dynomite.cluster.peers.link import Link
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.config.nodes import NodeSettings
@@ -13,6 +15,7 @@ from trio_dynomite.config.settings import Cluster, Settings
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.raw import assemble
+from trio_dynomite.server.peer_users import PeerUsers
 from trio_dynomite.server.server import Server
 from trio_dynomite.server.session import Session
 
@@ -120,6 +123,10 @@ class Subject:
         self.engine.routes_changed()
 
 
+def without_peers(users: Users) -> PeerUsers:
+    return PeerUsers(Mock(peers={}, turn=Mock(mono_s=0.0)), lambda: users)
+
+
 def make_subject(
     partitioner: str = "slots",
     hosts: tuple[str, ...] = ("127.0.0.1",) * 3,
@@ -145,6 +152,7 @@ def make_subject(
     raw.begin(NOW_MS, 100.0)
     server.started_ms -= 5000
     server.native = None  # these tests look at the queues of the Python code
+    server.peer_users = without_peers(server.users)  # those of a subject never answer
     subject = Subject(server)
     engine.set_state(NodeState.NORMAL)
     subject.up(*engine.roster.peers)

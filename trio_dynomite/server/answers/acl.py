@@ -89,6 +89,8 @@ def acl_cat(session: Session, args: list[bytes]) -> bytes:
 def acl_setuser(session: Session, args: list[bytes]) -> bytes | None:
     """ACL SETUSER name [rule…]: all of the rules, or none."""
     server = session.server
+    if reason := server.peer_users.why_not_change(args[2], args[3:]):
+        raise CommandError(f"ERR {reason}")
     user = server.users.change(args[2], args[3:], server.engine.keyspace.clock.next())
     after_change(server, [user], session)
     return _shared(session, OK)

@@ -92,6 +92,8 @@ def config_rewrite(session: Session, args: list[bytes]) -> bytes | None:
     """CONFIG REWRITE: answered when the file is written."""
     if session.server.rewrite is None:
         raise CommandError("ERR The server is running without a config file")
+    if reason := session.server.peer_users.why_not_save():
+        raise CommandError(f"ERR Rewriting config file: {reason}")
     return reply_of(session, session.server.rewrite)
 
 

@@ -13,6 +13,7 @@ from attrs import evolve
 
 from trio_dynomite import descriptors
 from trio_dynomite.access.passwords import hash_of
+from trio_dynomite.access.words import DEFAULT
 from trio_dynomite.config.checks import why_not_plain
 from trio_dynomite.model import Level
 from trio_dynomite.server.answers.answer import is_cluster, number_within
@@ -20,7 +21,7 @@ from trio_dynomite.server.answers.config.inert_parameters import INERT, check
 from trio_dynomite.server.answers.config.memory_parameters import MEMORY_SETTERS, memory_parameters
 from trio_dynomite.server.notifications import format_classes, parse_classes
 from trio_dynomite.server.output import format_limits, parse_limits, parse_size
-from trio_dynomite.server.permission import default_password, set_default_password
+from trio_dynomite.server.permission import change_default, default_password
 
 if TYPE_CHECKING:
     from trio_dynomite.server.server import Server
@@ -161,8 +162,10 @@ def _set_percentiles(server: Server, value: bytes) -> Act:
 
 
 def _set_password(server: Server, value: bytes) -> Act:
-    kept = hash_of(value) if value else None
-    return lambda: set_default_password(server, kept)
+    rules = [b"resetpass", b"#" + hash_of(value) if value else b"nopass"]
+    if reason := server.peer_users.why_not_change(DEFAULT, rules):
+        raise ValueError(reason)
+    return lambda: change_default(server, rules)
 
 
 _SETTERS: Mapping[str, Callable[[Server, bytes], Act]] = {
