@@ -120,3 +120,46 @@ def test_restored_keys_stay_if_their_node_writes_and_restarts_before_it_meets_it
     restart(simulation, *REPLICAS)
 
     assert values(simulation, FIRST, Level.DC_QUORUM) == {VALUE}
+
+
+def backed_up_twice() -> tuple[Simulation, dict[str, bytes], dict[str, bytes]]:
+    """Also return backups of the replicas of one range, from before and after KEYS were written."""
+    simulation = Simulation(layout([2, 2, 2], repair=SOON), seed=1)
+    simulation.give_disks()
+    simulation.start()
+    collect_tombstones(simulation, A)
+    older = {name: simulation.nodes[name].disk.back_up() for name in REPLICAS}
+    fill(simulation, A)
+    return simulation, older, {name: simulation.nodes[name].disk.back_up() for name in REPLICAS}
+
+
+@pytest.mark.parametrize("first", [FIRST, THIRD])
+def test_cutoffs_of_replicas_that_have_all_gone_back_delete_no_restored_key(first: str) -> None:
+    simulation, older, newer = backed_up_twice()
+    for name in REPLICAS:
+        simulation.crash(name)
+        simulation.nodes[name].disk.restore(older[name])
+    for name in REPLICAS:
+        simulation.run_for(3.0)
+        simulation.restart(name)
+    simulation.run_for(3.0)
+    collect_tombstones(simulation, A)
+
+    restore(simulation, {first: newer[first]})
+
+    assert [values(simulation, name) for name in REPLICAS] == [{VALUE}] * 3
+
+
+@pytest.mark.parametrize("is_rolling", [True, False])
+def test_backup_that_a_replica_has_outlasted_brings_no_deleted_key_back(is_rolling: bool) -> None:
+    simulation, older, newer = backed_up_twice()
+    for backups in (
+        [{name: older[name]} for name in REPLICAS] if is_rolling else [older | {THIRD: newer[THIRD]}]
+    ):
+        restore(simulation, backups)
+    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
+    simulation.run_for(5.0)
+
+    restore(simulation, {SECOND: newer[SECOND]})
+
+    assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}

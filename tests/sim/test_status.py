@@ -605,3 +605,30 @@ def test_stops_in_turn_are_a_conflict_only_without_a_replica_that_stays(stopped:
         simulation.run_for(0.1)
 
     assert ("writes_discarded" in problems(simulation)) == (C in stopped)
+
+
+@pytest.mark.parametrize("racks", [[1], [1, 1, 1]])
+@pytest.mark.parametrize("is_cut", [True, False])
+def test_push_that_is_discarded_after_an_unnoticed_cut_is_a_warning(racks: list[int], is_cut: bool) -> None:
+    simulation = Simulation(layout(racks, racks), 1)
+    simulation.give_disks()
+    simulation.start()
+    near = [name for name in simulation.nodes if name.startswith("d1")]
+    simulation.ask(A, Level.DC_QUORUM, b"RPUSH", b"jobs", b"1")
+    simulation.run_for(1.0)
+    if is_cut:
+        simulation.isolate(near)
+    simulation.ask(A, Level.DC_QUORUM, b"RPUSH", b"jobs", b"2")
+    simulation.run_for(0.1)
+    for name in near:
+        simulation.crash(name)
+    simulation.run_for(3.0)
+    simulation.ask(FAR, Level.DC_QUORUM, b"RPUSH", b"jobs", b"3")
+
+    simulation.network.heal()
+    for name in near:
+        simulation.restart(name)
+    simulation.run_for(4.0)
+
+    is_lost = simulation.ask(A, Level.DC_QUORUM, b"LLEN", b"jobs") == b":2\r\n"
+    assert ("writes_discarded" in problems(simulation)) == is_lost == is_cut

@@ -17,11 +17,11 @@ So the count is a sign of conflicts, not the number of lost elements. A write ca
 reached the node that made the second through another replica. That is not counted between nodes of one
 datacenter that have written only at the quorum levels.
 
-The times without a connection are stored with the data. A node can miss a conflict after a partition if it
-was killed before it noticed that, has lost data, or if the key is written anew before the nodes have
-exchanged it. It remembers only the last changed strings of this run (`_PATCHED_MAX`). Without a partition, it
-misses a plain SET or DEL that loses against a change of a new key, a counter, a small HyperLogLog, or an item
-with memcached flags.
+The times without a connection are stored with the data. A node that was killed before it noticed a partition
+learns its start from the other datacenter. A node can miss a conflict after a partition if it has lost data,
+or if the key is written anew before the nodes have exchanged it. It remembers only the last changed strings
+of this run (`_PATCHED_MAX`). Without a partition, it misses a plain SET or DEL that loses against a change of
+a new key, a counter, a small HyperLogLog, or an item with memcached flags.
 """
 
 from collections import OrderedDict
@@ -35,7 +35,7 @@ from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.data.effect import PATCH, PUT, WHOLE
 from trio_dynomite.data.elements import ACTS
 from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record, kind, made
-from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, HybridClock, milliseconds, unpack
+from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, HybridClock, cutoff_at, milliseconds, unpack
 from trio_dynomite.model import Node
 from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.turn import Turn
@@ -69,6 +69,10 @@ class Conflicts:
     """By node id: the milliseconds from and until which it was last disconnected; None: it still is."""
     _relayed: set[int] = field(factory=set)
     """Those of them that can have missed this node's writes only if one of the two `had_minority`."""
+    _heard: dict[int, int] = field(factory=dict)
+    """By the id of a node that was met: the timestamp of its newest write that may have arrived."""
+    _unheard: dict[int, tuple[int, int]] = field(factory=dict)
+    """By node id: the milliseconds between which it had got no write of this one, when this run met it."""
     _patched: OrderedDict[int, int] = field(factory=OrderedDict)
     """By the hash of a string's key, the clock of its last patch that a replica has missed. Its record does
     not show how it was written."""
@@ -87,9 +91,23 @@ class Conflicts:
 
     def met(self, node: int) -> None:
         """Note that a node is connected again."""
+        self._heard[node] = cutoff_at(self._now_ms)
         if self._is_apart(node):
             self._apart[node] = self._apart[node][0], self._now_ms
             self.keep()
+
+    def arrived(self, stamp: int) -> None:
+        """Note a write of another node, whoever has sent it."""
+        if stamp > self._heard.get(node := stamp & NODE_MASK, stamp):
+            self._heard[node] = stamp
+
+    def heard_ms(self, node: int) -> int:
+        """As in `History`."""
+        return milliseconds(self._heard.get(node, 0))
+
+    def last_heard_by(self, node: int, heard_ms: int) -> None:
+        """Take a node's `heard_ms`. The last run may have been cut off from then on."""
+        self._unheard.setdefault(node, (heard_ms, self._now_ms))
 
     def _is_apart(self, node: int) -> bool:
         return node in self._apart and self._apart[node][1] is None
@@ -101,6 +119,7 @@ class Conflicts:
     def recall(self, node: int, since_ms: int, *, has_relay: bool) -> None:
         """Take a time from the last run. `has_relay`: other replicas of both nodes have got its writes."""
         self._apart[node] = since_ms, None
+        self._heard[node] = cutoff_at(since_ms)
         if has_relay:
             self._relayed.add(node)
 
@@ -138,9 +157,10 @@ class Conflicts:
 
     def check_record(self, key: bytes, record: Record, other: Record) -> None:
         """Check another replica's record before it is merged into `record`."""
-        if not (self._apart or self._wiped):
+        if not (self._apart or self._wiped or self._unheard):
             return
         mine, theirs = _written_at(record), _written_at(other)
+        self.arrived(theirs)
         if self._was_alone(mine, theirs) or self._was_alone(theirs, mine):
             if record[VALUE] is None or other[VALUE] is None:
                 return
@@ -168,7 +188,10 @@ class Conflicts:
 
     def _were_apart(self, mine: int, theirs: int) -> bool:
         """Whether both writes were made while this node and the other one were not connected."""
-        apart = self._apart.get(node := theirs & NODE_MASK)
+        heard_ms, met_ms = self._unheard.get(node := theirs & NODE_MASK, (0, 0))
+        if heard_ms < milliseconds(mine) <= milliseconds(theirs) <= met_ms:
+            return True
+        apart = self._apart.get(node)
         if apart is None or (node in self._relayed and not self.had_minority(node)):
             return False
         first_ms, last_ms = apart[0], apart[1] or self._now_ms

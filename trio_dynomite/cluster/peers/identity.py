@@ -28,14 +28,14 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.holdings import is_left_out, ranges_of
 from trio_dynomite.cluster.peers.initial_sync import begin_again
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
-from trio_dynomite.cluster.peers.lost_ranges import LostRanges, predates
+from trio_dynomite.cluster.peers.lost_ranges import LostRanges, predates, slots_of
 from trio_dynomite.cluster.peers.seeds import address_of
 from trio_dynomite.data.stamp import milliseconds
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.membership.stored import founders_of, is_beside_disks, since_ms_of
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import Ability
-from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
+from trio_dynomite.protocol.messages import Claim, History, LostRange, Refuse, Report
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.tombstones import slots_with_garbage
 
@@ -100,8 +100,6 @@ class Identity:
                 self.founders = frozenset(founders_of(store.last_members, self._cluster_name))
             self.data = kept["data"] if is_own else self.run
         self._is_upgraded = kept.get("is_upgraded", store.is_restored)
-        found_ms = (kept.get("found_ms") or milliseconds(store.newest)) if store.is_restored else 0
-        self.lost_ranges = LostRanges(tuple(map(tuple, kept.get("lost_ranges", ()))), found_ms)
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
         roster.members.seeds.recall(() if is_copy else kept.get("seeds", ()))
         roster.members.begin(had_no_seeds="awaited" in kept)
@@ -114,6 +112,7 @@ class Identity:
         roster.holdings.is_emptied &= self.is_durable or is_beside_disks(store.start.members)
         if roster.holdings.is_emptied and store.last_members:
             roster.holdings.remember(store.last_members, self._cluster_name, roster.own.view)
+        self._recall_losses(kept)
         roster.members.keep()
         if is_own and not is_copy:
             self._recall_partitions(kept)
@@ -123,6 +122,15 @@ class Identity:
             if self._awaits_deleted:
                 roster.unlisted.await_deleted(kept, roster.own.view.nodes, roster.holdings.former_nodes)
         self.keep()
+
+    def _recall_losses(self, kept: dict[str, Any]) -> None:
+        roster, own = self.roster, self.lost_ranges
+        own.known = tuple([LostRange(*one) for one in kept.get("lost_ranges", ())])
+        if roster.store.is_restored:
+            own.newest_ms = milliseconds(roster.store.newest)
+            own.found_ms = kept.get("found_ms") or own.newest_ms
+        if self.run:
+            own.starts[roster.node.name] = self._history()
 
     def _recall_partitions(self, kept: dict[str, Any]) -> None:
         """Outdated data may lack the end of a partition. Each failover since would look like a conflict."""
@@ -216,18 +224,24 @@ class Identity:
         """The identity for a call to `callee`, or for the answer to a caller; None if none is sent."""
         if not (self.run and self.roster.own.abilities):
             return None
-        history = self.roster.runs.history(caller.node if caller else None, self.roster.own.view.nodes)
+        history = self._history(caller.node if caller else None)
         if caller is not None and report is not None:
             self._tell_edits(history, caller, report)
-        history.lost_ranges, history.found_ms = self.lost_ranges.known, self.lost_ranges.found_ms
         history.deleted_far, expects = tuple(self.roster.unlisted.awaited), None
         peer = self.roster.peers.get(caller.name if caller else callee or "")
         if peer is not None and not peer.is_up:
             history.keys = self._keys
+        if peer is not None:
+            history.heard_ms = self.roster.conflicts.heard_ms(peer.node.id)
         if callee is not None:
             away = (peer.node for peer in self.roster.peers.values() if not peer.is_up)
             expects = expectation(callee, self.roster.members.seeds.all, away, self._running())
         return Claim(self.run, self.data, self.founders, history, expects).packed()
+
+    def _history(self, caller: Node | None = None) -> History:
+        history, lost = self.roster.runs.history(caller, self.roster.own.view.nodes), self.lost_ranges
+        history.lost_ranges, history.found_ms, history.newest_ms = lost.known, lost.found_ms, lost.newest_ms
+        return history
 
     def _tell_edits(self, history: History, caller: Peer, report: Report) -> None:
         """Add the former ranges that a caller may need."""
@@ -279,16 +293,18 @@ class Identity:
 
     def _note_lost_ranges(self, peer: Peer, history: History) -> None:
         """Make a replica with data from before a loss a latecomer, before any cutoff reaches it."""
-        roster, own, theirs = self.roster, self.lost_ranges, history.lost_ranges
-        if own.known == theirs:
-            return
-        slots = roster.replica.slots_shared_with(peer)
-        if predates(history.found_ms, theirs, own.known, slots):
-            roster.members.note_late([peer.name])
-        if predates(own.found_ms, own.known, theirs, slots):
-            roster.members.note_late([roster.node.name])
-        shared = [loss for loss in theirs if any(loss[0] <= slot <= loss[1] for slot in slots)]
-        own.hear(shared, has_served=roster.has_served)
+        roster, own, me = self.roster, self.lost_ranges, self.roster.node.name
+        before, losses = own.known, own.note_start(peer.name, history, me, roster.own.view)
+        if before != history.lost_ranges:
+            slots = set(roster.replica.slots_shared_with(peer))
+            if predates(history, before, slots):
+                roster.members.note_late([peer.name])
+            if predates(self._history(), history.lost_ranges, slots):
+                roster.members.note_late([me])
+            losses += [one for one in history.lost_ranges if not slots.isdisjoint(slots_of(one))]
+        own.hear(losses, has_served=roster.has_served)
+        if own.known != before:
+            self.keep()
 
     def _has_met_all_but(self, peer: Peer) -> bool:
         others = (one for one in self.roster.peers.values() if one is not peer)
@@ -308,6 +324,8 @@ class Identity:
         is_news = bool(history.runs_ms) and self._note_age(peer, history)  # without runs, no store is open
         self._note_lost_ranges(peer, history)
         is_near = peer.node.datacenter == self.roster.node.datacenter
+        if history.heard_ms and not is_near:
+            self.roster.conflicts.last_heard_by(peer.node.id, history.heard_ms)
         is_news |= self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
         if not self.roster.members.is_open:
             is_news |= self.roster.holdings.note_past(peer.name, history, self.roster.own.view)
@@ -504,18 +522,25 @@ class Identity:
             self.roster.members.keep()
             self.roster.log("cluster.identified", cluster=f"{self.cluster:016x}")
 
+    @property
+    def changing(self) -> object:
+        """The parts of the identity that peers must learn without a new connection."""
+        return self.founders, self.lost_ranges.known
+
     def news(self, link: Link) -> list[Any] | None:
-        """The identity for the next ping, if the founders have changed since the last one."""
-        if link.founders == self.founders:
+        """The identity for the next ping, if it has changed since the last one."""
+        if link.told == self.changing:
             return None
-        link.founders = self.founders
+        link.told = self.changing
         return self.claim()
 
     def hear(self, acceptor: Acceptor, claim: Claim) -> None:
-        """Process a peer's new founders."""
+        """Process a peer's new founders and lost ranges."""
         foreign = self.why_foreign(claim)
         if foreign is None:
             self.join(claim.founders)
+            if acceptor.peer is not None and claim.history is not None:
+                self._note_lost_ranges(acceptor.peer, claim.history)
         else:
             acceptor.pipe.close(foreign)
 

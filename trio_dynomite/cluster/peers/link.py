@@ -137,8 +137,8 @@ class Link:
     was_welcome: bool = False
     on_closed: Callable[[], None] = lambda: None
     """Called when everything pending is resolved."""
-    founders: frozenset[int] = frozenset()
-    """The founders of the cluster as last sent on this link (`identity.py`)."""
+    told: object = None
+    """`Identity.changing` as last sent on this link."""
     heard_s: float = 0.0
     """Monotonic time at which the peer last sent anything, or read a part of a long frame."""
     ponged_s: float = 0.0
@@ -174,7 +174,7 @@ class Link:
     def start(self) -> None:
         """Send HELLO."""
         roster, node = self.roster, self.roster.node
-        self.heard_s, self.founders = roster.turn.mono_s, roster.identity.founders
+        self.heard_s, self.told = roster.turn.mono_s, roster.identity.changing
         self._asked_s.append((roster.turn.mono_s, -inf))
         hello = Hello(
             PROTOCOL,

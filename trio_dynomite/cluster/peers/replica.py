@@ -54,6 +54,8 @@ class Replica:
     keyspace: StoreKeyspace
     gaps_filled: int = 0
     """Number of records, or parts of them, that were sent because another replica had no earlier version."""
+    on_arrived: Callable[[int], None] = lambda stamp: None
+    """Called with the newest timestamp of each frame."""
     _shared: dict[tuple[str, bool], list[int]] = field(factory=dict)
     """For each peer and whether it compares whole slots, the slots of which both nodes have copies."""
     _beside: dict[str, set[int]] | None = None
@@ -74,7 +76,8 @@ class Replica:
         """Merge the effects of a frame. Return the keys for which an earlier version is missing here."""
         keyspace = self.keyspace
         if effects:
-            keyspace.clock.hear(newest_clock(effects) << NODE_BITS | origin)
+            keyspace.clock.hear(stamp := newest_clock(effects) << NODE_BITS | origin)
+            self.on_arrived(stamp)
         try:
             if "x" in keyspace.event_classes and len(self.own.view.owning_datacenters) > 1:
                 self._expire_overwritten(effects)

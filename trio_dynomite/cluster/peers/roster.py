@@ -149,7 +149,7 @@ class Roster:
             keep=lambda: self.identity.keep() if self.has_served else None,  # the initial sync ends with that
         )
         self.store.on_effect, self.store.on_record = self.conflicts.check_effect, self.conflicts.check_record
-        self.hints.on_patch = self.conflicts.missed
+        self.hints.on_patch, self.replica.on_arrived = self.conflicts.missed, self.conflicts.arrived
         self.syncs = Syncs(self)
         self.unsaved = Unsaved(self.own, self.turn)
         self.loan_gate = LoanGate(self.node, self.own, self.neighbours, self.store)
