@@ -631,4 +631,5 @@ def test_push_that_is_discarded_after_an_unnoticed_cut_is_a_warning(racks: list[
     simulation.run_for(4.0)
 
     is_lost = simulation.ask(A, Level.DC_QUORUM, b"LLEN", b"jobs") == b":2\r\n"
-    assert ("writes_discarded" in problems(simulation)) == is_lost == is_cut
+    # The other datacenter may never see the discarded list.
+    assert any([simulation.nodes[name].engine.roster.conflicts.count for name in near]) == is_lost == is_cut
