@@ -624,9 +624,11 @@ def test_push_that_is_discarded_after_an_unnoticed_cut_is_a_warning(racks: list[
         simulation.crash(name)
     simulation.run_for(3.0)
     simulation.ask(FAR, Level.DC_QUORUM, b"RPUSH", b"jobs", b"3")
+    for name in sorted(simulation.nodes.keys() - near):  # or the network would still deliver the second push
+        simulation.crash(name)
 
     simulation.network.heal()
-    for name in near:
+    for name in simulation.nodes:
         simulation.restart(name)
     simulation.run_for(4.0)
 

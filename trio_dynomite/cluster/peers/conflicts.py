@@ -72,7 +72,7 @@ class Conflicts:
     _heard: dict[int, int] = field(factory=dict)
     """By the id of a node that was met: the timestamp of its newest write that may have arrived."""
     _unheard: dict[int, tuple[int, int]] = field(factory=dict)
-    """By node id: the milliseconds between which it had got no write of this one, when this run met it."""
+    """By the id of a far node: the milliseconds between which it got no write of this one, until they met."""
     _patched: OrderedDict[int, int] = field(factory=OrderedDict)
     """By the hash of a string's key, the clock of its last patch that a replica has missed. Its record does
     not show how it was written."""
@@ -112,14 +112,18 @@ class Conflicts:
     def _is_apart(self, node: int) -> bool:
         return node in self._apart and self._apart[node][1] is None
 
-    def stored(self, nodes: Iterable[Node]) -> dict[str, int]:
-        """Those of these nodes that are disconnected, and since when."""
-        return {node.name: self._apart[node.id][0] for node in nodes if self._is_apart(node.id)}
+    def stored(self, nodes: Iterable[Node]) -> dict[str, dict[str, int]]:
+        """The times for `recall`, of those of these nodes that are disconnected."""
+        apart = [node for node in nodes if self._is_apart(node.id)]
+        return {
+            "apart": {node.name: self._apart[node.id][0] for node in apart},
+            "heard_ms": {node.name: self.heard_ms(node.id) for node in apart},
+        }
 
-    def recall(self, node: int, since_ms: int, *, has_relay: bool) -> None:
-        """Take a time from the last run. `has_relay`: other replicas of both nodes have got its writes."""
+    def recall(self, node: int, since_ms: int, heard_ms: int, *, has_relay: bool) -> None:
+        """Take times of the last run. `has_relay`: other replicas of both nodes have got its writes."""
         self._apart[node] = since_ms, None
-        self._heard[node] = cutoff_at(since_ms)
+        self._heard[node] = cutoff_at(heard_ms)
         if has_relay:
             self._relayed.add(node)
 
@@ -153,7 +157,7 @@ class Conflicts:
         else:
             return
         if is_conflict and not self.are_in_order(stamp & NODE_MASK):
-            self._found(key)
+            self._found(key, stamp)
 
     def check_record(self, key: bytes, record: Record, other: Record) -> None:
         """Check another replica's record before it is merged into `record`."""
@@ -176,7 +180,7 @@ class Conflicts:
             or (record[VALUE] is not None and other[VALUE] is not None and kind(record) != kind(other))
             or self._patched.get(hash_of(key)) == mine >> NODE_BITS
         ):
-            self._found(key)
+            self._found(key, theirs)
 
     def _was_alone(self, stamp: int, other: int) -> bool:
         """Whether a wiped node made the first write while it was alone, and cannot have seen the other."""
@@ -197,8 +201,9 @@ class Conflicts:
         first_ms, last_ms = apart[0], apart[1] or self._now_ms
         return all(first_ms < milliseconds(stamp) <= last_ms for stamp in (mine, theirs))
 
-    def _found(self, key: bytes) -> None:
-        if is_hidden(key) or self.is_in_doubt(key):
+    def _found(self, key: bytes, theirs: int) -> None:
+        # After a kill, acknowledged writes are in doubt, too. Another datacenter's write withdraws none.
+        if is_hidden(key) or (self.is_in_doubt(key) and theirs & NODE_MASK not in self._unheard):
             return
         self.count += 1
         if self.turn.mono_s >= self._logs_s:

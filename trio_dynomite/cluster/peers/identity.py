@@ -140,7 +140,10 @@ class Identity:
                 continue
             is_near = node.datacenter == roster.node.datacenter
             if not (is_near and roster.store.start.may_lack_writes):
-                roster.conflicts.recall(node.id, since_ms, has_relay=is_near and not kept["was_alone"])
+                heard_ms = kept.get("heard_ms", {}).get(name) or since_ms
+                roster.conflicts.recall(
+                    node.id, since_ms, heard_ms, has_relay=is_near and not kept["was_alone"]
+                )
 
     def why_no_seeds(self) -> str:
         """Why seeds cannot be turned on yet; "" if they can. With them, deleted nodes count as forgotten.
@@ -177,7 +180,7 @@ class Identity:
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
             stored["lost_ranges"] = self.lost_ranges.known
             stored["was_alone"] = bool(self.roster.own.abilities & Ability.WAS_ALONE)
-            stored["apart"] = self.roster.conflicts.stored(self.roster.own.view.nodes.values())
+            stored |= self.roster.conflicts.stored(self.roster.own.view.nodes.values())
             if stored["apart"] or not self.roster.has_served:  # a replica may yet tell of a loss
                 stored["found_ms"] = self.lost_ranges.found_ms
             stored |= self.roster.runs.stored(self.roster.peers)
