@@ -143,6 +143,7 @@ def test_cutoffs_of_replicas_that_have_all_gone_back_delete_no_restored_key(firs
         simulation.run_for(3.0)
         simulation.restart(name)
     simulation.run_for(3.0)
+    assert "writes_unsaved" in problems(simulation)
     collect_tombstones(simulation, A)
 
     restore(simulation, {first: newer[first]})

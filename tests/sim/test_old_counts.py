@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.sim import spanning
 from tests.sim.joining import a_node, wait_serving
 from tests.sim.test_full_stop import KEYS, OK, make_tombstones, on_disks, start
 from trio_dynomite.model import Level
@@ -120,3 +121,17 @@ def test_backup_from_before_the_cluster_has_grown_brings_no_deleted_keys_back() 
     restart_from(simulation, "a", backup)
 
     assert counts(simulation) == {NIL}
+
+
+@pytest.mark.parametrize(("add", "read"), [("HINCRBY k f 1", "HGET k f"), ("ZINCRBY k 1 f", "ZSCORE k f")])
+def test_counts_of_two_datacenters_add_up_on_an_emptied_key_of_another_type(add: str, read: str) -> None:
+    cluster = spanning.started([1], [1])
+    clients = [cluster.client(name) for name in cluster.names]
+    clients[0]("SADD k x", "EXPIRE k 99", "SREM k x")
+    cluster.simulation.run_for(0.5)
+
+    for client in clients:
+        client.send(add)
+    cluster.simulation.run_for(0.5)
+
+    assert [client.all(read, "TTL k") for client in clients] == [[b"2", -1]] * 2

@@ -233,6 +233,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "A power failure, damage or a deleted file has cost it writes. It copies them from any replicas.",
             "Check its disk, and that nothing deletes its files *.log. Import a backup if keys are missing.",
         ),
+        "writes_unsaved": Advice(
+            NOTICE,
+            "{name} may have lost its latest writes",
+            "Like most replicas of its keys, it has started from a backup, or from what a crash had left.",
+            "If such writes must stay, add racks, or use RocksDB with rocksdb.durability = always.",
+        ),
         "range_lost": Advice(
             WARNING,
             "{name} has lost its keys",

@@ -43,6 +43,7 @@ from trio_dynomite.storage.folder import EXTERNAL, has_data, has_stray_tables, r
 from trio_dynomite.storage.members_file import (
     copy_members,
     drop_stray_members,
+    last_members,
     remember_members,
     remembered_members,
 )
@@ -87,7 +88,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
         store.other_data, store.is_superseded = files.text, files.are_newer
         if engine == kinds.ROCKSDB:
             store.damage, store.keep_damage = read_damage(path), partial(write_damage, path)
-        members = b""
+        members = last_members(path) if files.text else b""  # or it could begin another cluster
         if settings.storage.engine in (kinds.REDIS, kinds.ROCKSDB) and settings.records_outlive_node:
             members = copy_members(path, store)
         if not is_cache(settings):

@@ -56,7 +56,7 @@ def remember_members(folder: Path, store: Store, log: Callable[..., None]) -> No
 
 def remembered_members(folder: Path) -> bytes:
     """Return what `remember_members` has kept, even if the node has another engine now."""
-    members = _read_members(folder / MEMBERS, lambda reason: None)
+    members = last_members(folder)
     return members if is_beside_disks(members) else b""
 
 
@@ -77,6 +77,11 @@ def copy_members(folder: Path, store: Store) -> bytes:
 
     Failures are not reported, since the store has the members, too."""
     store.on_members = lambda members: _keep_members(folder / MEMBERS, lambda reason: None, members)
+    return last_members(folder)
+
+
+def last_members(folder: Path) -> bytes:
+    """Return the members in `folder`, whichever engine has kept them; b"" if they cannot be read."""
     return _read_members(folder / MEMBERS, lambda reason: None)
 
 

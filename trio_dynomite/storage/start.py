@@ -45,7 +45,9 @@ class Start:
     witness: int = 0
     """The storage had at least this `Store.witness`."""
     members: bytes = b""
-    """The last members that were sent to that storage, or to memory."""
+    """The last members of the node, with whatever storage."""
+    has_new_engine: bool = field(default=False, kw_only=True)
+    """The node has last run with another engine, so members in this one's storage are older."""
     lost_files: str = ""
     """What the files in the node's directory have lost; "" if nothing."""
 
@@ -60,7 +62,8 @@ class Start:
         is_whole = last.state == COMPLETE or (last.state == WRITTEN and last.boot == boot)
         start = self.behind_if(last.engine != engine or not is_whole)
         is_same_storage = (last.engine, last.place) == (engine, place)
-        return evolve(start, witness=last.witness, members=members) if is_same_storage else start
+        witness = last.witness if is_same_storage else start.witness
+        return evolve(start, witness=witness, members=members, has_new_engine=last.engine not in ("", engine))
 
     def remembering(self, members: bytes) -> Start:
         """Add the directory's members, if the node's data has ended with its last run."""
@@ -90,4 +93,5 @@ class Start:
 
     def newer_members(self, stored: bytes) -> bytes:
         """Choose between the storage's members and the copy."""
-        return (self.members or stored) if self.has_lost_data else (stored or self.members)
+        is_outdated = self.has_lost_data or self.has_new_engine
+        return (self.members or stored) if is_outdated else (stored or self.members)

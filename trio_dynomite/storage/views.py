@@ -117,8 +117,12 @@ class CellsView:
     def _cell(self, element: bytes) -> Record:
         """Return the cell to count on: the live one, or a tombstone."""
         ks, slot, key = self._ks, self._slot, self._key
-        record = ks.opened(slot, key)
+        record = ks.store.get(slot, key)
         body = record[COUNTS]
+        # Opening another type would add a timestamp of this datacenter to the base of the count.
+        if not isinstance(body, Cells) or body.kind == self.kind:
+            record = ks.opened(slot, key)
+            body = record[COUNTS]
         if isinstance(body, Cells) and body.kind == self.kind:
             cell = body.cells.get(element)
             if cell is not None:

@@ -9,7 +9,7 @@ import pytest
 from attrs import evolve
 
 from trio_dynomite.config.settings import Settings, Storage
-from trio_dynomite.errors import ConfigError
+from trio_dynomite.errors import ConfigError, NoRoomError
 from trio_dynomite.membership.stored import encode_members
 from trio_dynomite.model import Endpoint
 from trio_dynomite.node.leftovers import problem_of_all
@@ -178,7 +178,7 @@ def test_store_knows_whether_the_last_run_may_have_lost_writes(
         ({"append_only": "no"}, {}, 0),
     ],
 )
-def test_store_gets_the_last_witness_and_members_if_its_server_should_have_them(
+def test_store_gets_the_last_members_and_the_witness_that_its_server_should_have(
     tmp_path: Path, before: dict[str, Any], after: dict[str, Any], witness: int
 ) -> None:
     settings = with_storage(3, Storage(engine="redis", path=str(tmp_path)))
@@ -189,7 +189,8 @@ def test_store_gets_the_last_witness_and_members_if_its_server_should_have_them(
 
     store = store_maker(evolve(settings, redis=evolve(settings.redis, **after)), NODE)(SLOTS)
 
-    assert (store.start.witness, store.start.members) == (witness, MEMBERS if witness else b"")
+    assert store.start.witness == witness
+    assert store.start.members == (b"" if before.get("append_only") == "no" else MEMBERS)
 
 
 @pytest.mark.parametrize("has_snapshot", [False, True])
@@ -312,6 +313,15 @@ def test_store_notices_what_its_log_has_lost(tmp_path: Path, durability: str, fa
     assert (
         second.start.may_lack_writes == bool(second.start.lost_files) == (fault not in ("none", "torn end"))
     )
+
+
+def test_database_that_is_reopened_without_its_latest_commits_ends_the_node(tmp_path: Path) -> None:
+    store = store_maker(with_storage(3, Storage(engine="rocksdb", path=str(tmp_path))), NODE)(SLOTS)
+    store.disk.recover()
+    store.disk.sequence += 1
+
+    with pytest.raises(NoRoomError, match="has lost writes"):
+        store.disk.recover()
 
 
 def test_store_notices_a_missing_snapshot_also_at_later_starts(tmp_path: Path) -> None:

@@ -31,3 +31,12 @@ def test_loss_lasts_into_the_next_run_until_the_node_has_caught_up(has_caught_up
     start = NOTED.on_server(0, has_restarted=False).next_run(1, b"new", has_caught_up=has_caught_up)
 
     assert start.on_server(1, has_restarted=False).has_lost_data is not has_caught_up
+
+
+@pytest.mark.parametrize("stored", [b"", b"of an earlier attempt"])
+def test_members_outlast_a_change_of_the_engine(stored: bytes) -> None:
+    start = Start().after(
+        LastRun("memory", COMPLETE, witness=1), b"copy", engine="rocksdb", place="", boot=""
+    )
+
+    assert (start.newer_members(stored), start.witness) == (b"copy", 0)

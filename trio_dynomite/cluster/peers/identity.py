@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.holdings import is_left_out, ranges_of
+from trio_dynomite.cluster.peers.holdings import Holdings, is_left_out, ranges_of
 from trio_dynomite.cluster.peers.initial_sync import begin_again
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
 from trio_dynomite.cluster.peers.lost_ranges import LostRanges, predates, slots_of
@@ -159,6 +159,24 @@ class Identity:
         return (
             f"nodes that were deleted from [[nodes]] may have data that this node lacks ({awaited}): start"
             " without cluster.seeds until status shows no problem, or once with storage.accept_loss=true"
+        )
+
+    def why_no_copy(self) -> str:
+        """Like `Members.why_no_copy`, also if `[[nodes]]` gives this node slots that the copy lacks."""
+        roster, stored = self.roster, self.roster.store.identity
+        kept = (
+            _decode(stored) if stored and not (roster.members.is_open or roster.settings.accepts_loss) else {}
+        )
+        copied = Holdings(roster.node.name)
+        if kept.get("holdings") and kept["cluster"] != self._cluster_name:
+            copied.recall(kept["holdings"], roster.store, roster.own.view)
+        missing = copied.missing(roster.own.view) if copied.ring is not None else []
+        if (reason := roster.members.why_no_copy()) or not missing:
+            return reason
+        return (
+            f"the data is of a cluster with another name, and lacks slots {missing[0].slots[0]} to"
+            f" {missing[0].slots[-1]}: start the copies with their former [[nodes]] first, or once with"
+            " storage.accept_loss=true"
         )
 
     def keep(self) -> None:

@@ -176,7 +176,7 @@ def refuse_same_functions(libraries: list[Library], others: dict[bytes, Library]
     if failed := [text_of(library.name) for library in others.values() if library.failure]:
         raise CommandError(
             f"ERR library '{failed[0]}' did not load on this node, and may have the same function names:"
-            " use another node, or replace or delete that library"
+            " use another node, or delete that library"
         )
     taken = {function.name.lower() for library in others.values() for function in library.functions}
     for library in libraries:

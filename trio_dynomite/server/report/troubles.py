@@ -105,12 +105,16 @@ def incident_totals(server: Server) -> dict[str, int]:
     engine, statistics = server.engine, server.statistics
     has_gone_back = engine.store.start.has_lost_data and engine.store.capabilities.is_remote
     is_loss_known = engine.store.start.has_lost_data or engine.roster.settings.accepts_loss
+    may_have_lost = (
+        engine.store.start.may_lack_writes and engine.roster.identity.is_durable and not is_loss_known
+    )
     return {
         "writes_discarded": engine.roster.conflicts.count,
         "out_of_memory": engine.counters.out_of_memory,
         "server_refuses": engine.store.server_refusals,
         "eviction_refused": engine.store.eviction_refusals,
         "server_lost_data": int(has_gone_back and engine.roster.holdings.were_most_behind),
+        "writes_unsaved": int(may_have_lost and engine.roster.holdings.were_most_behind),
         "disk_lost_data": int(bool(engine.store.start.lost_files)),
         "range_lost": int(engine.roster.identity.lost_ranges.is_in_this_run and not is_loss_known),
         "name_conflicts": engine.roster.gossip_view.name_conflicts,

@@ -263,7 +263,7 @@ class Disk:
     def recover(self) -> None:
         """Reopen the database, which is necessary after a failed write. Pending changes stay pending.
 
-        Raises NoRoomError if the disk is full again; then nothing can be read either."""
+        Raises NoRoomError if the disk is full again, or has lost commits; then nothing can be read either."""
         path = self.database.path()
         with suppress(Exception):  # the error that led here is known already
             self.database.close()
@@ -272,6 +272,10 @@ class Disk:
         except Exception as why:
             self.database = _Gone(f"{path} cannot be opened again: {why}")
             raise NoRoomError(self.database.why) from why
+        if self.opened.database.latest_sequence_number() < self.sequence:
+            self.opened.database.close()
+            self.database = _Gone(f"{path} has lost writes: check the disk, and start the node again")
+            raise NoRoomError(self.database.why)
         self.database = self.opened.database
         self.error = None
         self.at_hand.clear()
