@@ -61,3 +61,23 @@ def test_no_transaction_sees_a_part_of_another(first: str) -> None:
         a, _, b = reader("MULTI", "GET $a", "DBSIZE", "GET $b", "EXEC")
         assert a == b
     assert reader("MGET $a $b") == [b"10", b"10"]
+
+
+@pytest.mark.parametrize("prepare", [bool, Simulation.give_servers])
+@pytest.mark.parametrize("database", [0, 1])
+def test_key_that_expires_meanwhile_is_counted_once(prepare, database: int) -> None:
+    cluster = started(prepare=prepare)
+    client = cluster.client(level=QUORUM)
+    client(f"SELECT {database}", "SET $c 1")
+    for wait_s in (0.0, 0.02, 0.02, 0.5):
+        client("SET $b 1 PX 10")
+        cluster.simulation.run_for(wait_s)
+        assert client("MULTI", "SET $b 2", "DBSIZE", "DEL $b", "EXEC")[1] == 2
+
+
+def test_list_has_the_key_that_a_blocked_client_empties_afterwards() -> None:
+    cluster = started()
+    cluster.client().send("BLPOP q 0")
+    cluster.simulation.run_for(0.1)
+
+    assert cluster.client()("MULTI", "RPUSH q 1", "KEYS *", "DBSIZE", "EXEC") == [1, [b"q"], 1]

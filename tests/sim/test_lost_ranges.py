@@ -139,11 +139,12 @@ def test_cutoffs_of_replicas_that_have_all_gone_back_delete_no_restored_key(firs
     for name in REPLICAS:
         simulation.crash(name)
         simulation.nodes[name].disk.restore(older[name])
-    for name in REPLICAS:
-        simulation.run_for(3.0)
-        simulation.restart(name)
-    simulation.run_for(3.0)
+    restart(simulation, FIRST, SECOND)
     assert "writes_unsaved" in problems(simulation)
+    for key in KEYS:
+        assert simulation.ask(A, Level.DC_QUORUM, b"SETNX", b"{%b}new" % key, b"v") == b":1\r\n"
+    restart(simulation, FIRST, SECOND)
+    restart(simulation, THIRD)
     collect_tombstones(simulation, A)
 
     restore(simulation, {first: newer[first]})

@@ -315,3 +315,12 @@ def test_rewrite_is_refused_if_it_would_undo_an_edit(file: str | None, is_refuse
     simulation.nodes[C].front.rewrite = lambda done: done(b"+OK\r\n")
 
     assert ("is different" in str(say(simulation, C, "CONFIG", "REWRITE"))) is is_refused
+
+
+def test_user_of_the_new_file_can_be_deleted_on_a_node_with_the_old_one() -> None:
+    simulation = with_file(None)
+    edit(simulation, "third")
+    restart(simulation, [A])
+
+    assert [say(simulation, C, "ACL", "DELUSER", "shop", "nobody") for _ in range(2)] == [1, 0]
+    assert accepted(simulation) == [""] * 3

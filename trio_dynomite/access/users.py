@@ -15,7 +15,7 @@ an edit that restores the earlier content. For a node with a copy of the file, t
 """
 
 import hashlib
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 
 from attrs import define, field, frozen
 
@@ -189,12 +189,15 @@ class Users:
         self._changes[name] = Change(since, user.definition)
         return user
 
-    def delete(self, names: Iterable[bytes], since: int) -> list[User]:
+    def delete(
+        self, names: Iterable[bytes], since: int, is_elsewhere: Callable[[bytes], bool] = lambda name: False
+    ) -> list[User]:
         """ACL DELUSER: delete users and return them; their sessions must end. Raises CommandError."""
         names = list(names)
         if DEFAULT in names:
             raise CommandError("ERR The 'default' user cannot be removed")
-        gone = [self._known.pop(name) for name in dict.fromkeys(names) if name in self._known]
+        found = [name for name in dict.fromkeys(names) if name in self._known or is_elsewhere(name)]
+        gone = [self._known.pop(name, User(name)) for name in found]
         self._digest = b""
         for user in gone:
             user.reset()

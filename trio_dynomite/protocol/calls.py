@@ -81,6 +81,8 @@ class CountKeys(Survey):
 
     name = b"count"
     database: int = 0
+    without: tuple[bytes, ...] = ()
+    """Names in this stretch and database that do not count. It needs `Ability.LOANS`."""
 
 
 class RandomKey(Survey):

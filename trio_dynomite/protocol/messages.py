@@ -96,6 +96,7 @@ class History(Fields):
     """The ranges whose replicas have all lost data (`peers/lost_ranges.py`)."""
     found_ms: int = 0
     newest_ms: int = 0
+    blanks: tuple[tuple[int, int], ...] = ()
     """As in `LostRanges`."""
     heard_ms: int = 0
     """The sender has no later write of the receiver (`peers/conflicts.py`); 0 if it cannot tell."""

@@ -1,15 +1,14 @@
 """Keep a transaction whole around its **listings**: KEYS, SCAN, DBSIZE and RANDOMKEY.
 
 A listing asks all nodes, so it runs before or after the atomic unit. It must still show the writes that were
-queued before it, and no later ones. So the unit reports the types of the keys that it writes in between: once
-at the listing's place, and once at that end. The listing's reply is corrected by these.
+queued before it, and no later ones. So the keys that the unit writes are left out of its reply, and the unit
+tells which of them exist at the listing's place.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from math import inf
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -45,26 +44,32 @@ def is_on_keys(row: Row) -> bool:
 
 @define(eq=False)
 class Listing:
-    """A listing with writes behind it."""
+    """A listing in a transaction that writes."""
 
     request: Request
     is_first: bool
     """Whether it runs before the unit."""
     names: list[bytes]
-    """The keys that it may list, and that are written between its place and that end."""
-    at_place: list[str | None] = field(factory=list)
-    at_end: list[str | None] = field(factory=list)
-    """Their types; None for an absent key."""
-    second_try: Request | None = None
-    """The SCAN that finds other keys, if RANDOMKEY has chosen one of `names`."""
+    """The written keys that it may list; if it runs first, only those written before its place."""
+    kinds: list[str | None] = field(factory=list)
+    """Their types at its place; None for an absent key."""
+    _scans: bool = False
+    """RANDOMKEY has chosen one of `names`, so that SCAN must find others."""
+
+    @property
+    def to_run(self) -> Request:
+        """The request that runs for it."""
+        row, args = self.request
+        if self._scans:
+            args = [b"SCAN", b"0", b"COUNT", b"%d" % (len(self.names) + 1)]
+            return lookup(args), args
+        return row, [*args, *self.names] if row.name == "dbsize" else args
 
     def tries_again(self, reply: bytes) -> bool:
-        """Whether its `second_try` must run after this reply."""
-        if self.request[0].name != "randomkey" or self.second_try or reply not in self._keys():
-            return False
-        args = [b"SCAN", b"0", b"COUNT", b"%d" % (len(self.names) + 1)]
-        self.second_try = lookup(args), args
-        return True
+        """Whether it must run once more after this reply."""
+        is_written = self.request[0].name == "randomkey" and reply in self._keys()
+        self._scans |= is_written
+        return is_written
 
     def _keys(self) -> set[bytes]:
         return {bulk(key_of(name)) for name in self.names}
@@ -74,13 +79,15 @@ class Listing:
         if is_error(reply) or not self.names:
             return reply
         row, args = self.request
-        kinds = {name: kind for name, kind in zip(self.names, self.at_place, strict=True) if kind}
+        kinds = {name: kind for name, kind in zip(self.names, self.kinds, strict=True) if kind}
         if row.name == "dbsize":
-            return integer(max(0, int(reply[1:]) - sum(map(bool, self.at_end))) + len(kinds))
+            return integer(int(reply[1:]) + len(kinds))
         if row.name == "keys":
             return array(self._replaced(elements(reply), [*kinds], pattern_argument(args[1])))
         if row.name == "randomkey":
-            found = elements(elements(reply)[1]) if self.second_try else [reply] * (reply not in NULL)
+            if not (self._scans or reply in NULL):
+                return reply
+            found = elements(elements(reply)[1]) if self._scans else []
             keys = self._replaced(found, [*kinds], None) or [NULL[resp]]
             return keys[engine.keyspace.rng.randrange(len(keys))]
         (cursor, page), (pattern, _, wanted) = elements(reply), scan_options(args[2:])
@@ -102,30 +109,33 @@ class Listing:
 
 @define(eq=False)
 class Listings:
-    """The listings of a transaction that have writes behind them. All others run after the unit."""
+    """The listings of a transaction. Those that are not `moved` simply run after the unit."""
 
     moved: dict[int, Listing] = field(factory=dict)
     """By index in the transaction."""
-    _probes: dict[int, list[str | None]] = field(factory=dict)
-    """By index in the unit: the list that takes the reply."""
+    _probes: dict[int, Listing] = field(factory=dict)
+    """Those that take a reply of the unit, by its index."""
+
+    @property
+    def have_names(self) -> bool:
+        """Whether the unit must run for them, even if all its commands are refused."""
+        return any([one.names for one in self.moved.values()])
 
     def with_probes(self, unit: list[int], commands: list[Command]) -> list[Command]:
         """Add the questions for types to the commands with these indexes in the transaction."""
-        entries: list[tuple[float, Command, list[str | None] | None]]
-        entries = [(at, command, None) for at, command in zip(unit, commands, strict=True)]
-        for at, one in self.moved.items():
-            if one.names:
-                probe = KINDS, [KINDS.name.encode(), *one.names]
-                entries += [(at, probe, one.at_place), (-inf if one.is_first else inf, probe, one.at_end)]
-        entries.sort(key=lambda entry: entry[0])
-        self._probes = {at: kinds for at, (_, _, kinds) in enumerate(entries) if kinds is not None}
-        return [command for _, command, _ in entries]
+        entries = dict(zip(unit, commands, strict=True))
+        entries |= {
+            at: (KINDS, [KINDS.name.encode(), *one.names]) for at, one in self.moved.items() if one.names
+        }
+        order = sorted(entries)
+        self._probes = {index: self.moved[at] for index, at in enumerate(order) if at in self.moved}
+        return [entries[at] for at in order]
 
     def take(self, replies: list[bytes]) -> list[bytes]:
         """Note the types among the unit's replies, and return the others."""
-        for at, kinds in self._probes.items():
-            kinds.extend(unpack(replies[at]))
-        return [reply for at, reply in enumerate(replies) if at not in self._probes]
+        for index, listing in self._probes.items():
+            listing.kinds = unpack(replies[index])
+        return [reply for index, reply in enumerate(replies) if index not in self._probes]
 
 
 def arrange(
@@ -141,18 +151,17 @@ def arrange(
     if is_divided or not (places and engine.may_borrow):
         return None
     writes = dict(_written(requests, databases, number_of))
-    first, last = min(writes, default=-1), max(writes, default=-1)
-    between = [at for at in places if first < at < last]
-    if len(between) > _CORRECTED_MAX:
+    first, last = min(writes, default=len(requests)), max(writes, default=-1)
+    behind = [at for at in places if at > first]
+    if any([at < last for at in behind[_CORRECTED_MAX:]]):
         return None
     moved = {at: Listing(requests[at], is_first=True, names=[]) for at in places if at < first}
     undeclared = [at for at in writes if script_of(engine.keyspace, *requests[at])]
-    for at in between:
-        # After the unit, its keys may have expired, or blocked clients may have emptied them.
+    for at in behind[:_CORRECTED_MAX]:
         is_first = not undeclared or at < undeclared[0]
         if not is_first and at < undeclared[-1]:
             return None
-        names = dict.fromkeys([name for one in writes if (one < at) is is_first for name in writes[one]])
+        names = dict.fromkeys([name for one in writes if one < at or not is_first for name in writes[one]])
         listed = [name for name in names if split(name)[0] == databases[at]]
         listed = [name for name in listed if share is None or share(engine.table.of_key(name))]
         moved[at] = Listing(requests[at], is_first, listed)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.access.standing import Standing, differ_after
+from trio_dynomite.access.standing import Standing, differ_after, stay_different
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import find
 from trio_dynomite.data.stamp import pack, unpack
@@ -56,7 +56,7 @@ class PeerUsers:
         requests = [(row, args)]
         if session.transaction is not None:
             requests = session.transaction.requests if row.name == "exec" else []
-        if not any([_builds_on_users(*request) for request in requests]):
+        if not any([_needs_peers(self.users(), *request) for request in requests]):
             return False
         if not self._unanswered:
             self._ask_unless_fresh()
@@ -89,6 +89,11 @@ class PeerUsers:
             for session in held:
                 session.go_on()
 
+    def keep(self, name: bytes) -> bool:
+        """Whether a peer keeps a user that this node lacks."""
+        own = self.users().standing(name)
+        return any([stay_different(own, told.get(name, own)) for told in self._told.values()])
+
     def why_not_change(self, name: bytes, rules: Sequence[bytes]) -> str:
         """Why these rules must not be applied to a user; "" if they may."""
         return self._why_not(name, partial(differ_after, rules, self.users().standing(name)))
@@ -109,7 +114,9 @@ class PeerUsers:
         )
 
 
-def _builds_on_users(row: Row, args: list[bytes]) -> bool:
+def _needs_peers(users: Users, row: Row, args: list[bytes]) -> bool:
+    if row.name == "acl|deluser":
+        return not all(map(users.find, args[2:]))
     if row.name == "acl|setuser":
         return b"reset" not in map(bytes.lower, args[3:4])
     if row.name == "config|set":

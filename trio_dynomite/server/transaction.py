@@ -313,7 +313,7 @@ class Execution:
             if (refusal := self._refusal(at)) is not None:
                 self._replies[at] = refusal
                 step.remove(at)
-        if not (step or watched or self._listings.moved):
+        if not (step or watched or self._listings.have_names):
             return lambda: array([])
         databases = [self._databases[at] for at in step]
         requests = [
@@ -360,7 +360,7 @@ class Execution:
 
     def _execute(self, at: int) -> bytes | None:
         session, listing = self.session, self._listings.moved.get(at)
-        row, args = (listing and listing.second_try) or self.requests[at]
+        row, args = self.requests[at] if listing is None else listing.to_run
         selected = session.database
         if row.spread is Spread.KEYSPACE:
             session.select(self._databases[at])

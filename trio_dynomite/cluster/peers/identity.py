@@ -35,7 +35,7 @@ from trio_dynomite.membership.member import decode_member
 from trio_dynomite.membership.stored import founders_of, is_beside_disks, since_ms_of
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import Ability
-from trio_dynomite.protocol.messages import Claim, History, LostRange, Refuse, Report
+from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.tombstones import slots_with_garbage
 
@@ -100,6 +100,9 @@ class Identity:
                 self.founders = frozenset(founders_of(store.last_members, self._cluster_name))
             self.data = kept["data"] if is_own else self.run
         self._is_upgraded = kept.get("is_upgraded", store.is_restored)
+        self.lost_ranges.begin(
+            kept, milliseconds(store.newest) if store.is_restored else 0, roster.turn.now_ms
+        )
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
         roster.members.seeds.recall(() if is_copy else kept.get("seeds", ()))
         roster.members.begin(had_no_seeds="awaited" in kept)
@@ -112,7 +115,6 @@ class Identity:
         roster.holdings.is_emptied &= self.is_durable or is_beside_disks(store.start.members)
         if roster.holdings.is_emptied and store.last_members:
             roster.holdings.remember(store.last_members, self._cluster_name, roster.own.view)
-        self._recall_losses(kept)
         roster.members.keep()
         if is_own and not is_copy:
             self._recall_partitions(kept)
@@ -122,15 +124,6 @@ class Identity:
             if self._awaits_deleted:
                 roster.unlisted.await_deleted(kept, roster.own.view.nodes, roster.holdings.former_nodes)
         self.keep()
-
-    def _recall_losses(self, kept: dict[str, Any]) -> None:
-        roster, own = self.roster, self.lost_ranges
-        own.known = tuple([LostRange(*one) for one in kept.get("lost_ranges", ())])
-        if roster.store.is_restored:
-            own.newest_ms = milliseconds(roster.store.newest)
-            own.found_ms = kept.get("found_ms") or own.newest_ms
-        if self.run:
-            own.starts[roster.node.name] = self._history()
 
     def _recall_partitions(self, kept: dict[str, Any]) -> None:
         """Outdated data may lack the end of a partition. Each failover since would look like a conflict."""
@@ -196,7 +189,7 @@ class Identity:
             elif seeds := self.roster.members.seeds.stored():
                 stored["seeds"] = seeds
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
-            stored["lost_ranges"] = self.lost_ranges.known
+            stored["lost_ranges"], stored["blanks"] = self.lost_ranges.known, self.lost_ranges.blanks
             stored["was_alone"] = bool(self.roster.own.abilities & Ability.WAS_ALONE)
             stored |= self.roster.conflicts.stored(self.roster.own.view.nodes.values())
             if stored["apart"] or not self.roster.has_served:  # a replica may yet tell of a loss
@@ -261,7 +254,8 @@ class Identity:
 
     def _history(self, caller: Node | None = None) -> History:
         history, lost = self.roster.runs.history(caller, self.roster.own.view.nodes), self.lost_ranges
-        history.lost_ranges, history.found_ms, history.newest_ms = lost.known, lost.found_ms, lost.newest_ms
+        history.lost_ranges, history.blanks = lost.known, lost.blanks
+        history.found_ms, history.newest_ms = lost.found_ms, lost.newest_ms
         return history
 
     def _tell_edits(self, history: History, caller: Peer, report: Report) -> None:
@@ -315,16 +309,16 @@ class Identity:
     def _note_lost_ranges(self, peer: Peer, history: History) -> None:
         """Make a replica with data from before a loss a latecomer, before any cutoff reaches it."""
         roster, own, me = self.roster, self.lost_ranges, self.roster.node.name
-        before, losses = own.known, own.note_start(peer.name, history, me, roster.own.view)
-        if before != history.lost_ranges:
+        before, losses = (own.known, own.blanks), own.note_start(peer.name, history, me, roster.own.view)
+        if own.known != history.lost_ranges:
             slots = set(roster.replica.slots_shared_with(peer))
-            if predates(history, before, slots):
+            if predates(history, own.known, slots):
                 roster.members.note_late([peer.name])
             if predates(self._history(), history.lost_ranges, slots):
                 roster.members.note_late([me])
             losses += [one for one in history.lost_ranges if not slots.isdisjoint(slots_of(one))]
         own.hear(losses, has_served=roster.has_served)
-        if own.known != before:
+        if before != (own.known, own.blanks):
             self.keep()
 
     def _has_met_all_but(self, peer: Peer) -> bool:

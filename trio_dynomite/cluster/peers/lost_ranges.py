@@ -3,11 +3,14 @@
 A volume or a backup may bring the keys back later. The cutoffs since then would pass them off as deleted. So
 the replicas note from which time they have no writes, and one whose data ends within it is a latecomer.
 
-After a power cut, nothing shows whether there were such writes. The time is noted all the same: if there were
-none, no data ends within it.
+Each start has a **blank**, from the newest write in the data until then. A node keeps its blanks until it
+has met all its replicas, and the times in a blank of each are lost. Nothing shows whether there were writes
+then, so every full stop counts. If there were none, no data ends within it.
 """
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
+from functools import reduce
+from typing import Any
 
 from attrs import define, field
 
@@ -17,8 +20,10 @@ from trio_dynomite.protocol.messages import History, LostRange
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.topology.view import Placement, View
 
-_SETBACKS_MAX = 8
-"""How many losses of only the latest writes are remembered for a range. Each power cut adds one."""
+Blank = tuple[int, int]
+"""The milliseconds between which a node may have no writes."""
+_BLANKS_MAX = 8
+"""How many are remembered of a node, and of a range."""
 
 
 @define(eq=False)
@@ -33,8 +38,19 @@ class LostRanges:
     is_in_this_run: bool = False
     """Whether this node has begun to serve a range empty."""
     _heard: set[LostRange] = field(factory=set)
-    starts: dict[str, History] = field(factory=dict)
-    """The first history of each node in this run, this node's included."""
+    blanks: tuple[Blank, ...] = ()
+    _starts: dict[str, History] = field(factory=dict)
+    """The first history of each peer in this run."""
+    _has_met_all: bool = False
+
+    def begin(self, stored: Mapping[str, Any], newest_ms: int, now_ms: int) -> None:
+        """Read the stored identity, and add the blank of this start."""
+        self.known = tuple([LostRange(*one) for one in stored.get("lost_ranges", ())])
+        self.newest_ms, self.found_ms = newest_ms, stored.get("found_ms") or newest_ms
+        earlier = [
+            (after_ms, until_ms) for after_ms, until_ms in stored.get("blanks", ()) if after_ms < newest_ms
+        ]
+        self.blanks = (*earlier[: _BLANKS_MAX - 1], (newest_ms, now_ms))
 
     def begin_serving(self, runs: Runs, missing: list[Missing], now_ms: int) -> None:
         """Note a loss if this node has had data, and found no other with the keys of some part."""
@@ -48,35 +64,39 @@ class LostRanges:
 
     def note_start(self, name: str, history: History, me: str, view: View) -> list[LostRange]:
         """Note a peer's history. Return the losses of the ranges of which it is the last replica to tell."""
-        if name in self.starts or not history.runs_ms:
+        if name in self._starts or not (history.runs_ms and self.blanks):
             return []
-        self.starts[name], losses = history, []
+        self._starts[name], self._has_met_all, losses = history, True, []
         for first, last, replicas in ranges_of(view):
-            if {me, name} <= (names := set(Placement(replicas).all)) <= self.starts.keys():
-                starts = [self.starts[one] for one in names]
-                losses += [LostRange(first, last, *times) for times in _setback(self.starts[me], starts)]
+            names = Placement(replicas).all
+            others = [self._starts[one] for one in names if one in self._starts]
+            if me in names and len(others) < len(names) - 1:
+                self._has_met_all = False
+            elif me in names and name in names and (self.newest_ms or not all(map(_is_new, others))):
+                shared = reduce(_overlaps, [one.blanks for one in others], self.blanks)
+                losses += [LostRange(first, last, until_ms, after_ms) for after_ms, until_ms in shared]
         return losses
 
     def hear(self, losses: Iterable[LostRange], *, has_served: bool) -> None:
         """Add losses. Until this node serves, every peer must see that its data does not know them."""
         self._heard.update(losses)
         if has_served:
+            self.blanks = () if self._has_met_all else self.blanks
             alike: dict[tuple[int, int, bool], list[LostRange]] = {}
             for loss in sorted(self._heard.union(self.known)):
                 alike.setdefault((loss.first, loss.last, bool(loss.kept_ms)), []).append(loss)
-            latest = [some[-_SETBACKS_MAX:] if some[0].kept_ms else some[-1:] for some in alike.values()]
+            latest = [some[-_BLANKS_MAX:] if some[0].kept_ms else some[-1:] for some in alike.values()]
             self.known = tuple(sorted([loss for some in latest for loss in some]))
 
 
-def _setback(own: History, starts: list[History]) -> list[tuple[int, int]]:
-    """Return `lost_ms` and `kept_ms`, if all replicas have been down, and one may have lost writes.
+def _is_new(history: History) -> bool:
+    """Whether a node has just begun empty. If all replicas have, former ones may have their keys."""
+    return history.runs_ms[:-1] == (0,)
 
-    One that has started before this node and is not behind may have copied the writes since."""
-    were_down = all([one.is_behind or one.runs_ms[-1] >= own.runs_ms[-1] for one in starts])
-    lost_ms, kept_ms = min([one.runs_ms[-1] for one in starts]), max([one.newest_ms for one in starts])
-    has_data = any([one.runs_ms[:-1] != (0,) for one in starts])
-    is_lost = were_down and has_data and any([one.is_behind for one in starts]) and kept_ms < lost_ms
-    return [(lost_ms, kept_ms)] * is_lost
+
+def _overlaps(some: tuple[Blank, ...], others: tuple[Blank, ...]) -> tuple[Blank, ...]:
+    both = [(max(one[0], other[0]), min(one[1], other[1])) for one in some for other in others]
+    return tuple([blank for blank in both if blank[0] < blank[1]][:_BLANKS_MAX])
 
 
 def predates(data: History, losses: Iterable[LostRange], slots: Collection[int]) -> bool:

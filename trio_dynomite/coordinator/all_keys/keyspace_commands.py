@@ -7,6 +7,7 @@ follows DBSIZE must not be counted.
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import chain
@@ -86,9 +87,17 @@ def _keys(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
 
 
 def _dbsize(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
-    size = SLOTS_A_SLICE if walker.surveyor.store.is_numbered or caller.database else SLOTS
-    asked = partial(CountKeys, level=caller.read_level, database=caller.database)
-    ring = stretches(walker.surveyor.table, size)
+    """A transaction adds the names that do not count (`server/listings.py`)."""
+    level, database = caller.read_level, caller.database
+    position = walker.surveyor.table.view.partitioner.position
+    names = sorted(args[1:], key=position)
+
+    def asked(first: int, last: int) -> CountKeys:
+        within = names[bisect_left(names, first, key=position) : bisect_right(names, last, key=position)]
+        return CountKeys(first, last, level, database, tuple(within))
+
+    reads_slots = walker.surveyor.store.is_numbered or database or len(names) > SLOTS_A_SLICE
+    ring = stretches(walker.surveyor.table, SLOTS_A_SLICE if reads_slots else SLOTS)
     return _gather(walker, caller, asked, ring, lambda counts: replies.integer(sum(counts)))
 
 

@@ -127,6 +127,8 @@ def _count(surveyor: Surveyor, survey: CountKeys, answer: Answer) -> None:
     store, slots = surveyor.store, _slots(surveyor, survey.first, survey.last)
     untallied = filter(store.uncounted, slots) if store.is_numbered else ()
     read = sorted({*store.filled(_edges(surveyor, slots)), *untallied})
+    if store.capabilities.is_remote:
+        read = sorted({*read, *store.filled([*map(store.slot_of, survey.without)])})
     if _counts_ahead(surveyor, slots):
         surveyor.turn.soon(lambda: _perform(surveyor, survey, answer))
     elif store.when_open(read, lambda: _perform(surveyor, survey, answer), is_full=False):
@@ -249,6 +251,9 @@ def count_keys(surveyor: Surveyor, survey: CountKeys) -> int:
     store, edges = surveyor.store, _edges(surveyor, slots)
     count = sum(1 for slot in store.filled(edges) for _ in _live_names(surveyor, slot, first, last, database))
     whole = slots[1:-1] if edges else slots
+    for name in survey.without:  # in whole slots, expired keys count until they are removed
+        if len(store.records[slot := store.slot_of(name)]):
+            count -= bool(store.kind_at(slot, name, surveyor.turn.present_ms if slot in edges else 0))
     return count + (store.count_in(database, whole, surveyor.turn.present_ms) if whole else 0)
 
 

@@ -99,7 +99,7 @@ def acl_setuser(session: Session, args: list[bytes]) -> bytes | None:
 def acl_deluser(session: Session, args: list[bytes]) -> bytes | None:
     """ACL DELUSER name [name…]: delete users, end their sessions, and reply with their number."""
     server = session.server
-    gone = server.users.delete(args[2:], server.engine.keyspace.clock.next())
+    gone = server.users.delete(args[2:], server.engine.keyspace.clock.next(), server.peer_users.keep)
     after_change(server, gone, session)
     return _shared(session, integer(len(gone))) if gone else integer(0)
 
