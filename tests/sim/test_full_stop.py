@@ -880,19 +880,7 @@ def test_copy_under_another_name_is_refused_if_a_plan_divides_a_rack(is_renamed,
     roster = simulation.nodes["a"].engine.roster
     roster.settings.cluster += "-copy" * is_renamed
 
-    assert bool(roster.identity.why_no_copy()) == (is_renamed and is_divided)
-
-
-@pytest.mark.parametrize(("racks", "is_refused"), [([1], True), ([2], False), ([2, 1], False)])
-def test_copy_under_another_name_is_refused_if_it_lacks_slots(racks: list[int], is_refused: bool) -> None:
-    original, copy = Simulation(layout([2]), 1), Simulation(layout(racks), 1)
-    for simulation in (original, copy):
-        simulation.start()
-    roster = copy.nodes["d1r1n1"].engine.roster
-    roster.store.identity = original.nodes["d1r1n1"].engine.store.identity
-    roster.settings.cluster += "-copy"
-
-    assert ("lacks slots" in roster.identity.why_no_copy()) is is_refused
+    assert bool(roster.members.why_no_copy()) == (is_renamed and is_divided)
 
 
 def test_renamed_node_replaces_its_former_name() -> None:

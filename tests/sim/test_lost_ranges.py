@@ -165,3 +165,19 @@ def test_backup_that_a_replica_has_outlasted_brings_no_deleted_key_back(is_rolli
     restore(simulation, {SECOND: newer[SECOND]})
 
     assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
+
+
+def test_write_that_another_range_has_kept_through_a_full_stop_is_no_loss() -> None:
+    simulation, large = Simulation(layout([2, 1], repair=SOON), seed=1), "d1r2n1"
+    simulation.give_disks()
+    simulation.start()
+    fill(simulation, A)
+    simulation.ask(A, Level.DC_QUORUM, b"SET", b"last", b"v")
+    backups = {name: node.disk.back_up() for name, node in simulation.nodes.items()}
+    restore(simulation, backups | {large: None})
+    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
+    simulation.run_for(5.0)
+
+    restore(simulation, {large: backups[large]})
+
+    assert values(simulation, A, Level.DC_QUORUM) == {ABSENT}

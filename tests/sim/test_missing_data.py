@@ -2335,3 +2335,19 @@ def test_new_cluster_has_a_quorum_without_a_silent_node() -> None:
         simulation.run_for(4.0)
 
     fill(simulation, SECOND)
+
+
+@pytest.mark.parametrize(("racks", "serves"), [([1, 1], False), ([2], True)])
+def test_copy_under_another_name_serves_only_with_all_its_ranges(racks: list[int], serves: bool) -> None:
+    simulation, nodes = Simulation(layout([2, 2]), seed=1), layout(racks).nodes
+    simulation.give_disks()
+    simulation.start()
+    fill(simulation, A)
+    for name, node in simulation.nodes.items():
+        simulation.crash(name)
+        node.settings = evolve(node.settings, nodes=nodes, cluster=evolve(node.settings.cluster, name="copy"))
+
+    restart(simulation, *[node.name for node in nodes])
+
+    roster = simulation.nodes[A].engine.roster
+    assert (roster.has_served, "not in [[nodes]]" in roster.holdings.waits_for) == (serves, not serves)

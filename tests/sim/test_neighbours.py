@@ -159,7 +159,7 @@ def test_visits_recover_what_a_dead_node_did_not_spread(monkeypatch: pytest.Monk
     monkeypatch.setattr(neighbours, "_VISIT_EVERY", 5)
     simulation = idle()
     simulation.isolate([HERE, *NEIGHBOURS])
-    Client(simulation).send("ACL", "SETUSER", "ann", "on")
+    Client(simulation).send("ACL", "SETUSER", "ann", "reset", "on")
     simulation.run_for(0.05)
     simulation.crash(HERE)
     simulation.network.heal()

@@ -124,8 +124,9 @@ class Users:
         """Note that CONFIG REWRITE has written these users into the file."""
         now = _defined(users)
         for name, change in self._changes.items():
-            if self._has_unsaved_change(name) and change.definition == now.get(name):
-                self._changes[name] = Change(since, change.definition, is_in_file=True, file_id=self.file_id)
+            if self._has_unsaved_change(name) and _unordered(change.definition) == _unordered(now.get(name)):
+                self._changes[name] = Change(since, now.get(name), is_in_file=True, file_id=self.file_id)
+                self._take_over(name, now.get(name))
         self._in_file, self._unread = now, {}
 
     def _has_unsaved_change(self, name: bytes) -> bool:
@@ -299,6 +300,11 @@ def _defined(users: Configured) -> dict[bytes, Definition]:
         user.change(rules)
         found[name] = user.definition
     return found
+
+
+def _unordered(definition: Definition | None) -> Definition | None:
+    """A file may give a user's passwords another order."""
+    return definition and [sorted(definition[0]), *definition[1:]]
 
 
 def _pairs(changes: Changes, entry: bytes) -> dict[bytes, bytes]:

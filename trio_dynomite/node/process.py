@@ -285,7 +285,7 @@ class NodeProcess:
             await start("storage connection", partial(self._keep_storage, self.storage))
         if reason := self.engine.roster.identity.why_no_seeds():
             raise ConfigError("the configuration", (ConfigProblem("cluster.seeds", reason),))
-        if reason := self.engine.roster.identity.why_no_copy():
+        if reason := self.engine.roster.members.why_no_copy():
             raise ConfigError("the configuration", (ConfigProblem("cluster.name", reason),))
         await self.services.nursery.start(self._note_start)
         await start("pulse", self._pulse)

@@ -10,7 +10,7 @@ The node that opened a connection sends the requests; the other one sends the an
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, ClassVar, NamedTuple, TypeVar
+from typing import Any, ClassVar, TypeVar
 
 import msgspec
 from attrs import frozen
@@ -57,13 +57,10 @@ class Message(Fields):
 # Connections
 
 
-class LostRange(NamedTuple):
-    """Slots that were served from `lost_ms` on, although no replica had a write from after `kept_ms`."""
-
-    first: int
-    last: int
-    lost_ms: int
-    kept_ms: int = 0
+LostRange = tuple[int, int, int]
+"""The first and the last slot, and the milliseconds from which they were served empty."""
+Periods = tuple[tuple[int, int], ...]
+"""The milliseconds before and after each."""
 
 
 class History(Fields):
@@ -93,11 +90,13 @@ class History(Fields):
     other_ring: PastRing | None = None
     """In a WELCOME: the ring of the sender's data, if the caller runs with another one."""
     lost_ranges: tuple[LostRange, ...] = ()
-    """The ranges whose replicas have all lost data (`peers/lost_ranges.py`)."""
+    """The ranges whose replicas have all lost their data (`peers/lost_ranges.py`)."""
     found_ms: int = 0
-    newest_ms: int = 0
-    blanks: tuple[tuple[int, int], ...] = ()
     """As in `LostRanges`."""
+    setbacks: Periods = ()
+    blanks: Periods = ()
+    newest_ms: int = 0
+    """The sender's (`peers/setbacks.py`)."""
     heard_ms: int = 0
     """The sender has no later write of the receiver (`peers/conflicts.py`); 0 if it cannot tell."""
 

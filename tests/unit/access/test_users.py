@@ -189,3 +189,15 @@ def test_user_limit_refuses_local_users_but_not_replicated_ones() -> None:
     others.change(b"bob", [b"on"], 4)
     users.merge(others.changes())
     assert users.find(b"bob") is not None
+
+
+def test_saved_password_ends_with_its_removal_from_the_file_whatever_its_place() -> None:
+    running, restarted = Users(), Users()
+    for users in (running, restarted):
+        users.configure([(b"ann", [b"on", b">first"])])
+    running.change(b"ann", [b">second"], 1)
+    running.saved([(b"ann", [b"on", b">second", b">first"])], 2)
+
+    restarted.merge(running.changes())
+
+    assert restarted.authenticate(b"ann", b"second") is None

@@ -44,6 +44,19 @@ def ranges_of(view: View) -> tuple[FormerRange, ...]:
     return tuple([(slot_of(one.first), slot_of(one.last), one.placement.replicas) for one in view.ranges])
 
 
+def has_other_slots(stored: Mapping[str, Any], name: str, view: View) -> bool:
+    """Whether a ring gives a node other slots than those of some stored holdings."""
+
+    def slots_of(owner: str, ring: View) -> set[int]:
+        return {slot for slots, names in _holders(ranges_of(ring)) if owner in names for slot in slots}
+
+    return "ring" in stored and slots_of(stored["owner"], _ring_of(stored, view)) != slots_of(name, view)
+
+
+def _ring_of(stored: Mapping[str, Any], view: View) -> View:
+    return View.of([decode_member(packed).node for packed in stored["ring"]], view.partitioner)
+
+
 def _common(one: range, other: range) -> range:
     return range(max(one.start, other.start), min(one.stop, other.stop))
 
@@ -150,8 +163,7 @@ class Holdings:
         if store.is_superseded:
             return
         if stored and "ring" in stored:
-            nodes = [decode_member(packed).node for packed in stored["ring"]]
-            self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
+            self.owner, self.ring = stored["owner"], _ring_of(stored, view)
             self.former_ring, self.is_guess, self.is_emptied = self.ring, stored.get("is_guess", False), False
             self.began_ms = stored.get("began_ms", 0)
             self.first_ring = stored.get("first_ring", 0)

@@ -25,11 +25,12 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.holdings import Holdings, is_left_out, ranges_of
+from trio_dynomite.cluster.peers.holdings import has_other_slots, is_left_out, ranges_of
 from trio_dynomite.cluster.peers.initial_sync import begin_again
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
-from trio_dynomite.cluster.peers.lost_ranges import LostRanges, predates, slots_of
+from trio_dynomite.cluster.peers.lost_ranges import LostRanges, predates
 from trio_dynomite.cluster.peers.seeds import address_of
+from trio_dynomite.cluster.peers.setbacks import Setbacks
 from trio_dynomite.data.stamp import milliseconds
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.membership.stored import founders_of, is_beside_disks, since_ms_of
@@ -76,6 +77,7 @@ class Identity:
     is_taken: bool = False
     """`on_taken` was called."""
     lost_ranges: LostRanges = field(factory=LostRanges)
+    setbacks: Setbacks = field(factory=Setbacks)
     _met_s: float | None = None
     """Since when a majority without founders is connected."""
     _has_begun: bool = False
@@ -100,9 +102,10 @@ class Identity:
                 self.founders = frozenset(founders_of(store.last_members, self._cluster_name))
             self.data = kept["data"] if is_own else self.run
         self._is_upgraded = kept.get("is_upgraded", store.is_restored)
-        self.lost_ranges.begin(
-            kept, milliseconds(store.newest) if store.is_restored else 0, roster.turn.now_ms
-        )
+        newest_ms = milliseconds(store.newest)
+        found_ms = (kept.get("found_ms") or newest_ms) if store.is_restored else 0
+        self.setbacks.begin(kept.get("setbacks", {}) if is_own else {}, newest_ms, roster.turn.now_ms)
+        self.lost_ranges = LostRanges(tuple(map(tuple, kept.get("lost_ranges", ()))), found_ms)
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
         roster.members.seeds.recall(() if is_copy else kept.get("seeds", ()))
         roster.members.begin(had_no_seeds="awaited" in kept)
@@ -111,7 +114,8 @@ class Identity:
             roster.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
             if store.start.has_lost_data:
                 roster.runs.since_ms = since_ms_of(store.last_members) if store.last_members else 0
-        roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
+        holdings = self._holdings_of_copy(kept) if is_copy else kept.get("holdings")
+        roster.holdings.recall(holdings, store, roster.members.presumed_ring)
         roster.holdings.is_emptied &= self.is_durable or is_beside_disks(store.start.members)
         if roster.holdings.is_emptied and store.last_members:
             roster.holdings.remember(store.last_members, self._cluster_name, roster.own.view)
@@ -124,6 +128,12 @@ class Identity:
             if self._awaits_deleted:
                 roster.unlisted.await_deleted(kept, roster.own.view.nodes, roster.holdings.former_nodes)
         self.keep()
+
+    def _holdings_of_copy(self, kept: dict[str, Any]) -> dict[str, Any] | None:
+        """A copy needs no former replica, unless `[[nodes]]` moves its ranges. Then that is an edit."""
+        roster, stored = self.roster, kept.get("holdings", {})
+        is_edit = not roster.members.is_open and has_other_slots(stored, roster.node.name, roster.own.view)
+        return stored if is_edit else None
 
     def _recall_partitions(self, kept: dict[str, Any]) -> None:
         """Outdated data may lack the end of a partition. Each failover since would look like a conflict."""
@@ -154,24 +164,6 @@ class Identity:
             " without cluster.seeds until status shows no problem, or once with storage.accept_loss=true"
         )
 
-    def why_no_copy(self) -> str:
-        """Like `Members.why_no_copy`, also if `[[nodes]]` gives this node slots that the copy lacks."""
-        roster, stored = self.roster, self.roster.store.identity
-        kept = (
-            _decode(stored) if stored and not (roster.members.is_open or roster.settings.accepts_loss) else {}
-        )
-        copied = Holdings(roster.node.name)
-        if kept.get("holdings") and kept["cluster"] != self._cluster_name:
-            copied.recall(kept["holdings"], roster.store, roster.own.view)
-        missing = copied.missing(roster.own.view) if copied.ring is not None else []
-        if (reason := roster.members.why_no_copy()) or not missing:
-            return reason
-        return (
-            f"the data is of a cluster with another name, and lacks slots {missing[0].slots[0]} to"
-            f" {missing[0].slots[-1]}: start the copies with their former [[nodes]] first, or once with"
-            " storage.accept_loss=true"
-        )
-
     def keep(self) -> None:
         """Store the identity, with the holdings, which describe the same data, and the times of starts."""
         store = self.roster.store
@@ -189,7 +181,8 @@ class Identity:
             elif seeds := self.roster.members.seeds.stored():
                 stored["seeds"] = seeds
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
-            stored["lost_ranges"], stored["blanks"] = self.lost_ranges.known, self.lost_ranges.blanks
+            stored["lost_ranges"] = self.lost_ranges.known
+            stored["setbacks"] = self.setbacks.stored(self.roster.peers)
             stored["was_alone"] = bool(self.roster.own.abilities & Ability.WAS_ALONE)
             stored |= self.roster.conflicts.stored(self.roster.own.view.nodes.values())
             if stored["apart"] or not self.roster.has_served:  # a replica may yet tell of a loss
@@ -238,9 +231,12 @@ class Identity:
         """The identity for a call to `callee`, or for the answer to a caller; None if none is sent."""
         if not (self.run and self.roster.own.abilities):
             return None
-        history = self._history(caller.node if caller else None)
+        history = self.roster.runs.history(caller.node if caller else None, self.roster.own.view.nodes)
         if caller is not None and report is not None:
             self._tell_edits(history, caller, report)
+        history.lost_ranges, history.found_ms = self.lost_ranges.known, self.lost_ranges.found_ms
+        own = self.setbacks
+        history.setbacks, history.blanks, history.newest_ms = own.own, own.blanks, own.newest_ms
         history.deleted_far, expects = tuple(self.roster.unlisted.awaited), None
         peer = self.roster.peers.get(caller.name if caller else callee or "")
         if peer is not None and not peer.is_up:
@@ -251,12 +247,6 @@ class Identity:
             away = (peer.node for peer in self.roster.peers.values() if not peer.is_up)
             expects = expectation(callee, self.roster.members.seeds.all, away, self._running())
         return Claim(self.run, self.data, self.founders, history, expects).packed()
-
-    def _history(self, caller: Node | None = None) -> History:
-        history, lost = self.roster.runs.history(caller, self.roster.own.view.nodes), self.lost_ranges
-        history.lost_ranges, history.blanks = lost.known, lost.blanks
-        history.found_ms, history.newest_ms = lost.found_ms, lost.newest_ms
-        return history
 
     def _tell_edits(self, history: History, caller: Peer, report: Report) -> None:
         """Add the former ranges that a caller may need."""
@@ -308,18 +298,29 @@ class Identity:
 
     def _note_lost_ranges(self, peer: Peer, history: History) -> None:
         """Make a replica with data from before a loss a latecomer, before any cutoff reaches it."""
-        roster, own, me = self.roster, self.lost_ranges, self.roster.node.name
-        before, losses = (own.known, own.blanks), own.note_start(peer.name, history, me, roster.own.view)
-        if own.known != history.lost_ranges:
-            slots = set(roster.replica.slots_shared_with(peer))
-            if predates(history, own.known, slots):
-                roster.members.note_late([peer.name])
-            if predates(self._history(), history.lost_ranges, slots):
-                roster.members.note_late([me])
-            losses += [one for one in history.lost_ranges if not slots.isdisjoint(slots_of(one))]
-        own.hear(losses, has_served=roster.has_served)
-        if before != (own.known, own.blanks):
+        roster, own, theirs = self.roster, self.lost_ranges, history.lost_ranges
+        if own.known == theirs:
+            return
+        slots = roster.replica.slots_shared_with(peer)
+        if predates(history.found_ms, theirs, own.known, slots):
+            roster.members.note_late([peer.name])
+        if predates(own.found_ms, own.known, theirs, slots):
+            roster.members.note_late([roster.node.name])
+        shared = [loss for loss in theirs if any(loss[0] <= slot <= loss[1] for slot in slots)]
+        own.hear(shared, has_served=roster.has_served)
+
+    def _note_setbacks(self, peer: Peer, history: History) -> None:
+        if self.setbacks.has_lost_writes(peer.name, history):
+            self.roster.members.note_late([peer.name])
+        if history.runs_ms and self.setbacks.hear(peer.name, history):
             self.keep()
+
+    def _settle_setbacks(self) -> None:
+        roster = self.roster
+        if self.setbacks.blanks and roster.has_served:
+            replicas = [peer.name for peer in roster.awake if roster.replica.slots_shared_with(peer)]
+            if self.setbacks.settle(replicas):
+                self.keep()
 
     def _has_met_all_but(self, peer: Peer) -> bool:
         others = (one for one in self.roster.peers.values() if one is not peer)
@@ -338,6 +339,7 @@ class Identity:
             return
         is_news = bool(history.runs_ms) and self._note_age(peer, history)  # without runs, no store is open
         self._note_lost_ranges(peer, history)
+        self._note_setbacks(peer, history)
         is_near = peer.node.datacenter == self.roster.node.datacenter
         if history.heard_ms and not is_near:
             self.roster.conflicts.last_heard_by(peer.node.id, history.heard_ms)
@@ -456,6 +458,7 @@ class Identity:
         name."""
         self._note_if_deleted(peer)
         peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
+        self.setbacks.welcomed_by.add(peer.name)
         self._note_history(peer, claim.history)
         for acceptor in list(self.roster.acceptors):
             if acceptor.peer is peer and acceptor.run and claim.run and acceptor.run != claim.run:
@@ -540,7 +543,7 @@ class Identity:
     @property
     def changing(self) -> object:
         """The parts of the identity that peers must learn without a new connection."""
-        return self.founders, self.lost_ranges.known
+        return self.founders, self.setbacks.own
 
     def news(self, link: Link) -> list[Any] | None:
         """The identity for the next ping, if it has changed since the last one."""
@@ -550,17 +553,18 @@ class Identity:
         return self.claim()
 
     def hear(self, acceptor: Acceptor, claim: Claim) -> None:
-        """Process a peer's new founders and lost ranges."""
+        """Process a peer's new founders and setbacks."""
         foreign = self.why_foreign(claim)
         if foreign is None:
             self.join(claim.founders)
             if acceptor.peer is not None and claim.history is not None:
-                self._note_lost_ranges(acceptor.peer, claim.history)
+                self._note_setbacks(acceptor.peer, claim.history)
         else:
             acceptor.pipe.close(foreign)
 
     def tick(self) -> None:
-        """Found the cluster when a majority of its nodes is connected."""
+        """Settle the setbacks, and found the cluster when a majority of its nodes is connected."""
+        self._settle_setbacks()
         voices = self._voices() if self.run and not self.founders else None
         if not voices:
             self._met_s = None
