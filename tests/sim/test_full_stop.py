@@ -8,6 +8,7 @@ from random import Random
 import pytest
 from attrs import evolve
 
+from tests.sim import spanning
 from tests.sim.joining import a_node, nobody_yet, wait_serving
 from tests.sim.test_missing_data import ABSENT, VALUE, accept_loss, fill, reason, start_damaged, values
 from tests.sim.test_pending_tokens import processes
@@ -1073,3 +1074,15 @@ def test_new_cluster_of_wiped_nodes_reports_the_one_with_the_data_and_can_be_und
     wipe_and_start()
     assert_whole(simulation)
     assert refusing("a") == refusing("c") == []
+
+
+def test_primary_that_stops_right_after_a_write_does_not_doubt_it() -> None:
+    cluster = spanning.started(prepare=Simulation.give_disks)
+    node = cluster.simulation.nodes[cluster.primary(cluster.keys["$a"])]
+    cluster.client(level=Level.DC_QUORUM)("RPUSH $a x")
+
+    node.turn(lambda: node.engine.set_state(NodeState.STANDBY))
+    node.stop()
+    node.start()
+
+    assert not node.engine.doubts.open

@@ -26,6 +26,7 @@ from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.data.effect import FIELDS, Flat, newest_clock, selected
 from trio_dynomite.data.stamp import pack
+from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import Confirm, Settle
 from trio_dynomite.protocol.frames import GUARDED, JOINT, Ability, decode_body, encode_body
 from trio_dynomite.protocol.messages import Gap, Guard, SlotLimits, Slots
@@ -382,6 +383,9 @@ class Unsettled:
         if self._has_stored_keys and unsent and unsent != self._unsent:
             self.has_changed = True
         self._unsent = unsent
+        # It may stop before the next tick. The next run would doubt settled writes, and fetch whole values.
+        if self._has_stored_keys and not self._has_keys and self.roster.own.state is NodeState.STANDBY:
+            doubts.has_changed = True
         if self.unconfirmed.has_changed:
             self.has_changed, self.unconfirmed.has_changed = True, False
         if (self.has_changed or doubts.has_changed or doubts.terms.has_changed) and self._is_open:
