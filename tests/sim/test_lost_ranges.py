@@ -144,7 +144,9 @@ def test_cutoffs_of_replicas_that_have_all_gone_back_delete_no_restored_key(firs
     for key in KEYS:
         assert simulation.ask(A, Level.DC_QUORUM, b"SETNX", b"{%b}new" % key, b"v") == b":1\r\n"
     restart(simulation, FIRST, SECOND)
+    simulation.crash(FIRST)
     restart(simulation, THIRD)
+    restart(simulation, FIRST)
     collect_tombstones(simulation, A)
 
     restore(simulation, {first: newer[first]})
@@ -181,3 +183,22 @@ def test_write_that_another_range_has_kept_through_a_full_stop_is_no_loss() -> N
     restore(simulation, {large: backups[large]})
 
     assert values(simulation, A, Level.DC_QUORUM) == {ABSENT}
+
+
+def test_replicas_that_are_wiped_in_turn_while_one_is_away_have_lost_nothing() -> None:
+    simulation, _, _ = backed_up_twice()
+    simulation.crash(THIRD)
+    simulation.run_for(1.0)
+    fill(simulation, A)
+    backup = simulation.nodes[FIRST].disk.back_up()
+    for name in (SECOND, FIRST):
+        simulation.crash(name)
+        simulation.nodes[name].disk.restore(None)
+        restart(simulation, name)
+    restart(simulation, THIRD)
+    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
+    simulation.run_for(5.0)
+
+    restore(simulation, {FIRST: backup})
+
+    assert values(simulation, FIRST, Level.DC_QUORUM) == {ABSENT}

@@ -236,7 +236,8 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
         "writes_unsaved": Advice(
             NOTICE,
             "{name} may have lost its latest writes",
-            "Like most replicas of its keys, it has started from a backup, or from what a crash had left.",
+            "Like most replicas of its keys, it has started from a backup, after a crash, or on a storage"
+            " server that has restarted.",
             "If such writes must stay, add racks, or use RocksDB with rocksdb.durability = always.",
         ),
         "range_lost": Advice(

@@ -133,7 +133,7 @@ class Identity:
         """A copy needs no former replica, unless `[[nodes]]` moves its ranges. Then that is an edit."""
         roster, stored = self.roster, kept.get("holdings", {})
         is_edit = not roster.members.is_open and has_other_slots(stored, roster.node.name, roster.own.view)
-        return stored if is_edit else None
+        return stored | {"began_ms": 0} if is_edit else None  # or its new peers would seem to be older
 
     def _recall_partitions(self, kept: dict[str, Any]) -> None:
         """Outdated data may lack the end of a partition. Each failover since would look like a conflict."""
@@ -458,7 +458,6 @@ class Identity:
         name."""
         self._note_if_deleted(peer)
         peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
-        self.setbacks.welcomed_by.add(peer.name)
         self._note_history(peer, claim.history)
         for acceptor in list(self.roster.acceptors):
             if acceptor.peer is peer and acceptor.run and claim.run and acceptor.run != claim.run:

@@ -4,8 +4,8 @@ If they have lost their latest writes, a complete copy may bring these back late
 would pass them off as deleted. So a node tells its replicas its setbacks, and is a latecomer if it returns
 with data that ends within one. Every full stop counts: if nothing was lost, no copy ends there.
 
-Each start has a **blank**, from the newest write in the data until then. A setback is a time that is in a
-blank of each of these nodes. A node drops its blanks when it has met all its replicas, which may fill them.
+Each start has a **blank**, from the newest write in the data until then. A node narrows its blanks to the
+times that each replica lacks, too. What is left when it has met all of them are setbacks.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -30,10 +30,8 @@ class Setbacks:
     """The time of the newest write in the data with which this run began; 0 if it began empty."""
     synced_ms: int = 0
     """When the last initial sync ended. No blank begins before, since writes may have been handed off."""
-    welcomed_by: set[str] = field(factory=set)
-    """The peers that have surely heard the blanks."""
-    _blanks_of: dict[str, Periods] = field(factory=dict)
-    """The first that each peer has told in this run."""
+    _lacks: dict[str, Periods] = field(factory=dict)
+    """The blanks and setbacks that each peer has last told in this run."""
     _of_peers: dict[str, Periods] = field(factory=dict)
 
     def begin(self, stored: Mapping[str, Any], newest_ms: int, now_ms: int) -> None:
@@ -41,7 +39,8 @@ class Setbacks:
         self.newest_ms, self.synced_ms = newest_ms, stored.get("synced_ms", 0)
         self.own = _latest(stored.get("own", ()))
         self._of_peers = {name: _latest(told) for name, told in stored.get("of_peers", {}).items()}
-        self.blanks = _latest([*stored.get("blanks", ()), (max(newest_ms, self.synced_ms), now_ms)])
+        first_ms = max(newest_ms, self.synced_ms)
+        self.blanks = _latest([*stored.get("blanks", ()), (first_ms, max(now_ms, first_ms + 1))])
 
     def stored(self, peers: Collection[str]) -> dict[str, Any]:
         """What must outlive this run."""
@@ -50,7 +49,7 @@ class Setbacks:
 
     def hear(self, name: str, history: History) -> bool:
         """Note a peer's history. Return whether anything must be stored."""
-        self._blanks_of.setdefault(name, history.blanks)
+        self._lacks[name] = (*history.blanks, *history.setbacks)
         before = self._of_peers.get(name, ())
         self._of_peers[name] = _latest([*before, *history.setbacks])
         return self._of_peers[name] != before
@@ -58,23 +57,32 @@ class Setbacks:
     def has_lost_writes(self, name: str, history: History) -> bool:
         """Whether a peer has just started with writes that all its replicas had lost."""
         ends_ms = (history.found_ms, history.newest_ms) if history.blanks else ()
-        unknown = set(self._of_peers.get(name, ())).difference(history.setbacks)
-        return any([first < end_ms < last for first, last in unknown for end_ms in ends_ms])
+        known = self._of_peers.get(name, ())
+        return any([_has(known, ms) and not _has(history.setbacks, ms) for ms in ends_ms])
 
     def settle(self, replicas: Collection[str]) -> bool:
-        """Replace the blanks by setbacks if all other replicas were met. Return whether they were."""
-        if not self.welcomed_by.issuperset(replicas):
-            return False
-        shared = reduce(_overlaps, [self._blanks_of.get(name, ()) for name in replicas], self.blanks)
-        self.own, self.blanks = _latest([*self.own, *shared]) if replicas else self.own, ()
-        return True
+        """Narrow the blanks by the other replicas that were met. Return whether anything must be stored."""
+        before, told = self.blanks, [self._lacks[name] for name in replicas if name in self._lacks]
+        self.blanks = reduce(_overlaps, told, before) if replicas else ()
+        if len(told) == len(replicas):
+            self.own, self.blanks = _latest([*self.own, *self.blanks]), ()
+        return self.blanks != before
+
+
+def _has(periods: Periods, ms: int) -> bool:
+    return any([first < ms < last for first, last in periods])
 
 
 def _overlaps(some: Periods, others: Periods) -> Periods:
-    both = [(max(one[0], other[0]), min(one[1], other[1])) for one in some for other in others]
-    return _latest([(first, last) for first, last in both if first < last])
+    return _latest([(max(one[0], other[0]), min(one[1], other[1])) for one in some for other in others])
 
 
 def _latest(periods: Iterable[Sequence[int]]) -> Periods:
-    unique = {(first, last) for first, last in periods}
-    return tuple(sorted(unique, key=lambda period: period[::-1])[-_PERIODS_MAX:])
+    """Join those that overlap, and keep the last ones."""
+    joined: list[tuple[int, int]] = []
+    for first, last in sorted(map(tuple, periods)):
+        if joined and first < joined[-1][1]:
+            joined[-1] = joined[-1][0], max(last, joined[-1][1])
+        elif first < last:
+            joined.append((first, last))
+    return tuple(joined[-_PERIODS_MAX:])
