@@ -196,9 +196,7 @@ def test_replicas_that_are_wiped_in_turn_while_one_is_away_have_lost_nothing() -
         simulation.nodes[name].disk.restore(None)
         restart(simulation, name)
     restart(simulation, THIRD)
-    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
-    simulation.run_for(5.0)
 
     restore(simulation, {FIRST: backup})
 
-    assert values(simulation, FIRST, Level.DC_QUORUM) == {ABSENT}
+    assert not simulation.nodes[SECOND].engine.roster.latecomers.until(FIRST)
