@@ -55,10 +55,11 @@ class Setbacks:
         return self._of_peers[name] != before
 
     def has_lost_writes(self, name: str, history: History) -> bool:
-        """Whether a peer has just started with writes that all its replicas had lost."""
-        ends_ms = (history.found_ms, history.newest_ms) if history.blanks else ()
-        known = self._of_peers.get(name, ())
-        return any([_has(known, ms) and not _has(history.setbacks, ms) for ms in ends_ms])
+        """Whether a peer has just started with writes that all its replicas had lost.
+
+        Data that has caught up since may have no newer write, but its blanks begin later."""
+        writes_ms, blanks_ms = [history.found_ms, history.newest_ms], [first for first, _ in history.blanks]
+        return any([_has(one, writes_ms) and _has(one, blanks_ms) for one in self._of_peers.get(name, ())])
 
     def settle(self, replicas: Collection[str]) -> bool:
         """Narrow the blanks by the other replicas that were met. Return whether anything must be stored."""
@@ -69,8 +70,8 @@ class Setbacks:
         return self.blanks != before
 
 
-def _has(periods: Periods, ms: int) -> bool:
-    return any([first < ms < last for first, last in periods])
+def _has(period: tuple[int, int], times_ms: list[int]) -> bool:
+    return any([period[0] < ms < period[1] for ms in times_ms])
 
 
 def _overlaps(some: Periods, others: Periods) -> Periods:
