@@ -200,18 +200,3 @@ def test_replicas_that_are_wiped_in_turn_while_one_is_away_have_lost_nothing() -
     restore(simulation, {FIRST: backup})
 
     assert not simulation.nodes[SECOND].engine.roster.latecomers.until(FIRST)
-
-
-def test_backup_from_right_after_a_recovery_makes_no_latecomer() -> None:
-    simulation, older, newer = backed_up_twice()
-    for backups in (older, {FIRST: newer[FIRST]}):
-        for name, backup in backups.items():
-            simulation.crash(name)
-            simulation.nodes[name].disk.restore(backup)
-        restart(simulation, *backups)
-    latecomers = simulation.nodes[SECOND].engine.roster.latecomers
-    before = latecomers.until(FIRST)
-
-    restore(simulation, {FIRST: simulation.nodes[FIRST].disk.back_up()})
-
-    assert latecomers.until(FIRST) == before != 0

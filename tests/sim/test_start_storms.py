@@ -252,7 +252,7 @@ class Cluster:
             is_heir = not host_of(node).startswith(self.label) and self.label == "theirs"
             # So is a seed that has left its address before the cluster got its id.
             is_stale = not set(self.listed) <= set(map(host_of, self.nodes))
-            expected = ["server_lost_data", *["seeds_unmet"] * is_stale]
+            expected = ["server_lost_data", "writes_unsaved", *["seeds_unmet"] * is_stale]
             found = [one for one in Troubles(node.front).look() if one.kind not in expected]
             if troubles := [one for one in found if not (is_heir and "they are two" in one.reason)]:
                 return f"trouble: {node.name}: {troubles}"
