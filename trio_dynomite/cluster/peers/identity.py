@@ -310,7 +310,7 @@ class Identity:
         own.hear(shared, has_served=roster.has_served)
 
     def _note_setbacks(self, peer: Peer, history: History) -> None:
-        if self.setbacks.has_lost_writes(peer.name, history):
+        if self.setbacks.note_return(peer.name, history):
             self.roster.members.note_late([peer.name])
         if history.runs_ms and self.setbacks.hear(peer.name, history):
             self.keep()

@@ -33,19 +33,23 @@ class Setbacks:
     _lacks: dict[str, Periods] = field(factory=dict)
     """The blanks and setbacks that each peer has last told in this run."""
     _of_peers: dict[str, Periods] = field(factory=dict)
+    _returned: dict[str, list[int]] = field(factory=dict)
+    """Of each peer's last such copy: its newest write, and the ends of the setbacks that it has filled."""
 
     def begin(self, stored: Mapping[str, Any], newest_ms: int, now_ms: int) -> None:
         """Read what `stored` has returned, and add the blank of this start."""
         self.newest_ms, self.synced_ms = newest_ms, stored.get("synced_ms", 0)
         self.own = _latest(stored.get("own", ()))
         self._of_peers = {name: _latest(told) for name, told in stored.get("of_peers", {}).items()}
+        self._returned = dict(stored.get("returned", {}))
         first_ms = max(newest_ms, self.synced_ms)
         self.blanks = _latest([*stored.get("blanks", ()), (first_ms, max(now_ms, first_ms + 1))])
 
     def stored(self, peers: Collection[str]) -> dict[str, Any]:
         """What must outlive this run."""
         of_peers = {name: told for name, told in self._of_peers.items() if name in peers}
-        return {"own": self.own, "blanks": self.blanks, "synced_ms": self.synced_ms, "of_peers": of_peers}
+        own = {"own": self.own, "blanks": self.blanks, "synced_ms": self.synced_ms}
+        return own | {"of_peers": of_peers, "returned": self._returned}
 
     def hear(self, name: str, history: History) -> bool:
         """Note a peer's history. Return whether anything must be stored."""
@@ -54,12 +58,20 @@ class Setbacks:
         self._of_peers[name] = _latest([*before, *history.setbacks])
         return self._of_peers[name] != before
 
-    def has_lost_writes(self, name: str, history: History) -> bool:
-        """Whether a peer has just started with writes that all its replicas had lost.
+    def note_return(self, name: str, history: History) -> bool:
+        """Note if a peer has started with writes that all its replicas had lost. Return whether that is news.
 
-        Data that has caught up since may have no newer write, but its blanks begin later."""
+        Data that has caught up since may have no newer write, but its blanks begin later. A copy counts
+        once: after a kill, the same snapshot would bring back the keys that were deleted since."""
         writes_ms, blanks_ms = [history.found_ms, history.newest_ms], [first for first, _ in history.blanks]
-        return any([_has(one, writes_ms) and _has(one, blanks_ms) for one in self._of_peers.get(name, ())])
+        ends = [
+            one[1] for one in self._of_peers.get(name, ()) if _has(one, writes_ms) and _has(one, blanks_ms)
+        ]
+        copy = [history.newest_ms, *ends]
+        if not ends or copy == self._returned.get(name):
+            return False
+        self._returned[name] = copy
+        return True
 
     def settle(self, replicas: Collection[str]) -> bool:
         """Narrow the blanks by the other replicas that were met. Return whether anything must be stored."""

@@ -24,4 +24,4 @@ def test_lost_copy_ends_within_a_setback(stored: dict, newest_ms: int, has_lost_
 
     told = History(setbacks=copy.own, blanks=copy.blanks, newest_ms=newest_ms)
 
-    assert replica.has_lost_writes("n", told) is has_lost_writes
+    assert [replica.note_return("n", told) for _ in range(2)] == [has_lost_writes, False]
