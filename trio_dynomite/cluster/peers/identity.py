@@ -315,12 +315,10 @@ class Identity:
         if history.runs_ms and self.setbacks.hear(peer.name, history):
             self.keep()
 
-    def _settle_setbacks(self) -> None:
-        roster = self.roster
-        if self.setbacks.blanks and roster.has_served:
-            replicas = [peer.name for peer in roster.awake if roster.replica.slots_shared_with(peer)]
-            if self.setbacks.settle(replicas):
-                self.keep()
+    def settle_setbacks(self) -> bool:
+        """As `Setbacks.settle`, once the ring is known."""
+        shared_with = self.roster.replica.slots_shared_with
+        return self.setbacks.settle([peer.name for peer in self.roster.awake if shared_with(peer)])
 
     def _has_met_all_but(self, peer: Peer) -> bool:
         others = (one for one in self.roster.peers.values() if one is not peer)
@@ -563,7 +561,8 @@ class Identity:
 
     def tick(self) -> None:
         """Settle the setbacks, and found the cluster when a majority of its nodes is connected."""
-        self._settle_setbacks()
+        if self.setbacks.blanks and self.roster.has_served and self.settle_setbacks():
+            self.keep()
         voices = self._voices() if self.run and not self.founders else None
         if not voices:
             self._met_s = None

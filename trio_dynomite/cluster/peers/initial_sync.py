@@ -64,6 +64,7 @@ def _finish(roster: Roster) -> None:
         roster.holdings.began_ms = roster.runs.since_ms
     roster.identity.lost_ranges.begin_serving(roster.runs, missing, roster.turn.now_ms)
     roster.identity.setbacks.synced_ms = roster.turn.now_ms
+    roster.identity.settle_setbacks()
     if not roster.has_served:
         roster.note_minority()
     roster.holdings.complete(roster.own.view, roster.turn.now_ms)
