@@ -167,6 +167,26 @@ def test_a_large_collection_costs_what_was_missed(
     assert cluster.cost_of(lambda: way(cluster, kind)) < LITTLE
 
 
+@pytest.mark.parametrize(("kind", "racks"), [*[(kind, 3) for kind in NEXT], ("list", 5)])
+def test_a_primary_that_was_killed_after_a_write_fetches_only_the_later_ones(
+    kind: str, racks: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster = Cluster(monkeypatch, [1] * racks, has_servers=True)
+    cluster.write(*FILL[kind])
+    simulation, name = cluster.simulation, cluster.primary.name
+
+    def kill_and_restart() -> None:
+        simulation.ask(name, Level.DC_QUORUM, *CHANGE[kind][0].split())
+        simulation.crash(name)
+        simulation.run_for(2.0)
+        assert simulation.ask(cluster.away.name, Level.DC_QUORUM, *NEXT[kind].split())[:1] != b"-"
+        simulation.restart(name)
+        simulation.run_for(3.0)
+
+    assert cluster.cost_of(kill_and_restart) < LITTLE
+    assert any(" doubt.kept " in note for note in simulation.notes)
+
+
 @pytest.mark.parametrize("way", [by_a_sync, by_its_comparison, by_a_read])
 def test_a_collection_whose_deletion_was_missed_is_not_sent(
     way: Callable[[Cluster, str], None], monkeypatch: pytest.MonkeyPatch

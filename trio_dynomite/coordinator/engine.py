@@ -771,12 +771,14 @@ class Engine:
             number = self.table.of_effects(effects).number
             self.read_your_writes.note((origin, number), last_clock(effects))
 
-    def accepted(self, peer: Peer, token: int, sent: Effects) -> None:
+    def accepted(self, peer: Peer, token: int, sent: Effects, *, has_gaps: bool) -> None:
         """A guarded frame of this primary is merged."""
         effects, guard = sent.effects, sent.guard
         routes, clock = self._routes_of_frame(token, effects), newest_clock(effects)
         for route in routes:
             self.terms.accepted(route, peer, token, clock)
+            if sent.origin == peer.node.id and not has_gaps:
+                self.terms.acknowledged[route, sent.origin] = clock
             if guard is not None:
                 self.terms.began(route, peer.node.id, guard.began)
                 if sent.origin == peer.node.id:  # a borrower's effects are in the journal already

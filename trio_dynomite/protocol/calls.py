@@ -538,6 +538,8 @@ class Verdict(Fields):
     """The node has doubtful writes there, too."""
     has_writes: bool = False
     """The node has made or accepted these writes."""
+    has_acknowledged: bool = False
+    """The last frame that the node has acknowledged to their author ends with these writes."""
 
     @property
     def is_overruled(self) -> bool:

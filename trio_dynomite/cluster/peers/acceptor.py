@@ -363,7 +363,7 @@ class Acceptor:
         gaps = roster.replica.merge_effects(origin, effects)
         roster.coordinator.merged(origin, effects, token, relay=sent.relay)
         if is_guarded:
-            roster.coordinator.accepted(self.peer, token, sent)
+            roster.coordinator.accepted(self.peer, token, sent, has_gaps=bool(gaps) or self._gaps.are_open)
         elif counts and token:
             roster.coordinator.accepted_unguarded(effects)
         self._gaps.merged(effects)

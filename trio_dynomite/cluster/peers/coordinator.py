@@ -77,8 +77,8 @@ class Coordinator(Protocol):
     def merged(self, origin: int, effects: Flat, token: int, *, relay: bool) -> None:
         """The effects of a frame are merged. `relay`: other racks of this datacenter need them, too."""
 
-    def accepted(self, peer: Peer, token: int, sent: Effects) -> None:
-        """A guarded frame of this primary is merged."""
+    def accepted(self, peer: Peer, token: int, sent: Effects, *, has_gaps: bool) -> None:
+        """A guarded frame of this primary is merged. `has_gaps`: it or an earlier one is not complete yet."""
 
     def accepted_unguarded(self, effects: Flat) -> None:
         """Another frame of a primary is merged."""

@@ -34,6 +34,8 @@ class Doubt:
     """Whether a part was withdrawn already, so that the rest cannot be kept."""
     author: int = 0
     """The id of the primary that made the writes, if this node has them as a replica."""
+    is_one_queue: bool = False
+    """Whether a replica that has acknowledged the frame with `until` must have all of the writes."""
     effects: list[Flat] | None = None
     """The writes, in order; None after a restart, or if a replica has a gap."""
     routes: list[Route] = field(factory=list)
@@ -76,6 +78,7 @@ class Doubt:
             self.until,
             self.is_overruled,
             self.author,
+            self.is_one_queue,
         ]
 
     def followed_by(self, later: Doubt) -> Doubt:
@@ -88,7 +91,7 @@ class Doubt:
             max(self.until, later.until),
             self.is_overruled or later.is_overruled,
             self.author,
-            None if self.effects is None or later.effects is None else self.effects + later.effects,
+            effects=None if self.effects is None or later.effects is None else self.effects + later.effects,
         )
 
     @property
@@ -100,3 +103,13 @@ class Doubt:
     def groups(self) -> set[frozenset[str]]:
         """The former and the present sets of replicas. To keep the writes, each needs a majority."""
         return {self.witnesses, *[frozenset(route.local_names) for route in self.routes]}
+
+    @property
+    def is_moved(self) -> bool:
+        """Whether a change of the ring has given the keys several routes, or other replicas."""
+        return len(self.routes) > 1 or len(self.groups) > 1
+
+    @property
+    def takes_acknowledgements(self) -> bool:
+        """Whether the acknowledgements of the last frame can still settle the writes."""
+        return self.is_one_queue and not (self.is_moved or self.is_overruled)

@@ -4,6 +4,8 @@ Their clients got `UNKNOWN`, and their records have not left this node (`unsettl
 have gone on without them, so merging them key by key could leave half a transaction. The node asks the other
 replicas for their verdicts (`verdicts.py`):
 
+* If a majority has acknowledged the writes, only that news was lost, and they are settled. This is the usual
+  case after a kill or a pause, and it moves no records.
 * If no other primary has written since, the node **keeps** the writes. It sends their records in one call,
   until a majority has them. A replica that accepts them refuses the frames of any primary that has not read
   them.
@@ -63,6 +65,7 @@ _PAUSE_S = 0.05
 """Between two attempts to end a doubt."""
 _ATTEMPTS = 40
 """After this many, a doubt is reported."""
+_ATTEMPTS_TO_CONNECT = 5
 Answers = dict["Peer", Any]
 
 
@@ -234,7 +237,7 @@ class Doubts:
     def _ask_for_verdicts(self, doubt: Doubt) -> None:
         if peers := [peer for peer in self._judges(doubt) if peer.is_open and peer.has_same_ring]:
             call = AskVerdict(doubt.spans, doubt.since, doubt.until, doubt.author)
-            judge = self._judge_copy if doubt.is_copy else self._judge
+            judge = self._judge_copy if doubt.is_copy else self._settle_or_judge
             self._ask(doubt, peers, partial(self._send, call), judge)
 
     def _ends_deadlock(self, doubt: Doubt) -> bool:
@@ -276,18 +279,30 @@ class Doubts:
             else:
                 answered(peer, LOST)
 
+    def _settle_or_judge(self, doubt: Doubt, verdicts: dict[Peer, Verdict]) -> None:
+        """Count the acknowledgements that were lost. The other replicas get a moment to connect."""
+        acknowledging = [peer for peer, verdict in verdicts.items() if verdict.has_acknowledged]
+        if not (acknowledging and doubt.takes_acknowledgements) or self.roster.store.has_unstored:
+            self._judge(doubt, verdicts)
+        elif self._are_enough(doubt, acknowledging):
+            self.terms.settled(doubt.routes[0], doubt.until)
+            self._end(doubt, "doubt.kept")
+        elif len(verdicts) < len(self._judges(doubt)) and doubt.delays < _ATTEMPTS_TO_CONNECT:
+            self._count_attempt(doubt, verdicts)
+        else:
+            self._judge(doubt, verdicts)
+
     def _judge(self, doubt: Doubt, verdicts: dict[Peer, Verdict]) -> None:
         willing = [peer for peer, verdict in verdicts.items() if not verdict.is_overruled]
         silent = [peer.name for peer in self._judges(doubt) if peer not in verdicts]
         with_data = {self.roster.node.name, *[peer.name for peer, one in verdicts.items() if one.has_data]}
-        is_moved = len(doubt.routes) > 1 or len(doubt.groups) > 1
         # If this node may lose the writes in a crash, it is no majority with a replica that keeps them.
         is_unstored = self.roster.store.has_unstored
         # A peer in doubt sends no records, and may be waiting for those of this node.
         rivals = [peer for peer, verdict in verdicts.items() if verdict.is_in_doubt]
         # No primary gets ready while the doubt is open, so no later write will end it.
         is_stuck = doubt.attempts >= _ATTEMPTS and len(willing) < len(verdicts)
-        prefers_all = (is_moved or is_unstored or is_stuck or doubt.is_overruled) and not rivals
+        prefers_all = (doubt.is_moved or is_unstored or is_stuck or doubt.is_overruled) and not rivals
         keepers = willing
         if silent and len(doubt.witnesses) <= RACKS:
             # If two had to accept, one could do so while the other writes with the silent replica.
@@ -299,7 +314,7 @@ class Doubts:
         elif not silent and doubt.witnesses <= with_data and (prefers_all or not willing):
             doubt.rivals = [peer.node.id for peer in rivals]
             self._fetch(doubt, list(verdicts))
-        elif is_stuck and not silent and not is_moved and _have_settled(doubt, _sources(verdicts)):
+        elif is_stuck and not silent and not doubt.is_moved and _have_settled(doubt, _sources(verdicts)):
             self._fetch(doubt, _sources(verdicts))
         elif keepers and self._are_enough(doubt, keepers) and not doubt.is_overruled:
             self._offer(doubt, keepers)

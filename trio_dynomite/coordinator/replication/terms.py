@@ -46,6 +46,8 @@ class Terms:
     roster: Roster
     has_changed: bool = False
     """Whether they must be stored."""
+    acknowledged: dict[tuple[Route, int], int] = field(factory=dict)
+    """For each route and primary, the clock of the last guarded frame that was merged without a gap."""
     _written: Clocks = field(factory=dict)
     """Under a negative id is the clock at which that primary began to write in its last run."""
     _copied: Clocks = field(factory=dict)
@@ -95,6 +97,7 @@ class Terms:
             self._withdrawn = max(self._withdrawn, doubt.until)
         for route in doubt.routes:
             self._received.pop(route, None)
+            self.acknowledged.pop((route, doubt.author), None)
 
     def has_own_writes(self, since: int) -> bool:
         """Whether this node still has all guarded writes that it has made after this clock."""
@@ -216,6 +219,7 @@ class Terms:
         self._followed = {route: term for route, term in self._followed.items() if not route.is_retired}
         self._last_frame = {route: self._last_frame[route] for route in self._followed}
         self._received = {route: last for route, last in self._received.items() if not route.is_retired}
+        self.acknowledged = {of: clock for of, clock in self.acknowledged.items() if not of[0].is_retired}
         self._written, self._copied = _latest(self._written), _latest(self._copied)
 
     # Copying

@@ -198,6 +198,7 @@ class Unsettled:
         queue = self._pending.pop(one.route)
         doubt = Doubt.on(one.route, _doubtful(queue), queue[0].since, newest_clock(queue[-1].effects))
         doubt.effects = [pending.effects for pending in queue]
+        doubt.is_one_queue = not queue[-1].batch.origin  # a borrower's clocks are in no order with these
         self.doubts.add(doubt)
         for pending in queue:
             self.hint(pending.effects)
@@ -412,7 +413,9 @@ class Unsettled:
             if queue or unsent:
                 since = queue[0].since if queue else self._since(route)
                 last = [one.effects for one in unsent] or [queue[-1].effects]
-                doubts.append(Doubt.on(route, _doubtful(queue, unsent), since, max(map(newest_clock, last))))
+                doubt = Doubt.on(route, _doubtful(queue, unsent), since, max(map(newest_clock, last)))
+                doubt.is_one_queue = len(unsent) == 1 or not (unsent or queue[-1].batch.origin)
+                doubts.append(doubt)
         packed = [doubt.packed() for doubt in doubts]
         return encode_body([packed, self.doubts.terms.packed(), self._has_written_alone])
 

@@ -71,6 +71,7 @@ class Verdicts:
             has_copied = terms.has_copied(call.spans, author, call.until)
         if primaries and not has_copied:
             terms.copy_again(routes, primaries)
+        acknowledged = [terms.acknowledged.get((route, author)) for route in routes]
         answer(
             Verdict(
                 tuple(sorted(primaries)),
@@ -78,6 +79,7 @@ class Verdicts:
                 has_data,
                 bool(self.doubts.on(routes)),
                 all([terms.has_writes(route, author, call.since, call.until) for route in routes]),
+                acknowledged == [call.until] and has_data and not self.roster.store.has_unstored,
             )
         )
 
