@@ -356,6 +356,32 @@ def test_conflicts_are_counted_and_other_concurrent_writes_are_not(is_cut: bool)
     assert any("write.discarded {'key': 'k'" in note for note in simulation.notes)
 
 
+@pytest.mark.parametrize("expires_twice", [False, True])
+@pytest.mark.parametrize(("count", "read"), [(b"INCR k", b"GET k"), (b"HINCRBY k f 1", b"HGET k f")])
+def test_increments_after_an_expiry_add_up_or_are_a_conflict(
+    count: bytes, read: bytes, expires_twice: bool
+) -> None:
+    simulation = two_datacenters()
+
+    def hit(name: str, seconds: bytes) -> None:
+        simulation.ask(name, Level.DC_ONE, *count.split())
+        simulation.ask(name, Level.DC_ONE, b"EXPIRE", b"k", seconds)
+
+    hit(A, b"2")
+    simulation.run_for(0.5)
+    simulation.isolate([FAR])
+    if expires_twice:
+        hit(FAR, b"2")
+    simulation.run_for(3.0)
+    for name in (A, FAR):
+        hit(name, b"100")
+    simulation.network.heal()
+    simulation.run_for(3.0)
+
+    is_lost = simulation.ask(A, Level.DC_ONE, *read.split()) != b"$1\r\n2\r\n"
+    assert ("writes_discarded" in problems(simulation)) == is_lost == expires_twice
+
+
 @pytest.mark.parametrize("is_cut", [False, True])
 @pytest.mark.parametrize("flags", [7, 7 | STALE])
 def test_appends_to_an_item_with_flags_are_a_conflict(flags: int, is_cut: bool) -> None:

@@ -368,7 +368,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
         "writes_discarded": Advice(
             WARNING,
             "Writes were discarded in {count} conflict{s} on {name}",
-            "Two primaries have changed a list, stream or string concurrently; only the later version stays.",
+            "Two primaries have changed a key concurrently, in ways that cannot be merged.",
             "Write each such key in one datacenter only, and at DC_QUORUM. Its log names a key.",
         ),
         "hints_unstored": Advice(

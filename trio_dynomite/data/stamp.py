@@ -99,6 +99,16 @@ def is_cutoff(stamp: int) -> bool:
     return stamp > 0 and not stamp & NODE_MASK
 
 
+def expiry_at(ms: int) -> int:
+    """Return the stamp of the tombstone that replaces what has expired at a moment, equal on all nodes."""
+    return cutoff_at(ms) - TICK + 1
+
+
+def is_expiry(stamp: int) -> bool:
+    """Whether it is such a stamp."""
+    return stamp == expiry_at(milliseconds(stamp) + 1)
+
+
 def partial_cutoff(ms: int, node: int, kind: int) -> int:
     """Return a partial cutoff just before a moment. Different nodes make different ones."""
     return cutoff_at(ms - 1) | (node % (1 << COUNTER_BITS)) << NODE_BITS | kind

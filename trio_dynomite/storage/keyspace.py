@@ -51,7 +51,7 @@ from trio_dynomite.data.record import (
     written,
 )
 from trio_dynomite.data.sequence import LIST
-from trio_dynomite.data.stamp import CLOCKS_MS, NODE_BITS, TICK, HybridClock, cutoff_at, milliseconds, pack
+from trio_dynomite.data.stamp import CLOCKS_MS, NODE_BITS, TICK, HybridClock, expiry_at, milliseconds, pack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.copies import copied
 from trio_dynomite.storage.expiry import FIELDS_A_SLICE, expire_key, strip
@@ -246,7 +246,7 @@ class StoreKeyspace(Reads):
             and record[EXPIRES] > max(self.clock.now_ms, milliseconds(self.clock.last)) + CLOCKS_MS
         ):
             return with_expiry(record, self.clock.next(), 0)
-        expired = cutoff_at(record[EXPIRES]) - TICK + 1
+        expired = expiry_at(record[EXPIRES])
         return tombstone(max(newest(record) + 1, expired if expired < self.clock.last else 0))
 
     def end_expiry(self, key: bytes, cutoff: int) -> None:

@@ -1,8 +1,9 @@
 """Notice conflicts in which a write is discarded.
 
 Two writes conflict if neither had seen the other, and one of them **builds** on a version that is replaced as
-a whole: it changes a list or a stream, or patches a string. So do writes of different types. Two that only
-set or delete are no conflict, nor are those that are merged.
+a whole: it changes a list or a stream, or patches a string. So do writes of different types, and those to
+a counter or collection that has expired only on the other side, or later there. Two that only set or delete
+are no conflict, nor are those that are merged.
 
 Versions have no history. But the node that made one of the writes can tell in three cases:
 
@@ -34,8 +35,16 @@ from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.data.effect import PATCH, PUT, WHOLE
 from trio_dynomite.data.elements import ACTS
-from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record, kind, made
-from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, HybridClock, cutoff_at, milliseconds, unpack
+from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record, is_counted, is_live, kind, made, newest
+from trio_dynomite.data.stamp import (
+    NODE_BITS,
+    NODE_MASK,
+    HybridClock,
+    cutoff_at,
+    is_expiry,
+    milliseconds,
+    unpack,
+)
 from trio_dynomite.model import Node
 from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.turn import Turn
@@ -165,6 +174,9 @@ class Conflicts:
             return
         mine, theirs = _written_at(record), _written_at(other)
         self.arrived(theirs)
+        if other[STAMP] > record[STAMP] and self._is_cut_by_expiry(record, other[STAMP]):
+            self._found(key, theirs)
+            return
         if self._was_alone(mine, theirs) or self._was_alone(theirs, mine):
             if record[VALUE] is None or other[VALUE] is None:
                 return
@@ -182,6 +194,22 @@ class Conflicts:
         ):
             self._found(key, theirs)
 
+    def _is_cut_by_expiry(self, record: Record, reset: int) -> bool:
+        """Whether an expiry deletes counts or elements of a key that this node kept alive while apart."""
+        if not (is_expiry(reset) and is_live(record, self._now_ms)):
+            return False
+        extra, written_ms = record[COUNTS], milliseconds(newest(record))
+        stamps = [count[0] for count in extra] if is_counted(extra) else [newest(record)]
+        if self.clock.node not in [stamp & NODE_MASK for stamp in stamps]:
+            return False
+        if not any(
+            [self._was_apart(node, written_ms) and not self.are_in_order(node) for node in self._apart]
+        ):
+            return False
+        if isinstance(extra, Cells):
+            return any(cell[STAMP] < reset for _, cell in extra.items())
+        return is_counted(extra)
+
     def _was_alone(self, stamp: int, other: int) -> bool:
         """Whether a wiped node made the first write while it was alone, and cannot have seen the other."""
         if (wiped := self._wiped.get(stamp & NODE_MASK)) is None:
@@ -195,11 +223,13 @@ class Conflicts:
         heard_ms, met_ms = self._unheard.get(node := theirs & NODE_MASK, (0, 0))
         if heard_ms < milliseconds(mine) <= milliseconds(theirs) <= met_ms:
             return True
+        return self._was_apart(node, milliseconds(mine)) and self._was_apart(node, milliseconds(theirs))
+
+    def _was_apart(self, node: int, at_ms: int) -> bool:
         apart = self._apart.get(node)
         if apart is None or (node in self._relayed and not self.had_minority(node)):
             return False
-        first_ms, last_ms = apart[0], apart[1] or self._now_ms
-        return all(first_ms < milliseconds(stamp) <= last_ms for stamp in (mine, theirs))
+        return apart[0] < at_ms <= (apart[1] or self._now_ms)
 
     def _found(self, key: bytes, theirs: int) -> None:
         # After a kill, acknowledged writes are in doubt, too. Another datacenter's write withdraws none.
