@@ -2,6 +2,7 @@
 
 import os
 import resource
+import shutil
 import signal
 import socket
 import subprocess
@@ -159,3 +160,17 @@ def test_clients_leave_open_files_for_the_data(make_cluster: MakeCluster) -> Non
     assert node.is_running
     for one in (writer, *crowd):
         one.close()
+
+
+def test_node_whose_directory_vanishes_says_so_and_ends(make_cluster: MakeCluster) -> None:
+    cluster = make_cluster({"dc1": [1]}, start=False)
+    cluster.configure({"storage": {"engine": "rocksdb", "path": str(cluster.directory / "data")}})
+    node = cluster["node1"]
+    node.start()
+    node.wait_ready()
+
+    shutil.move(cluster.directory / "data", cluster.directory / "elsewhere")
+
+    wait_until(lambda: not node.is_running, "the node ends")
+    assert "cannot be used (No such file or directory): check its disk" in node.log_text()
+    assert "Traceback" not in node.log_text()

@@ -24,7 +24,7 @@ from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.config import Settings, kinds
 from trio_dynomite.config.servers import NO_FILE
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.errors import ConfigError, ConfigProblem
+from trio_dynomite.errors import ConfigError, ConfigProblem, DynomiteError
 from trio_dynomite.native import compiled
 from trio_dynomite.network.hub.clock import wall_ms
 from trio_dynomite.node.engine_factory import in_memory
@@ -159,7 +159,7 @@ def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Sto
             str(path),
             partitioner.slot,
             partitioner.fingerprint,
-            lambda: free_bytes(path),
+            partial(_room_in, path),
             settings.storage.reserve,
             Tuning(**chosen),
             cache_bytes=settings.storage.cache,
@@ -168,6 +168,15 @@ def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Sto
         return store
 
     return on_disk
+
+
+def _room_in(path: Path) -> int:
+    """Return the free bytes. Without its directory, the node must end, or it would lose writes."""
+    try:
+        return free_bytes(path)
+    except OSError as why:
+        advice = "check its disk, and start the node again"
+        raise DynomiteError(f"the data directory {path} cannot be used ({why.strerror}): {advice}") from why
 
 
 def _from_snapshot(path: Path) -> Callable[[Partitioner], Store]:
@@ -195,7 +204,7 @@ def _on_redis(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
 
     # Of a server that has a file, and was started by the node, the disk is looked at.
     has_disk = settings.redis.address is None and settings.redis.append_only != NO_FILE
-    room = Room(lambda: free_bytes(path), settings.storage.reserve) if has_disk else Room()
+    room = Room(partial(_room_in, path), settings.storage.reserve) if has_disk else Room()
     if settings.redis.is_limited_by_node:
         room.managed = settings.redis.memory, settings.redis.memory_policy
 
