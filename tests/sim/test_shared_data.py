@@ -296,6 +296,14 @@ def test_change_that_would_spread_the_old_file_is_refused(last: str | None, was_
     assert accepted(simulation) == [last or ""] * 3
 
 
+def test_change_without_permission_waits_for_no_peer() -> None:
+    simulation = with_file("first")
+    say(simulation, A, "ACL", "SETUSER", "default", "reset", "on", "nopass", "+@all", "-acl")
+    simulation.isolate([C])
+
+    assert str(say(simulation, A, "ACL", "SETUSER", "shop", "+get")).startswith("NOPERM")
+
+
 def test_change_with_one_result_for_both_files_is_accepted() -> None:
     simulation = with_file("first")
     edit(simulation, "third")

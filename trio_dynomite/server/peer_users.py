@@ -5,27 +5,36 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from attrs import define, field
 
+from trio_dynomite.access import gate
 from trio_dynomite.access.standing import Standing, differ_after, stay_different
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import find
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import AskUsers
+from trio_dynomite.server import current_functions
 
 if TYPE_CHECKING:
+    from trio_dynomite.access.user import User
     from trio_dynomite.access.users import Users
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.commands.row import Row
-    from trio_dynomite.server.current_functions import Session
 
 COMMANDS = frozenset([b"acl", b"config", b"exec"])
 """The first words of the requests that may change users."""
 _FRESH_S = 1.0
 """Answers are used for this long, so that a pipeline of changes asks once."""
+
+
+class Session(current_functions.Session, Protocol):
+    """What is needed of a client's session."""
+
+    user: User
+    database: int
 
 
 @define(eq=False)
@@ -51,12 +60,15 @@ class PeerUsers:
 
     def holds(self, session: Session, args: list[bytes]) -> bool:
         """Whether a request must wait for the peers. If so, its session is woken later."""
-        if (row := find(args)) is None:
+        if (row := find(args)) is None or not row.takes(len(args)):
             return False
         requests = [(row, args)]
         if session.transaction is not None:
             requests = session.transaction.requests if row.name == "exec" else []
         if not any([_needs_peers(self.users(), *request) for request in requests]):
+            return False
+        users, user = self.users(), session.user
+        if gate.must_log_in(users, user, row) or gate.denial(users, user, row, args, session.database):
             return False
         if not self._unanswered:
             self._ask_unless_fresh()

@@ -132,7 +132,7 @@ def run(session: Session, requests: list[Request], watched: list[tuple[bytes, in
     """Run the queued commands. Return the array of replies, or None if it comes later.
 
     Raises CommandError if they cannot run in their order."""
-    if all([row.spread not in (Spread.SESSION, Spread.KEYSPACE) for row, _ in requests]) and requests:
+    if all([is_on_keys(row) for row, _ in requests]) and requests:
         if not session.modes & GATED:
             databases = [session.database] * len(requests)
             return _submit(session, requests, databases, watched, is_tracked=_is_tracked(session))
