@@ -16,6 +16,7 @@ from tests.sim.test_shared_data import edit, restart, say, with_file
 from trio_dynomite.admin.availability import Levels, availability_of
 from trio_dynomite.admin.observer import Observer
 from trio_dynomite.cli import repair
+from trio_dynomite.cli.drain import needed_for
 from trio_dynomite.cli.repair import unequal
 from trio_dynomite.commands.memcached.rows import SET, STORING
 from trio_dynomite.commands.memcached.store import STALE
@@ -110,6 +111,19 @@ def test_last_replica_that_can_be_primary_has_no_spare(state: str) -> None:
     simulation = started()
     become(simulation, state, [B, C])
     assert [datacenter["spare_replicas"] for datacenter in document(simulation)["datacenters"]] == [0]
+
+
+@pytest.mark.parametrize("is_down", [False, True])
+def test_last_replica_that_can_write_is_needed(is_down: bool) -> None:
+    simulation = started()
+    become(simulation, "full", [B] if is_down else [B, C])
+    if is_down:
+        simulation.crash(C)
+        simulation.run_for(2.0)
+
+    assert metric(simulation, A, "spare_replicas") == 0
+    told = document(simulation)
+    assert [node["name"] for node in told["nodes"] if needed_for(told, node)] == [A]
 
 
 def test_replica_that_stores_nothing_is_no_spare() -> None:

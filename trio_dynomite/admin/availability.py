@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import field, frozen
 
 from trio_dynomite.coordinator.routing.levels import needed, shortfall
-from trio_dynomite.model import Level
+from trio_dynomite.model import Level, NodeState
 from trio_dynomite.server.report.report import NO_PRIMARY, Report, Standing, standing
 
 if TYPE_CHECKING:
@@ -38,8 +38,8 @@ class Availability:
     levels: Levels
     standings: Mapping[int, Standing]
     """By number of the route."""
-    full: frozenset[str] = frozenset()
-    """The nodes that would refuse writes as primaries."""
+    unfit: frozenset[str] = frozenset()
+    """The nodes that cannot become primary, or would refuse writes then."""
 
     _states: dict[tuple[tuple[str, ...], Standing], dict[str, Any]] = field(factory=dict)
     """What ranges have in common whose replicas here stand alike: with many tokens there are thousands."""
@@ -57,6 +57,7 @@ class Availability:
                 "replicas": list(replicas),
                 "leader": None if now.primary == NO_PRIMARY else replicas[now.primary],
                 "serving": now.serving,
+                "writers": [name for name in replicas if name not in self.unfit],
                 "is_readable": bool(now.readable >> self.levels.read & 1),
                 "is_writable": bool(now.writable >> self.levels.write & 1),
             }
@@ -96,7 +97,7 @@ class Availability:
         )
         ranges, wanted = self.ranges(), max(read_needed, write_needed)
         sizes = [one["last"] - one["first"] + 1 for one in ranges]
-        spare = [min(one["serving"] - wanted, len(set(one["replicas"]) - self.full) - 1) for one in ranges]
+        spare = [min(one["serving"] - wanted, len(one["writers"]) - 1) for one in ranges]
 
         def part_of(marks: Iterable[object]) -> float:
             marked = sum([size for size, is_marked in zip(sizes, marks, strict=True) if is_marked])
@@ -153,8 +154,18 @@ def availability_of(
             route.number: _stopped(now) if route.number in unready else now
             for route, now in zip(table.routes, found, strict=True)
         },
-        frozenset([name for name, report in reports.items() if report.has_full_storage]),
+        frozenset(_unfit(engine, reports)),
     )
+
+
+def _unfit(engine: Engine, reports: Mapping[str, Report]) -> Iterator[str]:
+    """A scrape of the metrics asks for no reports, so heartbeats count, too."""
+    yield from [name for name, report in reports.items() if report.has_full_storage]
+    if engine.own.state is not NodeState.NORMAL:
+        yield engine.node.name
+    for name, peer in engine.roster.peers.items():
+        if not peer.may_be_primary or (peer.is_open and peer.handicap):
+            yield name
 
 
 def _is_in(engine: Engine, name: str, datacenter: str) -> bool:

@@ -55,7 +55,7 @@ def run(options: Namespace) -> int:
     if not (options.undo or options.force) and (part := needed_for(document, node)):
         raise RefusedError(
             f"{options.node} is needed: without it {words.share(part)} of the keys in {node['datacenter']} "
-            "are unavailable. Start other nodes first, or drain it with --force"
+            "are unavailable. Start other nodes or make room on them first, or drain it with --force"
         )
     place = admin_port(node, [answered, *asked.places])
     path, body = ("/api/state", {"state": _SERVING}) if options.undo else ("/api/drain", {})
@@ -156,7 +156,8 @@ def needed_for(
     datacenter = next(each for each in document["datacenters"] if each["name"] == node["datacenter"])
     needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
     for part in datacenter["ranges"]:
-        if node["name"] in part["replicas"] and serving(part) - 1 < needed:
+        is_last_writer = part.get("writers") == [node["name"]]  # older versions do not tell
+        if is_last_writer or (node["name"] in part["replicas"] and serving(part) - 1 < needed):
             places += part["last"] + 1 - part["first"]
     return float(places / document["cluster"]["ring_size"])
 
