@@ -187,6 +187,29 @@ def test_a_primary_that_was_killed_after_a_write_fetches_only_the_later_ones(
     assert any(" doubt.kept " in note for note in simulation.notes)
 
 
+@pytest.mark.parametrize("is_back", [False, True])
+@pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
+def test_a_borrowed_list_is_replicated_whole_only_if_a_late_write_may_replace_it(
+    level: Level, is_back: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster = Cluster(monkeypatch)
+    simulation, table = cluster.simulation, cluster.primary.engine.table
+    simulation.ask(cluster.primary.name, level, *FILL["list"][0])
+    simulation.run_for(1.0)
+    simulation.isolate([cluster.primary.name])
+    simulation.run_for(3.0)
+    if is_back:
+        simulation.network.heal()
+        simulation.run_for(3.0)
+    other, before = next(key for key in NAMES if table.of_key(key) is not table.of_key(b"k")), cluster.sent
+
+    assert NAMES[-1] in simulation.ask(cluster.away.name, level, b"RPOPLPUSH", b"k", other)
+    simulation.run_for(0.5)
+
+    copies = (cluster.sent - before) // (SIZE * len(LONG))
+    assert (copies > 1) == (level is Level.DC_ONE and not is_back)  # the borrower may need one
+
+
 @pytest.mark.parametrize("way", [by_a_sync, by_its_comparison, by_a_read])
 def test_a_collection_whose_deletion_was_missed_is_not_sent(
     way: Callable[[Cluster, str], None], monkeypatch: pytest.MonkeyPatch

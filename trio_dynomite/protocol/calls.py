@@ -600,7 +600,7 @@ class Copy(Fields):
     floor: bytes
     cutoff: bytes
     is_inherited: bool
-    """An earlier primary has written this version."""
+    """An earlier primary has written this version, and may have written a later one."""
     is_awaited: bool
     """Blocked commands wait for the key."""
     changes: list[bytes] = []

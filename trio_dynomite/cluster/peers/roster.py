@@ -143,7 +143,7 @@ class Roster:
             self.keyspace.clock,
             self.turn,
             self.log,
-            are_in_order=self._are_in_order,
+            are_in_order=self.are_in_order,
             had_minority=self._had_minority,
             alone_until=self.latecomers.until,
             keep=lambda: self.identity.keep() if self.has_served else None,  # the initial sync ends with that
@@ -188,8 +188,8 @@ class Roster:
             report.abilities |= _NO_NEED
         return report
 
-    def _are_in_order(self, node_id: int) -> bool:
-        """A peer that has not connected in this run is taken to write at the levels of this node."""
+    def are_in_order(self, node_id: int) -> bool:
+        """As in `Conflicts`. A peer that has not connected in this run is taken to write like this node."""
         return bool(self.own.abilities & Ability.ONLY_QUORUMS) and any(
             [
                 peer.abilities & Ability.ONLY_QUORUMS or not (peer.abilities or peer.is_open)

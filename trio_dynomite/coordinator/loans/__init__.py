@@ -13,7 +13,7 @@ conflicts to retry. `tests/properties/test_loans_model.py` shows that each of th
 5. A new borrower first writes the journal, which overrules a commit that nobody acknowledged (`journal.py`).
 6. A lender ignores a call with a lower ticket than the loan's (`lender.py`).
 7. Each borrowing writes the loan again, which overrules a return that nobody acknowledged.
-8. The first patch of a value from an earlier primary is sent as the whole value, since a write that nobody
+8. The first patch of a value from an earlier primary is sent as the whole value, if a write that nobody
    acknowledged may still replace what it builds on (`copies.py`).
 9. A borrower drops its copies if another may have come between (`routing/term.py`).
 """

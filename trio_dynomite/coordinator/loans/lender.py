@@ -119,17 +119,24 @@ class Lender:
         now, trail = mixed(digest(record)), self.trails.end(key)
         changes = trail.bodies if trail is not None and trail.digest == kept != now else []
         is_kept = kept != 0 and (kept == now or bool(changes))
+        is_older = record[VALUE] is not None and record[STAMP] >> NODE_BITS <= route.ready_clock
         return Copy(
             None if is_kept else b"" if record is ABSENT else encode_body(pack_record(record)),
             pack(store.floors[slot]),
             pack(store.cutoffs[slot]),
-            is_inherited=record[VALUE] is not None and record[STAMP] >> NODE_BITS <= route.ready_clock,
+            is_inherited=is_older and self._may_get_late_writes(route),
             is_awaited=key in store.watched.awaited,
             changes=changes,
             digest=now if changes else 0,
             uses=None if keyspace.accesses is None else (keyspace.frequency(key), keyspace.idle_s(key)),
             may_lack_cutoffs=store.may_lack_cutoffs,
         )
+
+    def _may_get_late_writes(self, route: Route) -> bool:
+        """Whether an unread replica may have writes of an earlier primary that a loan does not overrule."""
+        unread = [peer.node.id for peer in route.copies if not peer.agrees(route.number)]
+        are_overruled = route.is_guarded and all(map(self.post.roster.are_in_order, unread))
+        return not route.is_settled or (bool(unread) and not are_overruled)
 
     def _apply(self, call: Apply, answer: Reply) -> None:
         route = self._route(call.keys, answer, partial(self._apply, call, answer))
