@@ -154,8 +154,8 @@ class SimListingDriver(SimDriver):
         return {key: record for key, record in both if record is None or is_simple(record)}
 
     def entry_of(self, record: Record | None) -> Entry:
-        """The entry for a record that the server has."""
-        return Entry(record, b"" if record is None else _ANY)
+        """The entry for a record that the server has. As with Redis, its next write replaces any version."""
+        return Entry(record, _ANY)
 
     def heads(self, slot: int) -> bytes:
         """A request for the records of a slot, which contain the heads."""

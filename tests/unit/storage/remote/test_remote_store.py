@@ -124,6 +124,7 @@ def test_later_changes_wait_for_a_key_that_is_on_its_way() -> None:
 def test_another_version_at_the_server_is_joined_and_not_lost() -> None:
     store, server = connected()
     fetch(store, server, KEY)
+    store.cache.find(KEY).token = b""  # so the write expects no version
     newer = (STAMP + 9 * TICK, b"theirs", 0, 0, None)
     server.held.held[KEY] = (b"99", pack_record(newer))
     put(store, b"mine", STAMP)
