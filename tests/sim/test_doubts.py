@@ -310,7 +310,7 @@ def test_the_verdict_of_a_replica_that_has_restarted_since_does_not_count(monkey
     simulation, (first, second, third) = cluster.simulation, cluster.names
     cluster.lose(first, TRANSFER)
     judged, doubts = [], simulation.nodes[first].engine.doubts
-    monkeypatch.setattr(Doubts, "_judge", lambda _, doubt, verdicts: judged.append([*verdicts]))
+    monkeypatch.setattr(Doubts, "_settle_or_judge", lambda _, doubt, verdicts: judged.append([*verdicts]))
     cluster.heal()
     simulation.network.distances[third, first] = 0.2
     for is_asking in (False, True):
@@ -550,8 +550,10 @@ def test_a_write_that_the_primary_could_not_store_wipes_no_increments() -> None:
     assert cluster.ask(second, "GET {t}a") == b"$3\r\n101\r\n"
 
 
-def test_two_primaries_in_doubt_do_not_wait_for_each_other(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(("attempts", "kept"), [(0, b"3"), (5, b"1")])
+def test_two_primaries_in_doubt_do_not_wait_for_each_other(attempts: int, kept: bytes, monkeypatch) -> None:
     """The first crashes while its write is kept, which then overrules that of the second."""
+    monkeypatch.setattr(f"{Doubts.__module__}._ATTEMPTS_TO_CONNECT", attempts)
     cluster = started([1, 1, 1], prepare=Simulation.give_disks)
     simulation, (first, second, _) = cluster.simulation, cluster.names
     simulation.isolate([first])
@@ -573,7 +575,8 @@ def test_two_primaries_in_doubt_do_not_wait_for_each_other(monkeypatch: pytest.M
     simulation.restart(first)
     simulation.run_for(5.0)
 
-    assert [cluster.ask(name, "GET {t}a") for name in cluster.names] == [b"$1\r\n3\r\n"] * 3
+    assert [cluster.ask(name, "GET {t}a") for name in cluster.names] == [b"$1\r\n%b\r\n" % kept] * 3
+    assert cluster.ask(first, "GET {t}b") == b"$1\r\n2\r\n"
 
 
 def test_a_replica_that_has_not_copied_the_new_primary_is_not_enough(monkeypatch: pytest.MonkeyPatch) -> None:

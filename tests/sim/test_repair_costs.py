@@ -176,10 +176,15 @@ def test_a_primary_that_was_killed_after_a_write_fetches_only_the_later_ones(
     simulation, name = cluster.simulation, cluster.primary.name
 
     def kill_and_restart() -> None:
+        simulation.network.cut(name, cluster.away.name)
         simulation.ask(name, Level.DC_QUORUM, *CHANGE[kind][0].split())
         simulation.crash(name)
         simulation.run_for(2.0)
+        simulation.network.heal()
         assert simulation.ask(cluster.away.name, Level.DC_QUORUM, *NEXT[kind].split())[:1] != b"-"
+        simulation.run_for(0.5)
+        for other in simulation.nodes.keys() - {cluster.away.name}:  # the one that missed it answers first
+            simulation.network.distances[other, name] = 0.03
         simulation.restart(name)
         simulation.run_for(3.0)
 

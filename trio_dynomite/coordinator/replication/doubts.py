@@ -44,6 +44,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, evolve, field
 
 from trio_dynomite.cluster.peers.link import LOST
+from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.data.effect import FLUSH, Flat, selected, unpack_record
 from trio_dynomite.data.record import STAMP, VALUE, tombstone
@@ -282,12 +283,15 @@ class Doubts:
     def _settle_or_judge(self, doubt: Doubt, verdicts: dict[Peer, Verdict]) -> None:
         """Count the acknowledgements that were lost. The other replicas get a moment to connect."""
         acknowledging = [peer for peer, verdict in verdicts.items() if verdict.has_acknowledged]
-        if not (acknowledging and doubt.takes_acknowledgements) or self.roster.store.has_unstored:
+        silent = [peer for peer in self._judges(doubt) if peer not in verdicts]
+        # After a start, a peer is down until it has connected.
+        may_answer = [peer for peer in silent if peer.liveness is not Liveness.DOWN or not peer.was_learned]
+        if not doubt.takes_acknowledgements or self.roster.store.has_unstored:
             self._judge(doubt, verdicts)
         elif self._are_enough(doubt, acknowledging):
             self.terms.settled(doubt.routes[0], doubt.until)
             self._end(doubt, "doubt.kept")
-        elif len(verdicts) < len(self._judges(doubt)) and doubt.delays < _ATTEMPTS_TO_CONNECT:
+        elif self._are_enough(doubt, acknowledging + may_answer) and doubt.delays < _ATTEMPTS_TO_CONNECT:
             self._count_attempt(doubt, verdicts)
         else:
             self._judge(doubt, verdicts)
