@@ -126,6 +126,17 @@ def test_last_replica_that_can_write_is_needed(is_down: bool) -> None:
     assert [node["name"] for node in told["nodes"] if needed_for(told, node)] == [A]
 
 
+def test_node_is_needed_if_the_next_primary_has_no_memory() -> None:
+    simulation = started()
+    say(simulation, B, "CONFIG", "SET", "maxmemory", "1000")
+    simulation.ask(A, Level.DC_QUORUM, b"SET", b"k", b"v" * 2000)
+
+    told = document(simulation)
+
+    assert [node["name"] for node in told["nodes"] if needed_for(told, node)] == [A]
+    assert metric(simulation, B, "spare_replicas") == -1
+
+
 def test_replica_that_stores_nothing_is_no_spare() -> None:
     simulation = started()
     become(simulation, "failing", [B])
@@ -394,6 +405,23 @@ def test_increments_after_an_expiry_add_up_or_are_a_conflict(
 
     is_lost = simulation.ask(A, Level.DC_ONE, *read.split()) != b"$1\r\n2\r\n"
     assert ("writes_discarded" in problems(simulation)) == is_lost == expires_twice
+
+
+@pytest.mark.parametrize("is_in_time", [False, True])
+@pytest.mark.parametrize("expire", [b"PEXPIRE k %d", b"HPEXPIRE k %d FIELDS 1 f"])
+def test_extension_that_arrives_after_the_expiry_is_a_conflict(expire: bytes, is_in_time: bool) -> None:
+    simulation = two_datacenters()
+    simulation.network.distances[A, FAR] = simulation.network.distances[FAR, A] = 0.1
+    simulation.ask(A, Level.DC_ONE, b"HINCRBY", b"k", b"f", b"1")
+    simulation.ask(A, Level.DC_ONE, *(expire % 1000).split())
+    simulation.run_for(0.5 if is_in_time else 0.97)
+    simulation.ask(FAR, Level.DC_ONE, *(expire % 99_000).split())
+    simulation.run_for(0.6 if is_in_time else 0.05)
+
+    is_lost = simulation.ask(A, Level.DC_ONE, b"HINCRBY", b"k", b"f", b"1") == b":1\r\n"
+    simulation.run_for(2.0)
+
+    assert bool(simulation.nodes[FAR].engine.roster.conflicts.count) == is_lost != is_in_time
 
 
 @pytest.mark.parametrize("is_cut", [False, True])

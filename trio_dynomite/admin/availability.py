@@ -7,6 +7,7 @@ one arrives, its own view of which nodes are up.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
 from attrs import field, frozen
@@ -38,8 +39,10 @@ class Availability:
     levels: Levels
     standings: Mapping[int, Standing]
     """By number of the route."""
-    unfit: frozenset[str] = frozenset()
-    """The nodes that cannot become primary, or would refuse writes then."""
+    full: frozenset[str] = frozenset()
+    """The nodes that would refuse writes as primaries."""
+    passed_over: frozenset[str] = frozenset()
+    """The nodes that leave their keys to the next replica. Not all full ones do."""
 
     _states: dict[tuple[tuple[str, ...], Standing], dict[str, Any]] = field(factory=dict)
     """What ranges have in common whose replicas here stand alike: with many tokens there are thousands."""
@@ -57,11 +60,16 @@ class Availability:
                 "replicas": list(replicas),
                 "leader": None if now.primary == NO_PRIMARY else replicas[now.primary],
                 "serving": now.serving,
-                "writers": [name for name in replicas if name not in self.unfit],
+                "writers": self._writers(replicas),
                 "is_readable": bool(now.readable >> self.levels.read & 1),
                 "is_writable": bool(now.writable >> self.levels.write & 1),
             }
         return state
+
+    def _writers(self, replicas: Sequence[str]) -> list[str]:
+        """The primary and its successors, up to the first that would refuse writes."""
+        successors = [name for name in replicas if name not in self.passed_over]
+        return list(takewhile(lambda name: name not in self.full, successors))
 
     def at(self, position: int) -> dict[str, Any]:
         """The datacenter with the one range that has a position."""
@@ -154,18 +162,17 @@ def availability_of(
             route.number: _stopped(now) if route.number in unready else now
             for route, now in zip(table.routes, found, strict=True)
         },
-        frozenset(_unfit(engine, reports)),
+        frozenset([name for name, report in reports.items() if report.has_full_storage]),
+        frozenset(_passed_over(engine)),
     )
 
 
-def _unfit(engine: Engine, reports: Mapping[str, Report]) -> Iterator[str]:
-    """A scrape of the metrics asks for no reports, so heartbeats count, too."""
-    yield from [name for name, report in reports.items() if report.has_full_storage]
-    if engine.own.state is not NodeState.NORMAL:
+def _passed_over(engine: Engine) -> Iterator[str]:
+    if engine.own.state is not NodeState.NORMAL or engine.own.handicap:
         yield engine.node.name
-    for name, peer in engine.roster.peers.items():
-        if not peer.may_be_primary or (peer.is_open and peer.handicap):
-            yield name
+    yield from [
+        name for name, peer in engine.roster.peers.items() if peer.handicap or not peer.may_be_primary
+    ]
 
 
 def _is_in(engine: Engine, name: str, datacenter: str) -> bool:

@@ -5,11 +5,12 @@ a whole: it changes a list or a stream, or patches a string. So do writes of dif
 a counter or collection that has expired only on the other side, or later there. Two that only set or delete
 are no conflict, nor are those that are merged.
 
-Versions have no history. But the node that made one of the writes can tell in three cases:
+Versions have no history. But the node that made one of the writes can tell in these cases:
 
 * An older effect that builds on a version, or has another type, arrives after its own write.
 * A newer patch arrives that builds on an older version than its own.
 * It meets a version of another node, and both were written while the two nodes were not connected.
+* It meets the tombstone of an expiry, and has kept the key or field alive beyond that time.
 
 A wiped node that served alone has built on none of the older versions. It and the peers that knew it can tell
 that, whoever wrote these.
@@ -35,7 +36,18 @@ from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.data.effect import PATCH, PUT, WHOLE
 from trio_dynomite.data.elements import ACTS
-from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record, is_counted, is_live, kind, made, newest
+from trio_dynomite.data.record import (
+    COUNTS,
+    EXPIRY,
+    STAMP,
+    VALUE,
+    Record,
+    is_counted,
+    is_live,
+    kind,
+    made,
+    newest,
+)
 from trio_dynomite.data.stamp import (
     NODE_BITS,
     NODE_MASK,
@@ -78,6 +90,8 @@ class Conflicts:
     """By node id: the milliseconds from and until which it was last disconnected; None: it still is."""
     _relayed: set[int] = field(factory=set)
     """Those of them that can have missed this node's writes only if one of the two `had_minority`."""
+    _far: set[int] = field(factory=set)
+    """The ids of the nodes of other datacenters that were met."""
     _heard: dict[int, int] = field(factory=dict)
     """By the id of a node that was met: the timestamp of its newest write that may have arrived."""
     _unheard: dict[int, tuple[int, int]] = field(factory=dict)
@@ -98,8 +112,10 @@ class Conflicts:
         if not self._is_apart(node):
             self.parted(node, self.turn.mono_s)
 
-    def met(self, node: int) -> None:
+    def met(self, node: int, *, is_far: bool) -> None:
         """Note that a node is connected again."""
+        if is_far:
+            self._far.add(node)
         self._heard[node] = cutoff_at(self._now_ms)
         if self._is_apart(node):
             self._apart[node] = self._apart[node][0], self._now_ms
@@ -116,6 +132,7 @@ class Conflicts:
 
     def last_heard_by(self, node: int, heard_ms: int) -> None:
         """Take a node's `heard_ms`. The last run may have been cut off from then on."""
+        self._far.add(node)  # it may call before it is met
         self._unheard.setdefault(node, (heard_ms, self._now_ms))
 
     def _is_apart(self, node: int) -> bool:
@@ -170,11 +187,11 @@ class Conflicts:
 
     def check_record(self, key: bytes, record: Record, other: Record) -> None:
         """Check another replica's record before it is merged into `record`."""
-        if not (self._apart or self._wiped or self._unheard):
+        if not (self._apart or self._wiped or self._far):
             return
         mine, theirs = _written_at(record), _written_at(other)
         self.arrived(theirs)
-        if other[STAMP] > record[STAMP] and self._is_cut_by_expiry(record, other[STAMP]):
+        if self._is_ended_early(record, other):
             self._found(key, theirs)
             return
         if self._was_alone(mine, theirs) or self._was_alone(theirs, mine):
@@ -194,21 +211,34 @@ class Conflicts:
         ):
             self._found(key, theirs)
 
-    def _is_cut_by_expiry(self, record: Record, reset: int) -> bool:
-        """Whether an expiry deletes counts or elements of a key that this node kept alive while apart."""
-        if not (is_expiry(reset) and is_live(record, self._now_ms)):
+    def _is_ended_early(self, record: Record, other: Record) -> bool:
+        """Whether an expiry on another node deletes counts or elements that live on here."""
+        extra, theirs = record[COUNTS], other[COUNTS]
+        if not isinstance(extra, Cells):
+            return is_counted(extra) and self._outlives(record, other[STAMP])
+        if self._outlives(record, other[STAMP]):
+            return any(cell[STAMP] < other[STAMP] for _, cell in extra.items())
+        if not (extra.due_ms and isinstance(theirs, Cells)):
             return False
-        extra, written_ms = record[COUNTS], milliseconds(newest(record))
-        stamps = [count[0] for count in extra] if is_counted(extra) else [newest(record)]
-        if self.clock.node not in [stamp & NODE_MASK for stamp in stamps]:
+        fields = ((extra.get(name), cell) for name, cell in theirs.cells.items() if is_expiry(cell[STAMP]))
+        return any(own is not None and self._is_ended_early(own, cell) for own, cell in fields)
+
+    def _outlives(self, record: Record, reset: int) -> bool:
+        """Whether this node has kept a key or field alive past an expiry, perhaps unknown to the other."""
+        if reset <= record[STAMP] or not is_expiry(reset):
             return False
-        if not any(
-            [self._was_apart(node, written_ms) and not self.are_in_order(node) for node in self._apart]
-        ):
+        ended_ms = milliseconds(reset) + 1
+        if not is_live(record, max(self._now_ms, ended_ms)):
             return False
-        if isinstance(extra, Cells):
-            return any(cell[STAMP] < reset for _, cell in extra.items())
-        return is_counted(extra)
+        if self._far and record[EXPIRY] & NODE_MASK == self.clock.node:
+            return True  # another datacenter needs no partition to miss it
+        origins = [count[0] for count in record[COUNTS]] if is_counted(record[COUNTS]) else []
+        writers = {stamp & NODE_MASK for stamp in (record[EXPIRY], made(record), *origins)}
+        return self.clock.node in writers and any(
+            since_ms < milliseconds(newest(record)) and self._was_apart(node, ended_ms)
+            for node, (since_ms, _) in self._apart.items()
+            if not self.are_in_order(node)
+        )
 
     def _was_alone(self, stamp: int, other: int) -> bool:
         """Whether a wiped node made the first write while it was alone, and cannot have seen the other."""
@@ -233,7 +263,7 @@ class Conflicts:
 
     def _found(self, key: bytes, theirs: int) -> None:
         # After a kill, acknowledged writes are in doubt, too. Another datacenter's write withdraws none.
-        if is_hidden(key) or (self.is_in_doubt(key) and theirs & NODE_MASK not in self._unheard):
+        if is_hidden(key) or (self.is_in_doubt(key) and theirs & NODE_MASK not in self._far):
             return
         self.count += 1
         if self.turn.mono_s >= self._logs_s:

@@ -276,7 +276,7 @@ class Roster:
         self._become(peer, Liveness.UP, "connected")
         if all([one.is_open and not one.hints for one in self.awake]):  # none has missed a write
             self.own.abilities &= ~int(Ability.WAS_ALONE)
-        self.conflicts.met(peer.node.id)
+        self.conflicts.met(peer.node.id, is_far=peer.node.datacenter != self.node.datacenter)
         peer.synced, peer.agreed = False, frozenset()
         self.coordinator.peer_back(peer)
         self.members.exchange(peer)
