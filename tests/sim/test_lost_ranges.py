@@ -10,22 +10,42 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
 REPLICAS = FIRST, SECOND, THIRD = "d1r1n2", "d1r2n2", "d1r3n2"
+LARGE = "d1r2n1"
+"""The only node of its rack, beside a rack of two."""
+
+
+def started(*racks: int) -> Simulation:
+    simulation = Simulation(layout(racks, repair=SOON), seed=1)
+    simulation.give_disks()
+    simulation.start()
+    return simulation
+
+
+def back_up(simulation: Simulation, *names: str) -> dict[str, bytes]:
+    return {name: simulation.nodes[name].disk.back_up() for name in names}
 
 
 def filled() -> tuple[Simulation, dict[str, bytes]]:
     """Also return backups of the replicas of one range. That of FIRST is from before the keys."""
-    simulation = Simulation(layout([2, 2, 2], repair=SOON), seed=1)
-    simulation.give_disks()
-    simulation.start()
-    backups = {FIRST: simulation.nodes[FIRST].disk.back_up()}
+    simulation = started(2, 2, 2)
+    backups = back_up(simulation, FIRST)
     fill(simulation, A)
-    return simulation, backups | {name: simulation.nodes[name].disk.back_up() for name in (SECOND, THIRD)}
+    return simulation, backups | back_up(simulation, SECOND, THIRD)
 
 
-def restore(simulation: Simulation, backups: dict[str, bytes | None]) -> None:
+def delete_keys(simulation: Simulation) -> None:
+    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
+    simulation.run_for(5.0)
+
+
+def stop_with(simulation: Simulation, backups: dict[str, bytes | None]) -> None:
     for name, backup in backups.items():
         simulation.crash(name)
         simulation.nodes[name].disk.restore(backup)
+
+
+def restore(simulation: Simulation, backups: dict[str, bytes | None]) -> None:
+    stop_with(simulation, backups)
     restart(simulation, *backups)
     collect_tombstones(simulation, A)
 
@@ -51,9 +71,8 @@ def test_backup_that_is_not_from_before_such_a_loss_brings_no_deleted_key_back(w
     assert ("range_lost" in problems(simulation)) == (wiped == REPLICAS)
     if wiped == REPLICAS:
         fill(simulation, A)
-        backups[SECOND] = simulation.nodes[SECOND].disk.back_up()
-    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
-    simulation.run_for(5.0)
+        backups |= back_up(simulation, SECOND)
+    delete_keys(simulation)
 
     restore(simulation, {SECOND: None})
     assert not simulation.nodes[FIRST].engine.roster.latecomers.until(SECOND)
@@ -63,20 +82,16 @@ def test_backup_that_is_not_from_before_such_a_loss_brings_no_deleted_key_back(w
 
 
 def test_wiped_replica_with_keys_of_another_range_is_no_survivor() -> None:
-    simulation, large = Simulation(layout([2, 1], repair=SOON), seed=1), "d1r2n1"
-    simulation.give_disks()
-    simulation.start()
+    simulation = started(2, 1)
     fill(simulation, A)
-    backup = simulation.nodes[large].disk.back_up()
-    for name in (FIRST, large):
-        simulation.crash(name)
-        simulation.nodes[name].disk.restore(None)
-    for name in (large, FIRST):
+    backup = simulation.nodes[LARGE].disk.back_up()
+    stop_with(simulation, dict.fromkeys([FIRST, LARGE]))
+    for name in (LARGE, FIRST):
         simulation.restart(name)
         simulation.run_for(4.0)
     collect_tombstones(simulation, A)
 
-    restore(simulation, {large: backup})
+    restore(simulation, {LARGE: backup})
 
     assert values(simulation, A, Level.DC_QUORUM) == {VALUE}
 
@@ -86,21 +101,18 @@ def test_second_loss_soon_after_the_first_deletes_no_restored_key() -> None:
     for _ in range(2):
         restore(simulation, dict.fromkeys(REPLICAS))
         restore(simulation, {SECOND: backups[SECOND]})
-        backups[SECOND] = simulation.nodes[SECOND].disk.back_up()
+        backups |= back_up(simulation, SECOND)
 
         assert values(simulation, FIRST, Level.DC_QUORUM) == {VALUE}
 
 
 def test_neighbour_that_shares_no_lost_slot_brings_no_deleted_key_back() -> None:
-    simulation = Simulation(layout([2, 3], repair=SOON), seed=1)
-    simulation.give_disks()
-    simulation.start()
+    simulation = started(2, 3)
     fill(simulation, A)
     backup = simulation.nodes[SECOND].disk.back_up()
     restore(simulation, dict.fromkeys([A, "d1r2n1"]))
     assert "range_lost" in problems(simulation)
-    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
-    simulation.run_for(5.0)
+    delete_keys(simulation)
 
     restore(simulation, {SECOND: backup})
 
@@ -124,21 +136,17 @@ def test_restored_keys_stay_if_their_node_writes_and_restarts_before_it_meets_it
 
 def backed_up_twice() -> tuple[Simulation, dict[str, bytes], dict[str, bytes]]:
     """Also return backups of the replicas of one range, from before and after KEYS were written."""
-    simulation = Simulation(layout([2, 2, 2], repair=SOON), seed=1)
-    simulation.give_disks()
-    simulation.start()
+    simulation = started(2, 2, 2)
     collect_tombstones(simulation, A)
-    older = {name: simulation.nodes[name].disk.back_up() for name in REPLICAS}
+    older = back_up(simulation, *REPLICAS)
     fill(simulation, A)
-    return simulation, older, {name: simulation.nodes[name].disk.back_up() for name in REPLICAS}
+    return simulation, older, back_up(simulation, *REPLICAS)
 
 
 @pytest.mark.parametrize("first", [FIRST, THIRD])
 def test_cutoffs_of_replicas_that_have_all_gone_back_delete_no_restored_key(first: str) -> None:
     simulation, older, newer = backed_up_twice()
-    for name in REPLICAS:
-        simulation.crash(name)
-        simulation.nodes[name].disk.restore(older[name])
+    stop_with(simulation, older)
     restart(simulation, FIRST, SECOND)
     assert "writes_unsaved" in problems(simulation)
     for key in KEYS:
@@ -161,8 +169,7 @@ def test_backup_that_a_replica_has_outlasted_brings_no_deleted_key_back(is_rolli
         [{name: older[name]} for name in REPLICAS] if is_rolling else [older | {THIRD: newer[THIRD]}]
     ):
         restore(simulation, backups)
-    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
-    simulation.run_for(5.0)
+    delete_keys(simulation)
 
     restore(simulation, {SECOND: newer[SECOND]})
 
@@ -170,17 +177,14 @@ def test_backup_that_a_replica_has_outlasted_brings_no_deleted_key_back(is_rolli
 
 
 def test_write_that_another_range_has_kept_through_a_full_stop_is_no_loss() -> None:
-    simulation, large = Simulation(layout([2, 1], repair=SOON), seed=1), "d1r2n1"
-    simulation.give_disks()
-    simulation.start()
+    simulation = started(2, 1)
     fill(simulation, A)
     simulation.ask(A, Level.DC_QUORUM, b"SET", b"last", b"v")
-    backups = {name: node.disk.back_up() for name, node in simulation.nodes.items()}
-    restore(simulation, backups | {large: None})
-    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
-    simulation.run_for(5.0)
+    backups = back_up(simulation, *simulation.nodes)
+    restore(simulation, backups | {LARGE: None})
+    delete_keys(simulation)
 
-    restore(simulation, {large: backups[large]})
+    restore(simulation, {LARGE: backups[LARGE]})
 
     assert values(simulation, A, Level.DC_QUORUM) == {ABSENT}
 
@@ -192,11 +196,53 @@ def test_replicas_that_are_wiped_in_turn_while_one_is_away_have_lost_nothing() -
     fill(simulation, A)
     backup = simulation.nodes[FIRST].disk.back_up()
     for name in (SECOND, FIRST):
-        simulation.crash(name)
-        simulation.nodes[name].disk.restore(None)
+        stop_with(simulation, {name: None})
         restart(simulation, name)
     restart(simulation, THIRD)
 
     restore(simulation, {FIRST: backup})
 
     assert not simulation.nodes[SECOND].engine.roster.latecomers.until(FIRST)
+
+
+@pytest.mark.parametrize("returning", [[SECOND], [FIRST, SECOND]])
+def test_returned_snapshot_brings_no_deleted_key_back_after_a_kill(returning: list[str]) -> None:
+    simulation = started(2, 2)
+    fill(simulation, A)
+    backups = back_up(simulation, *returning)
+    restore(simulation, dict.fromkeys([FIRST, SECOND]))
+    restore(simulation, backups)
+    delete_keys(simulation)
+    restart(simulation, FIRST)
+
+    restore(simulation, {SECOND: backups[SECOND]})
+
+    assert values(simulation, A, Level.DC_QUORUM) == {ABSENT}
+
+
+def test_replicas_learn_of_a_loss_that_only_one_has_noticed() -> None:
+    simulation, small = started(1, 2, 2), ["d1r2n1", "d1r3n1"]
+    fill(simulation, A)
+    backups = back_up(simulation, A)
+    stop_with(simulation, dict.fromkeys([A, *small]))
+    simulation.restart(A)
+    simulation.run_for(0.3)
+    restart(simulation, *small)
+    collect_tombstones(simulation, A)
+
+    restore(simulation, backups)
+
+    assert values(simulation, A, Level.DC_QUORUM) == {VALUE}
+
+
+def test_wiped_replica_that_has_copied_from_a_backup_brings_no_deleted_key_back() -> None:
+    simulation, backups = filled()
+    delete_keys(simulation)
+    collect_tombstones(simulation, A)
+    simulation.crash(FIRST)
+    stop_with(simulation, {SECOND: backups[SECOND], THIRD: None})
+
+    for name in (SECOND, THIRD, FIRST):
+        restart(simulation, name)
+
+    assert [values(simulation, name) for name in REPLICAS] == [{ABSENT}] * 3

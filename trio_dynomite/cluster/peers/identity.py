@@ -28,7 +28,7 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.holdings import has_other_slots, is_left_out, ranges_of
 from trio_dynomite.cluster.peers.initial_sync import begin_again
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
-from trio_dynomite.cluster.peers.lost_ranges import LostRanges, predates
+from trio_dynomite.cluster.peers.lost_ranges import LostRanges, missed_loss_ms
 from trio_dynomite.cluster.peers.seeds import address_of
 from trio_dynomite.cluster.peers.setbacks import Setbacks
 from trio_dynomite.data.stamp import milliseconds
@@ -105,13 +105,14 @@ class Identity:
         newest_ms = milliseconds(store.newest)
         found_ms = (kept.get("found_ms") or newest_ms) if store.is_restored else 0
         self.setbacks.begin(kept.get("setbacks", {}) if is_own else {}, newest_ms, roster.turn.now_ms)
-        self.lost_ranges = LostRanges(tuple(map(tuple, kept.get("lost_ranges", ()))), found_ms)
+        self.lost_ranges.begin(kept, found_ms)
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
         roster.members.seeds.recall(() if is_copy else kept.get("seeds", ()))
         roster.members.begin(had_no_seeds="awaited" in kept)
         if self.run:
             now_ms = roster.turn.now_ms
             roster.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
+            roster.runs.disputed_until = lambda: store.disputed_until
             if store.start.has_lost_data:
                 roster.runs.since_ms = since_ms_of(store.last_members) if store.last_members else 0
         holdings = self._holdings_of_copy(kept) if is_copy else kept.get("holdings")
@@ -181,7 +182,7 @@ class Identity:
             elif seeds := self.roster.members.seeds.stored():
                 stored["seeds"] = seeds
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
-            stored["lost_ranges"] = self.lost_ranges.known
+            stored |= self.lost_ranges.stored(self.roster.peers)
             stored["setbacks"] = self.setbacks.stored(self.roster.peers)
             stored["was_alone"] = bool(self.roster.own.abilities & Ability.WAS_ALONE)
             stored |= self.roster.conflicts.stored(self.roster.own.view.nodes.values())
@@ -298,16 +299,22 @@ class Identity:
 
     def _note_lost_ranges(self, peer: Peer, history: History) -> None:
         """Make a replica with data from before a loss a latecomer, before any cutoff reaches it."""
+        roster, own = self.roster, self.lost_ranges
+        if own.known and own.note_return(peer.name, history, roster.replica.slots_shared_with(peer)):
+            roster.members.note_late([peer.name])
+            self.keep()
+
+    def _learn_lost_ranges(self, peer: Peer, history: History, *, may_be_late: bool) -> None:
+        """Add a peer's losses. Others then no longer see that this node's data is from before them."""
         roster, own, theirs = self.roster, self.lost_ranges, history.lost_ranges
-        if own.known == theirs:
+        if set(theirs) <= set(own.known):
             return
         slots = roster.replica.slots_shared_with(peer)
-        if predates(history.found_ms, theirs, own.known, slots):
-            roster.members.note_late([peer.name])
-        if predates(own.found_ms, own.known, theirs, slots):
+        if may_be_late and missed_loss_ms(own.found_ms, own.known, theirs, slots):
             roster.members.note_late([roster.node.name])
         shared = [loss for loss in theirs if any(loss[0] <= slot <= loss[1] for slot in slots)]
         own.hear(shared, has_served=roster.has_served)
+        self.keep()
 
     def _note_setbacks(self, peer: Peer, history: History) -> None:
         if self.setbacks.note_return(peer.name, history):
@@ -457,6 +464,9 @@ class Identity:
         self._note_if_deleted(peer)
         peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
         self._note_history(peer, claim.history)
+        if claim.history is not None:
+            # Until this node serves, its peers decide: only they know whether its data has returned before.
+            self._learn_lost_ranges(peer, claim.history, may_be_late=self.roster.has_served)
         for acceptor in list(self.roster.acceptors):
             if acceptor.peer is peer and acceptor.run and claim.run and acceptor.run != claim.run:
                 acceptor.pipe.close(f"another run of {peer.name} answers at its address")
@@ -540,7 +550,7 @@ class Identity:
     @property
     def changing(self) -> object:
         """The parts of the identity that peers must learn without a new connection."""
-        return self.founders, self.setbacks.own
+        return self.founders, self.setbacks.own, self.lost_ranges.known
 
     def news(self, link: Link) -> list[Any] | None:
         """The identity for the next ping, if it has changed since the last one."""
@@ -550,12 +560,13 @@ class Identity:
         return self.claim()
 
     def hear(self, acceptor: Acceptor, claim: Claim) -> None:
-        """Process a peer's new founders and setbacks."""
+        """Process a peer's new founders, setbacks and lost ranges."""
         foreign = self.why_foreign(claim)
         if foreign is None:
             self.join(claim.founders)
             if acceptor.peer is not None and claim.history is not None:
                 self._note_setbacks(acceptor.peer, claim.history)
+                self._learn_lost_ranges(acceptor.peer, claim.history, may_be_late=True)
         else:
             acceptor.pipe.close(foreign)
 

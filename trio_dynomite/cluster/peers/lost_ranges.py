@@ -4,13 +4,14 @@ A volume or a backup may bring the keys back later. The cutoffs since then would
 the replicas note the time of the loss, and one that starts with data from before it is a latecomer.
 """
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any
 
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.holdings import Missing
 from trio_dynomite.cluster.peers.runs import Runs
-from trio_dynomite.protocol.messages import LostRange
+from trio_dynomite.protocol.messages import History, LostRange
 from trio_dynomite.storage.contract import SLOTS
 
 
@@ -24,6 +25,18 @@ class LostRanges:
     same over restarts until the node has met its replicas."""
     is_in_this_run: bool = False
     _heard: set[LostRange] = field(factory=set)
+    _returned: dict[str, list[int]] = field(factory=dict)
+    """Of each peer's last copy from before a loss: its `found_ms`, and the time of that loss."""
+
+    def begin(self, stored: Mapping[str, Any], found_ms: int) -> None:
+        """Read what `stored` has returned."""
+        self.known, self.found_ms = tuple(map(tuple, stored.get("lost_ranges", ()))), found_ms
+        self._returned = dict(stored.get("returned", {}))
+
+    def stored(self, peers: Collection[str]) -> dict[str, Any]:
+        """What must outlive this run."""
+        returned = {name: copy for name, copy in self._returned.items() if name in peers}
+        return {"lost_ranges": self.known, "returned": returned}
 
     def begin_serving(self, runs: Runs, missing: list[Missing], now_ms: int) -> None:
         """Note a loss if this node has had data, and found no other with the keys of some part."""
@@ -42,16 +55,27 @@ class LostRanges:
             latest = {(first, last): ms for first, last, ms in sorted(self._heard.union(self.known))}
             self.known = tuple([(*slots, ms) for slots, ms in latest.items()])
 
+    def note_return(self, name: str, history: History, slots: Iterable[int]) -> bool:
+        """Note if a peer's data is from before a loss in these slots. Return whether that is news.
 
-def predates(
+        A copy counts once, as in `Setbacks.note_return`."""
+        lost_ms = missed_loss_ms(history.found_ms, history.lost_ranges, self.known, slots)
+        copy = [history.found_ms, lost_ms]
+        if not lost_ms or copy == self._returned.get(name):
+            return False
+        self._returned[name] = copy
+        return True
+
+
+def missed_loss_ms(
     found_ms: int, known: Iterable[LostRange], losses: Iterable[LostRange], slots: Iterable[int]
-) -> bool:
-    """Whether data is from before one of the `losses` in these slots, and does not know of it."""
-    if not found_ms:
-        return False
+) -> int:
+    """The time of the last of the `losses` in these slots that data predates and does not know; else 0."""
+    if not found_ms or known == losses:
+        return 0
     known_ms = _by_slot(known)
-    newer = {slot for slot, ms in _by_slot(losses).items() if ms > max(found_ms, known_ms.get(slot, 0))}
-    return not newer.isdisjoint(slots)
+    newer = {slot: ms for slot, ms in _by_slot(losses).items() if ms > max(found_ms, known_ms.get(slot, 0))}
+    return max([newer.get(slot, 0) for slot in slots], default=0)
 
 
 def _by_slot(losses: Iterable[LostRange]) -> dict[int, int]:

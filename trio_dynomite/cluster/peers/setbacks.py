@@ -34,7 +34,7 @@ class Setbacks:
     """The blanks and setbacks that each peer has last told in this run."""
     _of_peers: dict[str, Periods] = field(factory=dict)
     _returned: dict[str, list[int]] = field(factory=dict)
-    """Of each peer's last such copy: its newest write, and the ends of the setbacks that it has filled."""
+    """Of each peer's last such copy: its newest write, and until when it has filled the setbacks."""
 
     def begin(self, stored: Mapping[str, Any], newest_ms: int, now_ms: int) -> None:
         """Read what `stored` has returned, and add the blank of this start."""
@@ -48,8 +48,9 @@ class Setbacks:
     def stored(self, peers: Collection[str]) -> dict[str, Any]:
         """What must outlive this run."""
         of_peers = {name: told for name, told in self._of_peers.items() if name in peers}
+        returned = {name: copy for name, copy in self._returned.items() if name in peers}
         own = {"own": self.own, "blanks": self.blanks, "synced_ms": self.synced_ms}
-        return own | {"of_peers": of_peers, "returned": self._returned}
+        return own | {"of_peers": of_peers, "returned": returned}
 
     def hear(self, name: str, history: History) -> bool:
         """Note a peer's history. Return whether anything must be stored."""
@@ -67,11 +68,12 @@ class Setbacks:
         ends = [
             one[1] for one in self._of_peers.get(name, ()) if _has(one, writes_ms) and _has(one, blanks_ms)
         ]
-        copy = [history.newest_ms, *ends]
-        if not ends or copy == self._returned.get(name):
+        if not ends:
             return False
-        self._returned[name] = copy
-        return True
+        before = self._returned.get(name)
+        # If all replicas were down, the blank of this start prolongs the setback. That is no new loss.
+        self._returned[name] = [history.newest_ms, max(*ends, history.blanks[-1][1])]
+        return before is None or before[0] != history.newest_ms or before[-1] < ends[-1]
 
     def settle(self, replicas: Collection[str]) -> bool:
         """Narrow the blanks by the other replicas that were met. Return whether anything must be stored."""
