@@ -18,6 +18,7 @@ from tests.sim.planting import SEEDS_MAX
 from tests.sim.test_equal_slots import SOON
 from tests.sim.test_status import problems
 from trio_dynomite.cluster.peers.lost_ranges import LostRanges
+from trio_dynomite.cluster.peers.returns import Returns
 from trio_dynomite.cluster.peers.setbacks import Setbacks
 from trio_dynomite.model import Level
 from trio_dynomite.storage.tombstones import slots_with_garbage
@@ -265,8 +266,9 @@ class Story:
         if value.number:
             later = [one.of(key) for one in data.values() if one.taken_ms > value.written_ms]
             return key not in copy.given_up or all([merged([one, value]) == one for one in later])
+        is_one_wiped = not all([one.taken_ms for one in data.values()])  # it may copy a backup's value
         return not any(
-            max(self.returned_ms.get(name, 0), one.taken_ms) > value.written_ms
+            is_one_wiped or max(self.returned_ms.get(name, 0), one.taken_ms) > value.written_ms
             for name, one in data.items()
             if one.of(key).number
         )
@@ -323,7 +325,7 @@ def notice_no_return(patch: pytest.MonkeyPatch, kind: Any) -> None:
 
 def count_every_return(patch: pytest.MonkeyPatch, kind: Any) -> None:
     note = kind.note_return
-    patch.setattr(kind, "note_return", lambda self, *args: note(evolve(self, returned={}), *args))
+    patch.setattr(kind, "note_return", lambda self, *args: note(evolve(self, returns=Returns()), *args))
 
 
 @pytest.mark.parametrize(

@@ -235,14 +235,43 @@ def test_replicas_learn_of_a_loss_that_only_one_has_noticed() -> None:
     assert values(simulation, A, Level.DC_QUORUM) == {VALUE}
 
 
-def test_wiped_replica_that_has_copied_from_a_backup_brings_no_deleted_key_back() -> None:
-    simulation, backups = filled()
-    delete_keys(simulation)
-    collect_tombstones(simulation, A)
+def test_wiped_replica_keeps_what_it_has_copied_from_a_returned_backup() -> None:
+    simulation, older, newer = backed_up_twice()
+    restore(simulation, older)
+    simulation.crash(THIRD)
+    stop_with(simulation, {FIRST: newer[FIRST], SECOND: None})
+    restart(simulation, FIRST, SECOND)
     simulation.crash(FIRST)
-    stop_with(simulation, {SECOND: backups[SECOND], THIRD: None})
 
-    for name in (SECOND, THIRD, FIRST):
+    restart(simulation, THIRD)
+
+    assert values(simulation, SECOND, Level.DC_QUORUM) == {VALUE}
+
+
+def test_wiped_replica_gets_the_setbacks_of_others_with_the_cutoffs() -> None:
+    simulation, older, newer = backed_up_twice()
+    restore(simulation, older)
+    stop_with(simulation, {FIRST: newer[FIRST], SECOND: None})
+    restart(simulation, SECOND)
+    simulation.crash(THIRD)
+
+    for name in (FIRST, THIRD):
         restart(simulation, name)
 
-    assert [values(simulation, name) for name in REPLICAS] == [{ABSENT}] * 3
+    assert values(simulation, THIRD, Level.DC_QUORUM) == {VALUE}
+
+
+@pytest.mark.parametrize("were_wiped", [False, True])
+def test_copy_counts_again_if_no_replica_has_read_it(were_wiped: bool) -> None:
+    simulation, older, newer = backed_up_twice()
+    restore(simulation, dict.fromkeys(REPLICAS) if were_wiped else older)
+    stop_with(simulation, {FIRST: newer[FIRST]})
+    simulation.restart(FIRST)
+    while not all([simulation.nodes[name].engine.roster.latecomers.until(FIRST) for name in (SECOND, THIRD)]):
+        simulation.run_for(0.001)
+    restore(simulation, {FIRST: None})
+    collect_tombstones(simulation, A)
+
+    restore(simulation, {FIRST: newer[FIRST]})
+
+    assert values(simulation, THIRD, Level.DC_QUORUM) == {VALUE}

@@ -61,6 +61,8 @@ LostRange = tuple[int, int, int]
 """The first and the last slot, and the milliseconds from which they were served empty."""
 Periods = tuple[tuple[int, int], ...]
 """The milliseconds before and after each."""
+PeerSetbacks = tuple[str, Periods, list[int] | None]
+"""A node's name, its setbacks, and its last copy that has returned (`peers/returns.py`)."""
 
 
 class History(Fields):
@@ -99,6 +101,8 @@ class History(Fields):
     """The sender's (`peers/setbacks.py`)."""
     heard_ms: int = 0
     """The sender has no later write of the receiver (`peers/conflicts.py`); 0 if it cannot tell."""
+    setbacks_of_peers: tuple[PeerSetbacks, ...] = ()
+    """In a WELCOME: those of the sender's neighbours. A wiped caller needs them before it copies cutoffs."""
 
 
 class Expectation(Fields):

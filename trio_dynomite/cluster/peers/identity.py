@@ -112,7 +112,6 @@ class Identity:
         if self.run:
             now_ms = roster.turn.now_ms
             roster.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
-            roster.runs.disputed_until = lambda: store.disputed_until
             if store.start.has_lost_data:
                 roster.runs.since_ms = since_ms_of(store.last_members) if store.last_members else 0
         holdings = self._holdings_of_copy(kept) if is_copy else kept.get("holdings")
@@ -235,6 +234,8 @@ class Identity:
         history = self.roster.runs.history(caller.node if caller else None, self.roster.own.view.nodes)
         if caller is not None and report is not None:
             self._tell_edits(history, caller, report)
+            others = [peer.name for peer in self.roster.neighbours.chosen if peer is not caller]
+            history.setbacks_of_peers = () if report.has_all_data else self.setbacks.of_peers(others)
         history.lost_ranges, history.found_ms = self.lost_ranges.known, self.lost_ranges.found_ms
         own = self.setbacks
         history.setbacks, history.blanks, history.newest_ms = own.own, own.blanks, own.newest_ms
@@ -302,7 +303,6 @@ class Identity:
         roster, own = self.roster, self.lost_ranges
         if own.known and own.note_return(peer.name, history, roster.replica.slots_shared_with(peer)):
             roster.members.note_late([peer.name])
-            self.keep()
 
     def _learn_lost_ranges(self, peer: Peer, history: History, *, may_be_late: bool) -> None:
         """Add a peer's losses. Others then no longer see that this node's data is from before them."""
@@ -317,9 +317,17 @@ class Identity:
         self.keep()
 
     def _note_setbacks(self, peer: Peer, history: History) -> None:
-        if self.setbacks.note_return(peer.name, history):
-            self.roster.members.note_late([peer.name])
+        roster, returned = self.roster, [peer.name] if self.setbacks.note_return(peer.name, history) else []
+        for name in returned + self.setbacks.inherit(history.setbacks_of_peers):
+            roster.members.note_late([name])
+            if name in roster.peers and not roster.replica.slots_shared_with(roster.peers[name]):
+                self.note_read(roster.peers[name])  # no sync will follow
         if history.runs_ms and self.setbacks.hear(peer.name, history):
+            self.keep()
+
+    def note_read(self, peer: Peer) -> None:
+        """Note that this node has all records of a peer's run."""
+        if any([kind.returns.note_read(peer.name) for kind in (self.lost_ranges, self.setbacks)]):
             self.keep()
 
     def settle_setbacks(self) -> bool:

@@ -10,6 +10,7 @@ from typing import Any
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.holdings import Missing
+from trio_dynomite.cluster.peers.returns import Returns
 from trio_dynomite.cluster.peers.runs import Runs
 from trio_dynomite.protocol.messages import History, LostRange
 from trio_dynomite.storage.contract import SLOTS
@@ -25,18 +26,17 @@ class LostRanges:
     same over restarts until the node has met its replicas."""
     is_in_this_run: bool = False
     _heard: set[LostRange] = field(factory=set)
-    _returned: dict[str, list[int]] = field(factory=dict)
+    returns: Returns = field(factory=Returns)
     """Of each peer's last copy from before a loss: its `found_ms`, and the time of that loss."""
 
     def begin(self, stored: Mapping[str, Any], found_ms: int) -> None:
         """Read what `stored` has returned."""
         self.known, self.found_ms = tuple(map(tuple, stored.get("lost_ranges", ()))), found_ms
-        self._returned = dict(stored.get("returned", {}))
+        self.returns = Returns(dict(stored.get("returned", {})))
 
     def stored(self, peers: Collection[str]) -> dict[str, Any]:
         """What must outlive this run."""
-        returned = {name: copy for name, copy in self._returned.items() if name in peers}
-        return {"lost_ranges": self.known, "returned": returned}
+        return {"lost_ranges": self.known, "returned": self.returns.stored(peers)}
 
     def begin_serving(self, runs: Runs, missing: list[Missing], now_ms: int) -> None:
         """Note a loss if this node has had data, and found no other with the keys of some part."""
@@ -56,14 +56,12 @@ class LostRanges:
             self.known = tuple([(*slots, ms) for slots, ms in latest.items()])
 
     def note_return(self, name: str, history: History, slots: Iterable[int]) -> bool:
-        """Note if a peer's data is from before a loss in these slots. Return whether that is news.
-
-        A copy counts once, as in `Setbacks.note_return`."""
+        """Note if a peer's data is from before a loss in these slots. Return whether that is news."""
         lost_ms = missed_loss_ms(history.found_ms, history.lost_ranges, self.known, slots)
         copy = [history.found_ms, lost_ms]
-        if not lost_ms or copy == self._returned.get(name):
+        if copy == self.returns.last(name, history) or not lost_ms:
             return False
-        self._returned[name] = copy
+        self.returns.note(name, history, copy)
         return True
 
 

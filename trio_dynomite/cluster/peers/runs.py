@@ -5,7 +5,7 @@ has met has gone back in time: it is behind. A node that is new to a peer learns
 is new to it and has met an earlier run was deleted from `[[nodes]]` meanwhile, and is like an added node.
 """
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection, Mapping
 from typing import Any
 
 from attrs import define, field
@@ -39,13 +39,8 @@ class Runs:
     """Until when other nodes may have run with a `[[nodes]]` from which this node was deleted."""
     since_ms: int = 0
     """As in `History`."""
-    disputed_until: Callable[[], int] = lambda: 0
-    """As in `Store`."""
-    _has_met_stored_data: bool = False
-    """A peer has started with data, which may be a backup."""
     _restored_ms: int = 0
     """When this run began, if it found data."""
-    _began_ms: int = 0
     _runs_ms: tuple[int, ...] = ()
     """As in `History`; empty until the store is open. New data begins with 0."""
     _met_ms: dict[str, int] = field(factory=dict)
@@ -60,7 +55,7 @@ class Runs:
         """Add this run. It begins after the earlier ones, whatever the clock says."""
         earlier_ms = stored.get("runs_ms", [0]) if is_own else [0]
         self._runs_ms = (*earlier_ms, max(now_ms, earlier_ms[-1] + 1))[-_RUNS_MAX:]
-        self._began_ms, self._restored_ms = now_ms, now_ms if is_restored else 0
+        self._restored_ms = now_ms if is_restored else 0
         self.since_ms = stored.get("since_ms", 0) if stored or is_restored else now_ms
         self._met_ms = dict(stored.get("peers_started_ms", {}))
         self._lost_ms = dict(stored.get("peers_lost_ms", {}))
@@ -86,11 +81,7 @@ class Runs:
     def may_have_missed(self, cutoff: int) -> bool:
         """Whether a cutoff may have been decided without this node's data, which may have the deleted keys.
 
-        That holds whoever passes it on, also a peer that was read before it had that cutoff. A wiped
-        node may have copied them from a backup. But it keeps what it may have from a latecomer."""
-        has_copied = self._has_met_stored_data and (self.holdings.is_behind or self.holdings.has_caught_up)
-        if has_copied and self.disputed_until() < cutoff <= cutoff_at(self._began_ms):
-            return True
+        That holds whoever passes it on, also a peer that was read before it had that cutoff."""
         return cutoff <= cutoff_at(max(self._restored_ms, self.unlisted_ms))
 
     def caught_up(self) -> None:
@@ -119,7 +110,6 @@ class Runs:
         holdings, before = self.holdings, self._known_of(name)
         self._note_runs(name, history)
         holdings.is_behind |= self._has_lost_writes(history) and not holdings.has_caught_up
-        self._has_met_stored_data |= bool(history.found_ms)
         holdings.elders.update(history.elders)
         # If this node began to serve empty, that peer would trust it.
         holdings.is_emptied |= history.is_emptied and holdings.ring is None
