@@ -30,9 +30,9 @@ def record(cluster: Cluster, name: str, key: bytes) -> Record:
     return record_on(cluster.simulation.nodes[name].engine)(key)
 
 
-def without_waves(cluster: Cluster) -> Cluster:
+def without_waves(cluster: Cluster, through: str = "") -> Cluster:
     """Let effects stay in the journal, and keys on loan, until somebody asks for them."""
-    cluster.client()("MSETNX warm up the borrower and its journal")
+    cluster.client(through)("MSETNX warm up the borrower and its journal")
     ledger = cluster.simulation.nodes[cluster.borrower].engine.borrower.ledger
     assert ledger is not None
     ledger._wave_s = inf
@@ -216,19 +216,23 @@ def test_loan_that_no_borrower_knows_is_recalled() -> None:
 def test_commit_outlives_a_late_write_of_a_former_lender() -> None:
     cluster = started()
     simulation, key = cluster.simulation, cluster.keys["$a"]
-    lender = cluster.primary(key)
-    cluster.client(level=QUORUM)("RPUSH $a first")
+    lender, other = cluster.primary(key), cluster.primary(cluster.keys["$b"])
+    cluster.client()("RPUSH $a first")  # at DC_ONE, so that a late write would not be withdrawn
+    simulation.run_for(1.0)
     simulation.crash(lender)
-    simulation.restart(lender)
     simulation.run_for(2.0)
-    without_waves(cluster).client(level=QUORUM)("MULTI", "RPUSH $a committed", "INCR $b", "EXEC")
+    without_waves(cluster, other).client(other, QUORUM)(
+        "MULTI", "RPUSH $a committed", "INCR $b", "INCR $c", "EXEC"
+    )
 
-    stamp = record(cluster, lender, key)[STAMP] + 1
-    for node in simulation.nodes.values():
+    stamp = record(cluster, other, key)[STAMP] + 1
+    for store in [simulation.nodes[name].engine.store for name in (other, cluster.borrower)]:
         body = ListBody()
         body.apply([b"push", 0, [b"first", b"late"]])
-        node.engine.store.merge(node.engine.store.slot_of(key), key, with_body(stamp, body))
+        store.merge(store.slot_of(key), key, with_body(stamp, body))
     simulation.crash(cluster.borrower)
+    simulation.restart(lender)
+    simulation.run_for(4.0)
     assert cluster.client(level=QUORUM)("LRANGE $a 0 -1") == [b"first", b"committed"]
 
 
