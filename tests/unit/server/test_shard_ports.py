@@ -160,3 +160,17 @@ def test_a_node_is_a_replica_of_one_shard(cluster: Cluster) -> None:
     ids = [node[1] for shard in shards for node in shard[3]]
 
     assert len(ids) == len(set(ids)) == 2 * len(cluster.names)
+
+
+@pytest.mark.parametrize("without", range(3))
+def test_a_primary_without_a_shard_port_is_not_listed_as_a_replica(without: int) -> None:
+    cluster = Cluster()
+    for name in {*cluster.names} - {cluster.names[without]}:
+        cluster.servers[name].engine.own.abilities |= Ability.SHARDS
+    cluster.pass_time(1)
+
+    ranges = ask(cluster.client(cluster.names[0]), "CLUSTER", "SLOTS")
+
+    ids = {row[2][2] for row in ranges}
+    assert len(ids) == 3
+    assert ids.isdisjoint([node[2] for row in ranges for node in row[3:]])

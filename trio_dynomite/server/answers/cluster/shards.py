@@ -92,9 +92,18 @@ def has_two(node: Node, roster: Roster) -> bool:
 
 def endpoints(nodes: list[Node], roster: Roster) -> list[Endpoint]:
     """Return the endpoints of the nodes that serve some slots, the primary first. It is also the last
-    replica."""
-    replicas = [*nodes[1:], *(nodes[:1] if has_two(nodes[0], roster) else [])]
-    return [as_primary(nodes[0], roster), *map(as_replica, replicas)]
+    replica.
+
+    Clients such as redis-py keep the first role that they see at an address, and would skip a primary with
+    one port in FLUSHALL and SCAN. That does no harm only beside another one, which covers all keys."""
+    primary, *replicas = nodes
+    if has_two(primary, roster):
+        replicas = [*[node for node in replicas if not _may_have_both_roles(node, roster)], primary]
+    return [as_primary(primary, roster), *map(as_replica, replicas)]
+
+
+def _may_have_both_roles(node: Node, roster: Roster) -> bool:
+    return node.datacenter == roster.node.datacenter and not (has_two(node, roster) or is_down(node, roster))
 
 
 def primaries_of_replicas(found: list[Shard], roster: Roster) -> dict[str, Endpoint]:
