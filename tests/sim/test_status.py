@@ -18,6 +18,7 @@ from trio_dynomite.admin.observer import Observer
 from trio_dynomite.cli import repair
 from trio_dynomite.cli.drain import needed_for
 from trio_dynomite.cli.repair import unequal
+from trio_dynomite.cluster.peers.sync import Sync
 from trio_dynomite.commands.memcached.rows import SET, STORING
 from trio_dynomite.commands.memcached.store import STALE
 from trio_dynomite.config.settings import Repair
@@ -320,6 +321,28 @@ def test_lag_of_a_datacenter_is_shown_until_it_has_caught_up() -> None:
     store.has_unstored = False
     simulation.run_for(0.5)
     assert (problems(simulation), metric(simulation, A, "peer_lag_seconds")) == ({}, 0)
+
+
+def test_lag_shows_without_hints(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = two_datacenters()
+    simulation.nodes[A].engine.roster.hints.window_ms = 1000
+    simulation.isolate([FAR])
+    simulation.run_for(2.0)
+    simulation.ask(A, Level.DC_ONE, b"MSET", *[b"%d" % number for number in range(1000)])
+    simulation.run_for(8.0)
+    assert metric(simulation, A, "peer_lag_seconds") > 7
+
+    def start_slowly(sync: Sync, start=Sync.start) -> None:
+        turn = simulation.nodes[sync.roster.node.name].turn
+        sync.slots_a_page, sync.pace = 8, lambda step: simulation.timeline.after(1.0, lambda: turn(step))
+        start(sync)
+
+    monkeypatch.setattr(Sync, "start", start_slowly)
+    simulation.network.heal()
+    simulation.run_for(7.0)
+    assert "peers_behind" in problems(simulation)
+    simulation.run_for(5.0)
+    assert metric(simulation, A, "peer_lag_seconds") == 0
 
 
 WRITES = [(b"RPUSH", b"k", b"v"), (b"XADD", b"k", b"*", b"f", b"v"), (b"APPEND", b"k", b"v")]

@@ -86,6 +86,7 @@ class Ability(enum.IntEnum):
     ONLY_QUORUMS = 1 << 26  # the node has made no write at DC_ONE in this run or the last
     KEEPS_TOMBSTONES = 1 << 27  # former or deleted replicas may have writes that the node lacks
     WHOLE_SLOTS = 1 << 29  # the node compares a slot with those that hold other parts of it
+    LACKS_WRITES = 1 << 16  # the node is copying writes that it has missed from the receiver of this report
     WAS_ALONE = 1 << 30  # the node may have taken writes without most of their local replicas
 
 

@@ -116,6 +116,13 @@ class HintQueue:
         return 0 if oldest_ms is None else max(0, self.budget.now_ms - oldest_ms) // 1000
 
     @property
+    def dropped_s(self) -> int:
+        """For how many seconds the replica has been down, if hints for it were dropped; else 0."""
+        if self.down_ms is None or not self.is_incomplete:
+            return 0
+        return max(0, self.budget.now_ms - self.down_ms) // 1000
+
+    @property
     def delivered_s_ago(self) -> str:
         """The seconds since the last acknowledgement."""
         return f"{(self.budget.now_ms - self.delivered_ms) // 1000}" if self.delivered_ms else "never"

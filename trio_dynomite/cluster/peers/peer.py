@@ -67,6 +67,8 @@ class Peer(Contact):
     """Its host name did not exist at the last attempt to connect."""
     synced: bool = False
     """This node has all of its data, and neither its state nor the primaries have changed since."""
+    lacks_since_s: float = inf
+    """The monotonic time since which it reports `Ability.LACKS_WRITES`."""
     was_learned: bool = False
     """This node has completed a sync with it since the start."""
     common_on: Acceptor | None = None
@@ -242,8 +244,12 @@ class Peer(Contact):
         return is_drained and not self.synced and self.has_same_ring
 
     def lag_s(self, now_s: float) -> float:
-        """The age of the oldest write that it has not acknowledged to this node."""
-        return max(self.hints.age_s, 0.0 if self.link is None else self.link.lag_s(now_s))
+        """The age of the oldest write that it has not acknowledged to this node.
+
+        Of writes without hints, as after a crash of this node, the age is an estimate."""
+        if self.link is None or not self.is_open:
+            return max(self.hints.age_s, self.hints.dropped_s)
+        return max(self.hints.age_s, self.link.lag_s(now_s), now_s - self.lacks_since_s)
 
     def agrees(self, number: int) -> bool:
         """Whether it accepts this node as primary of route `number`, and this node has all of its data."""

@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
 
+_LACKS_WRITES = int(Ability.LACKS_WRITES)
 _NO_NEED, _STAMPS = int(Ability.NO_NEED), int(Ability.STAMPS)
 
 _STAMPED_S = 0.01
@@ -186,6 +187,8 @@ class Roster:
         report = self.own.report(self.turn)
         if report.abilities and not self.neighbours.needs(peer):
             report.abilities |= _NO_NEED
+        if report.abilities and (sync := self.syncs.under_way.get(peer.name)) is not None and sync.records:
+            report.abilities |= _LACKS_WRITES
         return report
 
     def are_in_order(self, node_id: int) -> bool:
@@ -340,6 +343,9 @@ class Roster:
         peer.drift_ms = now_ms - self.turn.now_ms
         counted, handicap, abilities = peer.counts_for_quorums, peer.handicap, peer.abilities
         peer.abilities = report.abilities
+        peer.lacks_since_s = (
+            min(peer.lacks_since_s, self.turn.mono_s) if report.abilities & _LACKS_WRITES else inf
+        )
         if counted is not peer.counts_for_quorums:
             peer.synced = False  # it has learned writes that this node may lack, too
             self.coordinator.routes_changed(peer)
