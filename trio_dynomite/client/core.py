@@ -254,9 +254,9 @@ class Core:
         call.refusal = refusal
         if self.now >= call.deadline:
             return False
+        self.discovery.soon(self.now)
         if refusal.partition(" ")[0] in OF_ONE_NODE:
             return self._ask_another(call, link)
-        self.discovery.soon(self.now)
         moved = REDIRECTION.fullmatch(refusal)
         if moved is not None:
             target = call.pool.link((moved["host"] or link.node.address[0], int(moved["port"])))

@@ -7,7 +7,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from trio_dynomite.client.link import DEADLINE, Link, State
-from trio_dynomite.client.topology import Topology, interchangeable, of_slots, single
+from trio_dynomite.client.topology import Address, Topology, interchangeable, is_cut_off, of_slots, single
 from trio_dynomite.client.wire import pack
 
 if TYPE_CHECKING:
@@ -31,6 +31,8 @@ class Discovery:
         self._known: Any = None
         """The answers from which the topology was built."""
         self._is_asking = False
+        self._cut_off: set[Address] = set()
+        """The nodes that have answered from a minority, since the last answer from a majority."""
         self._pinged_s = 0.0
         self.problem = ""
         """Why the token map could not be read."""
@@ -66,7 +68,7 @@ class Discovery:
         if now >= self._due_s and not self._is_asking:
             self._due_s = now + core.options.refresh
             if up and core.options.topology is None:
-                nearest = core.nearest_first([link.node.address for link in up])[0]
+                nearest = self._to_ask([link.node.address for link in up])
                 self._ask_for_topology(next(link for link in up if link.node.address == nearest), now)
         if core.options.token_maps and now >= self._map_due_s and not (self._has_slots and up):
             # Imported here because few clients need it, and it takes a megabyte.
@@ -79,6 +81,14 @@ class Discovery:
             for link in up:
                 if not link.waiting:
                     self.measure(link, now)
+
+    def _to_ask(self, nodes: list[Address]) -> Address:
+        """The nearest node; if that is cut off, another one of its datacenter."""
+        core = self.core
+        ordered = core.nearest_first(nodes)
+        homes = "", core.node(ordered[0]).location.datacenter
+        near = [one for one in ordered if core.node(one).location.datacenter in homes]
+        return min(near, key=self._cut_off.__contains__)
 
     def _map_read(self, found: Topology | str) -> None:
         """Use the token map that was read, or try again later."""
@@ -118,7 +128,21 @@ class Discovery:
             return
         slots = replies[0] if isinstance(replies[0], list) else []
         info = replies[1].decode() if isinstance(replies[1], bytes) else replies[1]
-        text = info if isinstance(info, str) else ""
+        text, core = info if isinstance(info, str) else "", self.core
+        if not is_cut_off(text):
+            self._cut_off.clear()
+            self._take(link, slots, text)
+            return
+        # Its answer lacks the majority, so it counts only when no other node has answered.
+        others = [*core.seeds, *(() if core.topology is None else core.topology.nodes)]
+        if link.node.address in self._cut_off or core.topology is None:
+            self._take(link, slots, text)
+        else:
+            self.soon(core.now)
+        self._cut_off.add(link.node.address)
+        link.pool.open(others)
+
+    def _take(self, link: Link, slots: list[Any], text: str) -> None:
         places = [line.split(",hints", 1)[0] for line in text.splitlines() if line.startswith(_PLACES)]
         if (slots, places) == self._known:
             return

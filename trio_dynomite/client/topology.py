@@ -112,18 +112,31 @@ def of_slots(reply: Sequence[Any], asked: Address, info: str = "") -> Topology:
     return Topology(ranges=tuple(ranges), place_of=redis_slot, locations=known, forwards=bool(info))
 
 
-def _locations(info: str) -> dict[str, Location]:
-    """The location of each cluster id, from the reply to INFO dynomite."""
+def _members(info: str) -> dict[str, dict[str, str]]:
+    """The facts of each node in a reply to INFO dynomite, the answering one first."""
     lines = dict(line.split(":", 1) for line in info.splitlines() if ":" in line)
-    found = {}
-    if "node" in lines:
-        found[_cluster_id(lines["node"])] = Location(lines.get("datacenter", ""), lines.get("rack", ""))
+    found = {lines["node"]: lines} if "node" in lines else {}
     for name, line in lines.items():
         if name.startswith("peer_"):
-            facts = dict(fact.split("=", 1) for fact in line.split(",") if "=" in fact)
-            location = Location(facts.get("datacenter", ""), facts.get("rack", ""))
-            found[_cluster_id(name.removeprefix("peer_"))] = location
+            found[name.removeprefix("peer_")] = dict(
+                one.split("=", 1) for one in line.split(",") if "=" in one
+            )
     return found
+
+
+def _locations(info: str) -> dict[str, Location]:
+    """The location of each cluster id."""
+    return {
+        _cluster_id(name): Location(facts.get("datacenter", ""), facts.get("rack", ""))
+        for name, facts in _members(info).items()
+    }
+
+
+def is_cut_off(info: str) -> bool:
+    """Whether the node with this reply to INFO dynomite takes most of its datacenter for down."""
+    members = list(_members(info).values())
+    near = [one.get("liveness") for one in members if one.get("datacenter") == members[0].get("datacenter")]
+    return 2 * near.count("down") > len(near)
 
 
 def _cluster_id(name: str) -> str:

@@ -345,3 +345,18 @@ def test_dropped_client_closes_itself(cluster: FakeCluster) -> None:
         await is_ended.wait()
 
     asyncio.run(on_asyncio())
+
+
+@pytest.mark.parametrize("is_connected", [True, False])
+def test_client_leaves_its_nearest_node_when_that_is_cut_off(is_connected: bool) -> None:
+    with FakeCluster() as cluster:
+        simulated = cluster._cluster
+        rack = simulated.simulation.nodes["node1"].engine.node.rack
+        with Dynomite.from_url(cluster.url, level="DC_QUORUM", rack=rack, refresh=0.1, timeout=60) as db:
+            assert not is_connected or db.set("k", "v")
+            cluster._run_in_thread(lambda: (simulated.simulation.isolate(["node1"]), simulated.run_for(5)))
+            db.ping()
+
+            others = {cluster.addresses["node2"], cluster.addresses["node3"]}
+            wait_until(lambda: set(db._core.topology.nodes) == others, "the client follows the majority")
+            assert all([db.set(f"k{number}", "v") for number in range(10)])
