@@ -248,13 +248,20 @@ def test_wiped_replica_keeps_what_it_has_copied_from_a_returned_backup() -> None
     assert values(simulation, SECOND, Level.DC_QUORUM) == {VALUE}
 
 
-def test_wiped_replica_gets_the_setbacks_of_others_with_the_cutoffs() -> None:
+@pytest.mark.parametrize("starts_alone", [False, True])
+def test_replica_gets_the_setbacks_of_others_with_the_cutoffs(starts_alone: bool) -> None:
     simulation, older, newer = backed_up_twice()
     restore(simulation, older)
-    stop_with(simulation, {FIRST: newer[FIRST], SECOND: None})
+    stop_with(simulation, {FIRST: newer[FIRST], SECOND: older[SECOND] if starts_alone else None})
+    if starts_alone:
+        simulation.crash(THIRD)
     restart(simulation, SECOND)
+    if starts_alone:
+        restart(simulation, THIRD)
     simulation.crash(THIRD)
 
+    for name in simulation.nodes.keys() - REPLICAS:  # they know the setbacks, too
+        simulation.network.cut(FIRST, name)
     for name in (FIRST, THIRD):
         restart(simulation, name)
 

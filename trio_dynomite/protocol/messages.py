@@ -102,7 +102,7 @@ class History(Fields):
     heard_ms: int = 0
     """The sender has no later write of the receiver (`peers/conflicts.py`); 0 if it cannot tell."""
     setbacks_of_peers: tuple[PeerSetbacks, ...] = ()
-    """In a WELCOME: those of the sender's neighbours. A wiped caller needs them before it copies cutoffs."""
+    """In a WELCOME: those of the sender's neighbours. A caller needs them before it copies cutoffs."""
 
 
 class Expectation(Fields):

@@ -118,7 +118,7 @@ class HintQueue:
     @property
     def dropped_s(self) -> int:
         """For how many seconds the replica has been down, if hints for it were dropped; else 0."""
-        if self.down_ms is None or not self.is_incomplete:
+        if self.down_ms is None or not (self.is_incomplete and (self.refused or self.expired)):
             return 0
         return max(0, self.budget.now_ms - self.down_ms) // 1000
 

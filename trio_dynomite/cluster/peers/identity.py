@@ -235,7 +235,7 @@ class Identity:
         if caller is not None and report is not None:
             self._tell_edits(history, caller, report)
             others = [peer.name for peer in self.roster.neighbours.chosen if peer is not caller]
-            history.setbacks_of_peers = () if report.has_all_data else self.setbacks.of_peers(others)
+            history.setbacks_of_peers = self.setbacks.of_peers(others)
         history.lost_ranges, history.found_ms = self.lost_ranges.known, self.lost_ranges.found_ms
         own = self.setbacks
         history.setbacks, history.blanks, history.newest_ms = own.own, own.blanks, own.newest_ms
@@ -317,12 +317,17 @@ class Identity:
         self.keep()
 
     def _note_setbacks(self, peer: Peer, history: History) -> None:
-        roster, returned = self.roster, [peer.name] if self.setbacks.note_return(peer.name, history) else []
-        for name in returned + self.setbacks.inherit(history.setbacks_of_peers):
+        roster, own = self.roster, self.setbacks
+        names = [peer.name, *[name for name, _, _ in history.setbacks_of_peers]]
+        before = own.of_peers(names)
+        returned = [peer.name] if own.note_return(peer.name, history) else []
+        for name in returned + own.inherit(history.setbacks_of_peers):
             roster.members.note_late([name])
             if name in roster.peers and not roster.replica.slots_shared_with(roster.peers[name]):
-                self.note_read(roster.peers[name])  # no sync will follow
-        if history.runs_ms and self.setbacks.hear(peer.name, history):
+                own.returns.note_read(name)  # no sync will follow
+        if history.runs_ms:
+            own.hear(peer.name, history)
+        if own.of_peers(names) != before:
             self.keep()
 
     def note_read(self, peer: Peer) -> None:

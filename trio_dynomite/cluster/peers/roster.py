@@ -187,7 +187,8 @@ class Roster:
         report = self.own.report(self.turn)
         if report.abilities and not self.neighbours.needs(peer):
             report.abilities |= _NO_NEED
-        if report.abilities and (sync := self.syncs.under_way.get(peer.name)) is not None and sync.records:
+        sync = self.syncs.under_way.get(peer.name)
+        if report.abilities and sync is not None and sync.has_differences:
             report.abilities |= _LACKS_WRITES
         return report
 

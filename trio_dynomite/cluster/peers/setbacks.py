@@ -52,12 +52,10 @@ class Setbacks:
         own = {"own": self.own, "blanks": self.blanks, "synced_ms": self.synced_ms}
         return own | {"of_peers": of_peers, "returned": self.returns.stored(peers)}
 
-    def hear(self, name: str, history: History) -> bool:
-        """Note a peer's history. Return whether anything must be stored."""
+    def hear(self, name: str, history: History) -> None:
+        """Note a peer's history."""
         self._told[name] = history
-        before = self._of_peers.get(name, ())
-        self._of_peers[name] = _latest([*before, *history.setbacks])
-        return self._of_peers[name] != before
+        self._of_peers[name] = _latest([*self._of_peers.get(name, ()), *history.setbacks])
 
     def of_peers(self, names: Iterable[str]) -> tuple[PeerSetbacks, ...]:
         """As in `History`."""

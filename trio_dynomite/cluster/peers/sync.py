@@ -60,6 +60,8 @@ class Sync:
     slots_a_page: int = SLOTS_A_PAGE
     records: int = 0
     """Number of records that were new here."""
+    has_differences: bool = False
+    """Whether there were any, or a large record differs that is being pulled."""
     dropped: int = 0
     """Records of this node that were older than a collection of tombstones, and were removed."""
     token: int | None = None
@@ -264,6 +266,7 @@ class Sync:
         effects = self._second_hand.wanted(page.effects, is_changing=self.roster.coordinator.is_changing)
         self.records += replica.merge_records(effects, cutoffs)
         offered = replica.offered(effects)
+        self.has_differences = bool(self.records or offered)
         Pull(replica.keyspace, self.link.fetch, offered, partial(self._pulled, page), cutoffs).start()
 
     def _pulled(self, page: Slots, pull: Pull) -> None:
