@@ -8,6 +8,8 @@ import re
 import signal
 import socket
 import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -114,3 +116,26 @@ def test_last_node_of_frozen_cluster_reports_unsent_writes(
         assert node.stop(signal.SIGINT) == 1, node.log_text()[-3000:]
     assert "stop.unsent peers=node2,node3" in node.log_text()
     assert "Traceback" not in node.log_text()
+
+
+def test_every_request_that_has_run_gets_its_reply(make_cluster: MakeCluster) -> None:
+    cluster = make_cluster(sections={"consistency": {"read": QUORUM, "write": QUORUM}})
+    leaving, replies = cluster["node1"], []
+
+    def count() -> None:
+        with (
+            suppress(ConnectionError),
+            socket.create_connection((leaving.host, leaving.port), PATIENCE_S) as client,
+        ):
+            while client.send(b"INCR n\r\n") and (reply := client.recv(1000)):
+                replies.append(reply)
+                time.sleep(random.random() / 200)  # or all would run in one turn, and leave the node idle
+
+    with ThreadPoolExecutor(32) as pool:
+        counting = [pool.submit(count) for _ in range(32)]
+        wait_until(lambda: len(replies) > 100, "clients count")
+        assert_stops(leaving, signal.SIGTERM)
+
+    assert [one.exception() for one in counting] == [None] * 32
+    may_have_run = [reply for reply in replies if reply.startswith((b":", b"-UNKNOWN"))]
+    assert int(cluster["node2"].command("GET", "n")) <= len(may_have_run)

@@ -15,10 +15,13 @@ from trio_dynomite.storage.contract import SLOTS
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.server.server import Server
 
 _POLL_S, _REPAIR_POLL_S = 0.01, 0.1
 _FAREWELL_S = 0.6
 """How long to wait until every peer has learned that we leave and has nothing more on its way."""
+_LAST_REPLIES_S = 1.0
+"""A client that does not read delays a stop no longer."""
 _PATIENCE_S = 10.0
 """How long to wait for what is not needed, such as the repair of a peer if another replica has all."""
 
@@ -57,6 +60,22 @@ async def drain(engine: Engine, turn: Callable[..., object], *, repair_s: float 
         await trio.sleep(_POLL_S)
     turn()
     return left_behind(engine, start_s)
+
+
+async def dismiss_clients(server: Server, turn: Callable[..., object]) -> None:
+    """Run no more requests, answer those that have run, and close the connections.
+
+    Clients such as redis-py repeat a request without a reply, so a pop would lose its element."""
+
+    def close_all() -> None:
+        for session in list(server.clients.values()):
+            session.pipe.close("the node stops")
+
+    turn(lambda: server.pause.begin(_PATIENCE_S, is_for_all=True))
+    with trio.move_on_after(_LAST_REPLIES_S):
+        while server.engine.load.in_flight or any(map(server.has_replies, server.clients.values())):
+            await trio.sleep(_POLL_S)
+    turn(close_all)
 
 
 def _calls_cut_off(engine: Engine, turn: Callable[..., object], called_s: dict[Peer, float]) -> bool:

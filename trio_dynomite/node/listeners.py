@@ -133,7 +133,7 @@ class Listeners:
     ) -> None:
         server = self.server
         session = server.open_session(pipe, address, endpoint(channel.sock.getsockname()))
-        session.share, session.is_secure = server.is_shard_of if of_shard else None, pipe is not channel
+        session.share, session.is_secure = server.shares.has if of_shard else None, pipe is not channel
         open_client(self.hub, session, pipe, channel)
         server.refuse_if_too_many(session, error("ERR max number of clients reached"))
 

@@ -21,7 +21,6 @@ from trio_dynomite.protocol.pipe import Pipe
 from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server import permission
 from trio_dynomite.server.answers.answer import is_cluster
-from trio_dynomite.server.answers.cluster.shards import alive, replicas_of
 from trio_dynomite.server.answers.info.census import Census
 from trio_dynomite.server.answers.info.node import resident_bytes
 from trio_dynomite.server.audience import Audience
@@ -44,12 +43,12 @@ from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.server.report.work import Work
 from trio_dynomite.server.sentinel import Sentinel
 from trio_dynomite.server.session import Session
+from trio_dynomite.server.shares import Shares
 from trio_dynomite.server.statistics.clients import Statistics
 from trio_dynomite.server.tracking import TrackingTable
 from trio_dynomite.storage.saving import Saver
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.server.native import NativeServer
 
 _PIPELINE_S = 0.001
@@ -121,6 +120,7 @@ class Server:
     sentinel: Sentinel = field(init=False)
     tracking: TrackingTable = field(init=False)
     pause: Pause = field(init=False)
+    shares: Shares = field(init=False)
     idle: IdleClients = field(init=False)
     keepalive_s: int = field(init=False)
     """After how much silence the system asks whether a client is there; of those that connect from now on."""
@@ -155,6 +155,7 @@ class Server:
         self.work, self.troubles = Work(self.engine), Troubles(self)
         report.listen(self)
         self.pause = Pause(self)
+        self.shares = Shares(self.engine, is_cluster(self))
         self.idle = IdleClients(self)
         self.idle.set_timeout(ceil(self.settings.timeouts.idle))
         self.keepalive_s = ceil(self.settings.timeouts.keepalive)
@@ -242,6 +243,7 @@ class Server:
         while self._alarms and self._alarms[0][0] <= now:
             heappop(self._alarms)[2]()
         self.pause.tick()
+        self.shares.look()
         self.check_databases()
         self.tracking.tick()
         self.audience.tick(has_subscribers=self.pubsub.has_subscribers)
@@ -281,19 +283,14 @@ class Server:
             for done in [one for one in self.abandoned if not one.has_commands]:
                 done.pipe.close()
 
-    def is_shard_of(self, route: Route) -> bool:
-        """Whether clients of `shard_port` expect the keys of `route` from this node.
-
-        Cluster clients ask every primary. Dyno, for the other partitioners, asks every node of one rack."""
-        if not is_cluster(self):
-            return route.is_replica
-        roster = self.engine.roster
-        return next(iter(alive(replicas_of(route, roster), roster)), None) is roster.node
+    def has_replies(self, session: Paced) -> bool:
+        """Whether a connection has replies to send, now or soon."""
+        return session.has_replies(is_blocked=self.engine.blocking.only_waits(session))
 
     def withhold(self) -> None:
         """Close the connections that have replies to send, now or later: writes could not be stored."""
         for session in list(self.clients.values()):
-            if session.has_replies(is_blocked=self.engine.blocking.only_waits(session)):
+            if self.has_replies(session):
                 self.statistics.tallies.failures += 1  # storage may recover before anybody looks
                 session.pipe.close("a write could not be stored")
 

@@ -7,6 +7,7 @@ import pytest
 
 from tests.unit.server.answers_subject import decoded
 from tests.unit.server.cluster_subject import Cluster, ClusterClient
+from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import Ability
 
 KEYS = {f"key:{number}".encode() for number in range(100)}
@@ -45,7 +46,7 @@ def primaries(cluster: Cluster) -> list[ClusterClient]:
     """A client of each node at its shard port."""
     clients = [cluster.client(name) for name in cluster.names]
     for client in clients:
-        client.session.share = cluster.servers[client.name].is_shard_of
+        client.session.share = cluster.servers[client.name].shares.has
     return clients
 
 
@@ -174,3 +175,30 @@ def test_a_primary_without_a_shard_port_is_not_listed_as_a_replica(without: int)
     ids = {row[2][2] for row in ranges}
     assert len(ids) == 3
     assert ids.isdisjoint([node[2] for row in ranges for node in row[3:]])
+
+
+def set_first(cluster: Cluster, state: NodeState) -> None:
+    cluster.turn(cluster.names[0], lambda: cluster.servers[cluster.names[0]].engine.set_state(state))
+    cluster.pass_time(1)
+
+
+def test_a_scan_keeps_the_share_with_which_it_began(cluster: Cluster) -> None:
+    first = primaries(cluster)[0]
+    own, (cursor, found) = ask(first, "KEYS", "*"), ask(first, "SCAN", "0")
+
+    set_first(cluster, NodeState.STANDBY)
+    found += ask(first, "SCAN", cursor, "COUNT", "1000")[1]
+    set_first(cluster, NodeState.NORMAL)
+
+    assert sorted(found) == sorted(own)
+
+
+def test_a_client_that_has_missed_the_return_of_a_primary_misses_no_key(cluster: Cluster) -> None:
+    set_first(cluster, NodeState.STANDBY)
+    known = primaries(cluster)[1:]
+    set_first(cluster, NodeState.NORMAL)
+
+    for asked in (known, primaries(cluster)):
+        assert sorted(key for client in asked for key in all_scanned(client)) == sorted(KEYS)
+    assert {ask(client, "FLUSHALL") for client in known} == {b"OK"}
+    assert ask(cluster.client(cluster.names[0]), "DBSIZE") == 0

@@ -73,7 +73,7 @@ def _fields(session: Session, title: str) -> node.Fields:
     if session.share is None:
         return SECTIONS[title](server)
     if title == "Keyspace" and is_cluster(server):
-        return node.keyspace_fields(server, session.share)
+        return node.keyspace_fields(server, server.shares.has)
     found = SECTIONS[title](server)
     own = server.engine.node
     return found | {"tcp_port": own.shard_port, "shard_of": own.name} if title == "Server" else found

@@ -1,0 +1,93 @@
+"""A node's **share**: the keys that commands on all keys cover at its `shard_port`.
+
+Cluster clients ask every primary that they know. Nodes never answer MOVED, so a client may not learn that a
+primary has changed. A connection therefore keeps the keys that this node has given to a node which was no
+primary before, and a SCAN keeps all those with which it began. Keys may then come twice, but none is missed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Protocol
+
+from attrs import define, field, frozen
+
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.server.answers.cluster.shards import alive, replicas_of
+from trio_dynomite.topology.spans import Spans, common, union
+
+if TYPE_CHECKING:
+    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.routing.routes import Route
+
+_PAST_MAX = 100
+
+
+class Session(Protocol):
+    """What is needed of a client's session."""
+
+    created_s: float
+    primaries_told_s: float
+    scan_began_s: float
+
+
+@frozen
+class Layout:
+    """What cluster clients are told for a while."""
+
+    own: Spans = ()
+    primaries: frozenset[str] = frozenset()
+
+
+@define(eq=False)
+class Shares:
+    """The present and the former shares of one node."""
+
+    engine: Engine
+    has_slots: bool
+    """Whether it serves cluster clients."""
+    _view: tuple[int, int] = (0, 0)
+    _layout: Layout = Layout()
+    _past: dict[Layout, float] = field(factory=dict)
+    """With the monotonic time at which each has last ended, the oldest first."""
+
+    def has(self, route: Route) -> bool:
+        """Whether the present share has a route. Dyno, for other partitioners, asks all nodes of a rack."""
+        if not self.has_slots:
+            return route.is_replica
+        return self._primary(route) == self.engine.node.name
+
+    def _primary(self, route: Route) -> str:
+        roster = self.engine.roster
+        return next((node.name for node in alive(replicas_of(route, roster), roster)), "")
+
+    def look(self) -> None:
+        """Note if the primaries have changed."""
+        engine = self.engine
+        view = engine.own.view.ring, engine.own.view_number
+        if view == self._view or not (engine.own.abilities & Ability.SHARDS and self.has_slots):
+            return
+        self._view, routes = view, engine.table.routes
+        if self._layout.own:
+            self._past.pop(self._layout, None)
+            self._past[self._layout] = engine.turn.mono_s
+            self._past = dict(list(self._past.items())[-_PAST_MAX:])
+        own = union([span for route in routes if self.has(route) for span in route.spans])
+        self._layout = Layout(own, frozenset(map(self._primary, routes)))
+
+    def for_request(self, session: Session, name: str, args: list[bytes]) -> Callable[[Route], bool]:
+        """Return the share for a command on all keys. DBSIZE must count no key twice."""
+        self.look()
+        is_scan = name == "scan"
+        if is_scan and args[1] == b"0":
+            session.scan_began_s = self.engine.turn.mono_s
+        known_s = max(session.created_s, session.primaries_told_s)
+        scan_s = max(session.created_s, session.scan_began_s)
+        known = [layout for layout, ended_s in self._past.items() if ended_s > known_s]
+        scanned = [layout for layout, ended_s in self._past.items() if is_scan and ended_s > scan_s]
+
+        def has(route: Route) -> bool:
+            kept = [layout for layout in known if self._primary(route) not in layout.primaries] + scanned
+            return self.has(route) or any([common(route.spans, layout.own) for layout in kept])
+
+        return self.has if name == "dbsize" else has
