@@ -20,16 +20,19 @@ if TYPE_CHECKING:
 _POLL_S, _REPAIR_POLL_S = 0.01, 0.1
 _FAREWELL_S = 0.6
 """How long to wait until every peer has learned that we leave and has nothing more on its way."""
-_LAST_REPLIES_S = 1.0
+_LAST_REPLIES_S = 0.5
 """A client that does not read delays a stop no longer."""
 _PATIENCE_S = 10.0
 """How long to wait for what is not needed, such as the repair of a peer if another replica has all."""
 
 
-async def drain(engine: Engine, turn: Callable[..., object], *, repair_s: float = inf) -> list[str]:
+async def drain(
+    engine: Engine, turn: Callable[..., object], *, repair_s: float = inf, stopping: Server | None = None
+) -> list[str]:
     """Enter STANDBY, and wait until `is_drained`. Requests of connected clients are then forwarded.
 
     Peers rarely sync with a node in STANDBY. So it first waits up to `repair_s` for those `to_serve`.
+    A `stopping` server runs no request that it may not answer: clients such as redis-py would repeat it.
     Returns the peers that are `left_behind` all the same."""
     if peers := dict.fromkeys([*to_serve(engine), *to_repair(engine)]):
         engine.log("drain.waiting", peers=[peer.name for peer in peers], reason="they may lack data")
@@ -43,11 +46,15 @@ async def drain(engine: Engine, turn: Callable[..., object], *, repair_s: float 
     with trio.move_on_after(_FAREWELL_S):
         while not engine.roster.have_heard_since(start_s):
             await trio.sleep(_POLL_S)  # the hub has no event for it
+    if stopping is not None:
+        turn(partial(stopping.pause.begin, inf, is_for_all=True))
     request_s, drained_s = engine.deadlines.patience_s, (engine.turn.now_ms - engine.own.state_ms) / 1000
     # A repeated drain does not wait for a long request timeout anew.
     with trio.move_on_after(max(request_s - drained_s, min(request_s, _PATIENCE_S))):
         while not is_drained(engine):
             await trio.sleep(_POLL_S)
+    if stopping is not None:
+        await _dismiss_clients(stopping, turn)
     # A busy node may never be idle. By now, it only passes on new requests and the writes of other nodes.
     gate, start_s = engine.store.gate, engine.turn.mono_s
     made = 0 if gate is None else gate.made
@@ -62,16 +69,13 @@ async def drain(engine: Engine, turn: Callable[..., object], *, repair_s: float 
     return left_behind(engine, start_s)
 
 
-async def dismiss_clients(server: Server, turn: Callable[..., object]) -> None:
-    """Run no more requests, answer those that have run, and close the connections.
-
-    Clients such as redis-py repeat a request without a reply, so a pop would lose its element."""
+async def _dismiss_clients(server: Server, turn: Callable[..., object]) -> None:
+    """Send the replies that are due, and close the connections."""
 
     def close_all() -> None:
         for session in list(server.clients.values()):
             session.pipe.close("the node stops")
 
-    turn(lambda: server.pause.begin(_PATIENCE_S, is_for_all=True))
     with trio.move_on_after(_LAST_REPLIES_S):
         while server.engine.load.in_flight or any(map(server.has_replies, server.clients.values())):
             await trio.sleep(_POLL_S)

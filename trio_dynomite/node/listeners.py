@@ -132,6 +132,7 @@ class Listeners:
         self, pipe: Channel | TlsPipe, channel: Channel, address: str, *, of_shard: bool = False
     ) -> None:
         server = self.server
+        server.shares.look()  # so that no earlier share counts for this connection
         session = server.open_session(pipe, address, endpoint(channel.sock.getsockname()))
         session.share, session.is_secure = server.shares.has if of_shard else None, pipe is not channel
         open_client(self.hub, session, pipe, channel)

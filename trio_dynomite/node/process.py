@@ -20,7 +20,7 @@ import trio
 from attrs import define, field
 
 from trio_dynomite import __version__, logs
-from trio_dynomite.admin.draining import dismiss_clients, drain, left_behind
+from trio_dynomite.admin.draining import drain, left_behind
 from trio_dynomite.admin.observer import Observer
 from trio_dynomite.admin.task import AdminTask
 from trio_dynomite.cluster.hints.keeper import HintKeeper
@@ -412,8 +412,7 @@ class NodeProcess:
         stop_s = self.settings.timeouts.stop
         peers = None
         with trio.move_on_after(stop_s):  # the last snapshot follows anyway
-            peers = await drain(self.engine, self.hub.turn, repair_s=stop_s * 2 / 3)
-            await dismiss_clients(self.server, self.hub.turn)
+            peers = await drain(self.engine, self.hub.turn, repair_s=stop_s * 2 / 3, stopping=self.server)
         await self.services.stop("unsent data")
         if peers is None:
             log.warning("stopped before it had finished")

@@ -234,7 +234,7 @@ class Identity:
         history = self.roster.runs.history(caller.node if caller else None, self.roster.own.view.nodes)
         if caller is not None and report is not None:
             self._tell_edits(history, caller, report)
-            others = [peer.name for peer in self.roster.neighbours.chosen if peer is not caller]
+            others = [name for name in self._replicas if name != caller.name]
             history.setbacks_of_peers = self.setbacks.of_peers(others)
         history.lost_ranges, history.found_ms = self.lost_ranges.known, self.lost_ranges.found_ms
         own = self.setbacks
@@ -337,8 +337,11 @@ class Identity:
 
     def settle_setbacks(self) -> bool:
         """As `Setbacks.settle`, once the ring is known."""
-        shared_with = self.roster.replica.slots_shared_with
-        return self.setbacks.settle([peer.name for peer in self.roster.awake if shared_with(peer)])
+        return self.setbacks.settle(self._replicas)
+
+    @property
+    def _replicas(self) -> list[str]:
+        return [peer.name for peer in self.roster.awake if self.roster.replica.slots_shared_with(peer)]
 
     def _has_met_all_but(self, peer: Peer) -> bool:
         others = (one for one in self.roster.peers.values() if one is not peer)
