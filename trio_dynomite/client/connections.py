@@ -138,8 +138,8 @@ class Connections:
         hello = replies[0]
         facts = hello.items() if isinstance(hello, dict) else zip(hello[::2], hello[1::2], strict=True)
         zone = {as_key(name): value for name, value in facts}.get(b"availability_zone")
-        if zone:  # only Valkey reports its zone
-            link.node.location = Location(rack=as_key(zone).decode())
+        if zone:
+            link.node.location = Location(link.node.location.datacenter, as_key(zone).decode())
         link.node.silent = None
         core.events["connections"] += 1
         if link.on_open is not None:

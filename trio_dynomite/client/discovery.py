@@ -7,7 +7,15 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from trio_dynomite.client.link import DEADLINE, Link, State
-from trio_dynomite.client.topology import Address, Topology, interchangeable, is_cut_off, of_slots, single
+from trio_dynomite.client.topology import (
+    Address,
+    Topology,
+    interchangeable,
+    is_cut_off,
+    location_of,
+    of_slots,
+    single,
+)
 from trio_dynomite.client.wire import pack
 
 if TYPE_CHECKING:
@@ -31,8 +39,8 @@ class Discovery:
         self._known: Any = None
         """The answers from which the topology was built."""
         self._is_asking = False
-        self._cut_off: set[Address] = set()
-        """The nodes that have answered from a minority, since the last answer from a majority."""
+        self._second_best: dict[Address, None] = {}
+        """The nodes that have answered from a minority or from afar, since the last better answer."""
         self._pinged_s = 0.0
         self.problem = ""
         """Why the token map could not be read."""
@@ -59,8 +67,7 @@ class Discovery:
     def tick(self, now: float) -> None:
         """Send the requests that are due."""
         core = self.core
-        links = [link for pool in core.pools.values() for link in pool.links.values()]
-        up = [link for link in links if link.state is State.UP and link.node.silent is None]
+        up = self._links_up()
         core.is_lost = not up and core.topology is not None
         if core.is_lost:
             for pool in core.pools.values():
@@ -82,13 +89,21 @@ class Discovery:
                 if not link.waiting:
                     self.measure(link, now)
 
+    def _links_up(self) -> list[Link]:
+        links = [link for pool in self.core.pools.values() for link in pool.links.values()]
+        return [link for link in links if link.state is State.UP and link.node.silent is None]
+
+    def _is_near(self, address: Address) -> bool:
+        """Whether a node may be in the client's datacenter. Without one, that of a cut-off node counts."""
+        core = self.core
+        cut_off = (core.node(one).location.datacenter for one in self._second_best)
+        home = core.options.datacenter or next(cut_off, "")
+        return not home or core.node(address).location.datacenter in ("", home)
+
     def _to_ask(self, nodes: list[Address]) -> Address:
         """The nearest node; if that is cut off, another one of its datacenter."""
-        core = self.core
-        ordered = core.nearest_first(nodes)
-        homes = "", core.node(ordered[0]).location.datacenter
-        near = [one for one in ordered if core.node(one).location.datacenter in homes]
-        return min(near, key=self._cut_off.__contains__)
+        ordered = self.core.nearest_first(nodes)
+        return min(filter(self._is_near, ordered), key=self._second_best.__contains__, default=ordered[0])
 
     def _map_read(self, found: Topology | str) -> None:
         """Use the token map that was read, or try again later."""
@@ -129,18 +144,26 @@ class Discovery:
         slots = replies[0] if isinstance(replies[0], list) else []
         info = replies[1].decode() if isinstance(replies[1], bytes) else replies[1]
         text, core = info if isinstance(info, str) else "", self.core
-        if not is_cut_off(text):
-            self._cut_off.clear()
+        address = link.node.address
+        if text:
+            link.node.location = location_of(text)
+        if not is_cut_off(text) and self._is_near(address):
+            self._second_best.clear()
             self._take(link, slots, text)
             return
-        # Its answer lacks the majority, so it counts only when no other node has answered.
-        others = [*core.seeds, *(() if core.topology is None else core.topology.nodes)]
-        if link.node.address in self._cut_off or core.topology is None:
+        # It lacks the majority, or names another datacenter's primaries, so other nodes are asked first.
+        named = of_slots(slots, address, text).locations
+        for other, location in named.items():
+            core.node(other).location = location
+        was_asked, self._second_best[address] = address in self._second_best, None
+        known = [*core.seeds, *named, *(() if core.topology is None else core.topology.nodes)]
+        better = [other for other in known if self._is_near(other) and other not in self._second_best]
+        has_near = any([self._is_near(one.node.address) for one in self._links_up()])
+        if (was_asked or not better) and (self._is_near(address) or not has_near):
             self._take(link, slots, text)
         else:
-            self.soon(core.now)
-        self._cut_off.add(link.node.address)
-        link.pool.open(others)
+            self._due_s = core.now + _SOON_S
+        link.pool.open(better)
 
     def _take(self, link: Link, slots: list[Any], text: str) -> None:
         places = [line.split(",hints", 1)[0] for line in text.splitlines() if line.startswith(_PLACES)]

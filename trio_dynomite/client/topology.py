@@ -132,6 +132,11 @@ def _locations(info: str) -> dict[str, Location]:
     }
 
 
+def location_of(info: str) -> Location:
+    """The location of the node with this reply to INFO dynomite."""
+    return next(iter(_locations(info).values()), NOWHERE)
+
+
 def is_cut_off(info: str) -> bool:
     """Whether the node with this reply to INFO dynomite takes most of its datacenter for down."""
     members = list(_members(info).values())

@@ -46,9 +46,6 @@ class Outbox:
     """The writes in the queue, for which pushes and messages wait."""
     share: Callable[[Route], bool] | None = field(default=None, init=False)
     """The routes that commands on all keys cover; None: all."""
-    primaries_told_s: float = field(default=0.0, init=False)
-    scan_began_s: float = field(default=0.0, init=False)
-    """Monotonic times, from which `shares.py` knows what the client may expect."""
     client: Client | None = field(default=None, init=False)
     """The client in the native core, if there is one."""
     _queue: deque[Place] = field(factory=deque, init=False)

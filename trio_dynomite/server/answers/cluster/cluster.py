@@ -84,7 +84,6 @@ _HELP = (
 def slots(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER SLOTS: for each range of slots, the primary and then the other live replicas."""
     engine = session.server.engine
-    session.primaries_told_s = engine.turn.mono_s
     encoded = cache(lambda endpoint: _slots_node(endpoint, session))
     return array(
         [
