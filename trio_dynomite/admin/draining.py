@@ -74,7 +74,7 @@ async def _dismiss_clients(server: Server, turn: Callable[..., object]) -> None:
 
     def close_all() -> None:
         for session in list(server.clients.values()):
-            session.pipe.close("the node stops")
+            session.pipe.close_when_sent()
 
     with trio.move_on_after(_LAST_REPLIES_S):
         while server.engine.load.in_flight or any(map(server.has_replies, server.clients.values())):

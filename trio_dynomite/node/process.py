@@ -71,6 +71,8 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.servers.managed import ManagedServer
     from trio_dynomite.storage.snapshotter import Snapshotter
 
+_LINGER_S = 1.0
+"""How long clients get to read their last replies: after the exit, more input would reset the connection."""
 _LOOK_S = 0.05
 _WITNESS_S = 0.25
 _REDIS_SYNC_S = 3.0
@@ -413,6 +415,9 @@ class NodeProcess:
         peers = None
         with trio.move_on_after(stop_s):  # the last snapshot follows anyway
             peers = await drain(self.engine, self.hub.turn, repair_s=stop_s * 2 / 3, stopping=self.server)
+            with trio.move_on_after(_LINGER_S):
+                while any([one.is_sending for one in self.hub.lingering.leaving]):
+                    await trio.sleep(_LOOK_S)
         await self.services.stop("unsent data")
         if peers is None:
             log.warning("stopped before it had finished")

@@ -402,7 +402,7 @@ class Session(Paced):
             reply = self._answer(row, args)
         else:
             if self.share is not None and row.spread is Spread.KEYSPACE:
-                self.share = self.server.shares.for_request(self, row.name, args)
+                self.share = self.server.shares.for_command(row.name, self.created_s)
             was_apart = self._is_apart
             self._is_apart = was_apart or bool(self.modes & QUIET)
             if self.database or row.name in _CHANGED or max(args) >= MARK:

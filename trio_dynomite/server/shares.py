@@ -2,13 +2,13 @@
 
 Cluster clients ask every primary that they know. Nodes never answer MOVED, so a client may not learn that a
 primary has changed. A connection therefore keeps the keys that this node has given to a node which was no
-primary before, and a SCAN keeps all those with which it began. Keys may then come twice, but none is missed.
+primary before, and for SCAN, all that it has had. Keys may then come twice.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from attrs import define, field, frozen
 
@@ -21,14 +21,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
 
 _PAST_MAX = 100
-
-
-class Session(Protocol):
-    """What is needed of a client's session."""
-
-    created_s: float
-    primaries_told_s: float
-    scan_began_s: float
 
 
 @frozen
@@ -75,19 +67,16 @@ class Shares:
         own = union([span for route in routes if self.has(route) for span in route.spans])
         self._layout = Layout(own, frozenset(map(self._primary, routes)))
 
-    def for_request(self, session: Session, name: str, args: list[bytes]) -> Callable[[Route], bool]:
+    def for_command(self, name: str, connected_s: float) -> Callable[[Route], bool]:
         """Return the share for a command on all keys. DBSIZE must count no key twice."""
         self.look()
-        is_scan = name == "scan"
-        if is_scan and args[1] == b"0":
-            session.scan_began_s = self.engine.turn.mono_s
-        known_s = max(session.created_s, session.primaries_told_s)
-        scan_s = max(session.created_s, session.scan_began_s)
-        known = [layout for layout, ended_s in self._past.items() if ended_s > known_s]
-        scanned = [layout for layout, ended_s in self._past.items() if is_scan and ended_s > scan_s]
+        known = [layout for layout, ended_s in self._past.items() if ended_s > connected_s]
 
         def has(route: Route) -> bool:
-            kept = [layout for layout in known if self._primary(route) not in layout.primaries] + scanned
+            # A client may have finished its SCAN of the new primary already.
+            kept = [
+                layout for layout in known if name == "scan" or self._primary(route) not in layout.primaries
+            ]
             return self.has(route) or any([common(route.spans, layout.own) for layout in kept])
 
         return self.has if name == "dbsize" else has

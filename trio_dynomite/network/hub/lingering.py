@@ -7,7 +7,10 @@ direction is closed first. Further input is read and discarded until the other e
 
 from __future__ import annotations
 
+import fcntl
 import socket
+import sys
+import termios
 import time
 from typing import TYPE_CHECKING
 
@@ -50,6 +53,15 @@ class _Leaving:
             pass
         except OSError:
             self.close()
+
+    @property
+    def is_sending(self) -> bool:
+        """Whether the system still has output for it, as far as it tells."""
+        try:
+            unsent = fcntl.ioctl(self.fd, termios.TIOCOUTQ, bytes(4))
+        except OSError:
+            return False
+        return int.from_bytes(unsent, sys.byteorder) > 1  # the end of the stream counts as a byte
 
     def close(self, reason: str = "") -> None:
         """Close the socket."""
