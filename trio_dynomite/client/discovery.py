@@ -12,7 +12,7 @@ from trio_dynomite.client.topology import (
     Topology,
     interchangeable,
     is_cut_off,
-    location_of,
+    locations_in,
     of_slots,
     single,
 )
@@ -41,6 +41,8 @@ class Discovery:
         self._is_asking = False
         self._second_best: dict[Address, None] = {}
         """The nodes that have answered from a minority or from afar, since the last better answer."""
+        self._home = ""
+        """The client's datacenter, if the cluster has it. It may come from a variable such as EC2_REGION."""
         self._pinged_s = 0.0
         self.problem = ""
         """Why the token map could not be read."""
@@ -97,7 +99,7 @@ class Discovery:
         """Whether a node may be in the client's datacenter. Without one, that of a cut-off node counts."""
         core = self.core
         cut_off = (core.node(one).location.datacenter for one in self._second_best)
-        home = core.options.datacenter or next(cut_off, "")
+        home = self._home or next(cut_off, "")
         return not home or core.node(address).location.datacenter in ("", home)
 
     def _to_ask(self, nodes: list[Address]) -> Address:
@@ -145,8 +147,9 @@ class Discovery:
         info = replies[1].decode() if isinstance(replies[1], bytes) else replies[1]
         text, core = info if isinstance(info, str) else "", self.core
         address = link.node.address
-        if text:
-            link.node.location = location_of(text)
+        if locations := list(locations_in(text).values()):
+            link.node.location, chosen = locations[0], core.options.datacenter
+            self._home = chosen if chosen in [one.datacenter for one in locations] else ""
         if not is_cut_off(text) and self._is_near(address):
             self._second_best.clear()
             self._take(link, slots, text)
@@ -161,6 +164,7 @@ class Discovery:
         has_near = any([self._is_near(one.node.address) for one in self._links_up()])
         if (was_asked or not better) and (self._is_near(address) or not has_near):
             self._take(link, slots, text)
+            self._due_s = min(self._due_s, core.now + _AGAIN_S)
         else:
             self._due_s = core.now + _SOON_S
         link.pool.open(better)
@@ -176,7 +180,9 @@ class Discovery:
         elif self._token_map is not None:
             self.learn(self._token_map)
         else:
-            self.learn(interchangeable(self.core.seeds) if places else single(link.node.address))
+            core, home = self.core, self._home
+            seeds = sorted(core.seeds, key=lambda seed: home not in ("", core.node(seed).location.datacenter))
+            self.learn(interchangeable(seeds) if places else single(link.node.address))
 
     def learn(self, topology: Topology) -> None:
         """Replace the topology."""

@@ -86,7 +86,7 @@ def _first(key: bytes) -> int:
 def of_slots(reply: Sequence[Any], asked: Address, info: str = "") -> Topology:
     """Build a topology from a node's replies to CLUSTER SLOTS and INFO dynomite. The latter is empty on a
     Redis Cluster."""
-    locations = _locations(info)
+    locations = locations_in(info)
     ranges: list[tuple[int, tuple[Address, ...]]] = []
     known: dict[Address, Location] = {}
     begin = 0
@@ -124,17 +124,12 @@ def _members(info: str) -> dict[str, dict[str, str]]:
     return found
 
 
-def _locations(info: str) -> dict[str, Location]:
-    """The location of each cluster id."""
+def locations_in(info: str) -> dict[str, Location]:
+    """The location of each cluster id in a reply to INFO dynomite, the answering node first."""
     return {
         _cluster_id(name): Location(facts.get("datacenter", ""), facts.get("rack", ""))
         for name, facts in _members(info).items()
     }
-
-
-def location_of(info: str) -> Location:
-    """The location of the node with this reply to INFO dynomite."""
-    return next(iter(_locations(info).values()), NOWHERE)
 
 
 def is_cut_off(info: str) -> bool:

@@ -352,8 +352,11 @@ def cut_off(cluster: FakeCluster, name: str) -> None:
     cluster._run_in_thread(lambda: (cluster._cluster.simulation.isolate([name]), cluster._cluster.run_for(5)))
 
 
-@pytest.mark.parametrize("is_connected", [True, False])
-def test_client_leaves_its_nearest_node_when_that_is_cut_off(is_connected: bool) -> None:
+@pytest.mark.parametrize(("is_connected", "region"), [(True, ""), (False, ""), (True, "us-east-1")])
+def test_client_leaves_its_nearest_node_when_that_is_cut_off(
+    is_connected: bool, region: str, monkeypatch
+) -> None:
+    monkeypatch.setenv("EC2_REGION", region)
     with FakeCluster() as cluster:
         rack = cluster._cluster.simulation.nodes["node1"].engine.node.rack
         with Dynomite.from_url(cluster.url, level="DC_QUORUM", rack=rack, refresh=0.1, timeout=60) as db:
