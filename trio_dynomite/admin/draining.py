@@ -70,16 +70,18 @@ async def drain(
 
 
 async def _dismiss_clients(server: Server, turn: Callable[..., object]) -> None:
-    """Send the replies that are due, and close the connections."""
+    """Close each connection when it has its replies. That takes one turn: a blocked pop may still run."""
 
-    def close_all() -> None:
+    def close(*, is_late: bool) -> None:
         for session in list(server.clients.values()):
-            session.pipe.close_when_sent()
+            if is_late or not (server.engine.load.in_flight or server.has_replies(session)):
+                session.pipe.close_when_sent()
 
     with trio.move_on_after(_LAST_REPLIES_S):
-        while server.engine.load.in_flight or any(map(server.has_replies, server.clients.values())):
+        while server.clients:
+            turn(partial(close, is_late=False))
             await trio.sleep(_POLL_S)
-    turn(close_all)
+    turn(partial(close, is_late=True))
 
 
 def _calls_cut_off(engine: Engine, turn: Callable[..., object], called_s: dict[Peer, float]) -> bool:

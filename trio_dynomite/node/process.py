@@ -416,7 +416,7 @@ class NodeProcess:
         with trio.move_on_after(stop_s):  # the last snapshot follows anyway
             peers = await drain(self.engine, self.hub.turn, repair_s=stop_s * 2 / 3, stopping=self.server)
             with trio.move_on_after(_LINGER_S):
-                while any([one.is_sending for one in self.hub.lingering.leaving]):
+                while self.server.clients or any([one.is_sending for one in self.hub.lingering.leaving]):
                     await trio.sleep(_LOOK_S)
         await self.services.stop("unsent data")
         if peers is None:

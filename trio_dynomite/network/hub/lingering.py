@@ -87,7 +87,7 @@ class LingeringClose:
             sock.close()
             return
         if len(self.leaving) >= MOST:
-            next(iter(self.leaving)).close()
+            next((one for one in self.leaving if not one.is_sending), next(iter(self.leaving))).close()
         one = _Leaving(self, sock, time.monotonic())
         self.leaving[one] = None
         self.hub.add(one)
