@@ -153,7 +153,7 @@ async def test_hinted_handoff_keeps_hints_instead_of_delivering_them(cluster: Cl
         peer.hints.add(own_key(a).encode())
         await heartbeats(a, peer)
         assert (len(peer.hints), roster.delivery.sent_bytes) == (1, delivered)
-        assert roster.rhythm.due_s > 0, "the node rests, although it has a hint"
+        assert roster.due_s > 0, "the node rests, although it has a hint"
         await assert_replicates(b, a)
 
 

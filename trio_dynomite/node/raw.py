@@ -104,7 +104,7 @@ class RawNode:
         self.gossip.tick()
 
     def _beat_due_s(self) -> float:
-        return min(self.engine.roster.rhythm.due_s, self.gossip.due_s)
+        return min(self.engine.roster.due_s, self.gossip.due_s)
 
     def _on_state(self, state: NodeState) -> None:
         if state is NodeState.JOINING:  # the store is open

@@ -395,6 +395,7 @@ class Acceptor:
     def _on_ping(self, ping: Ping) -> None:
         assert self.peer is not None
         self._alive_s = self.pinged_s = self.peer.pinged_s = self.roster.turn.mono_s
+        self.roster.rhythm.pinged_s = self.pinged_s
         self.roster.peer_reported(self.peer, ping)
         if ping.stamp_ms:
             self.roster.follow_stamps(ping.stamp_ms)

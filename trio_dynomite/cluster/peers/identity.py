@@ -19,26 +19,20 @@ same founders.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
-from itertools import compress
 from typing import TYPE_CHECKING, Any
 
 import msgspec
-from attrs import define, field
+from attrs import define
 
-from trio_dynomite.cluster.peers.holdings import has_other_slots, is_left_out, ranges_of
-from trio_dynomite.cluster.peers.initial_sync import begin_again
+from trio_dynomite.cluster.peers.holdings import has_other_slots
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
-from trio_dynomite.cluster.peers.lost_ranges import LostRanges, missed_loss_ms
 from trio_dynomite.cluster.peers.seeds import address_of
-from trio_dynomite.cluster.peers.setbacks import Setbacks
 from trio_dynomite.data.stamp import milliseconds
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.membership.stored import founders_of, is_beside_disks, since_ms_of
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import Ability
-from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
-from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.storage.tombstones import slots_with_garbage
+from trio_dynomite.protocol.messages import Claim, Refuse, Report
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
@@ -54,8 +48,6 @@ LATER_S = 1.0
 """How long other nodes wait for the one with the lowest id to found the cluster."""
 _FOREIGN_S = 60.0
 """A refused node that has not called for this time has stopped."""
-_OLDER_VERSION = History(keys=1)
-"""What is assumed of a peer that tells no history. It may be empty, so a node with keys does not give way."""
 _UNMET = "this node has yet to meet its own cluster"
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 Founders = frozenset[int]
@@ -76,8 +68,6 @@ class Identity:
     """Called when another node with this name is running."""
     is_taken: bool = False
     """`on_taken` was called."""
-    lost_ranges: LostRanges = field(factory=LostRanges)
-    setbacks: Setbacks = field(factory=Setbacks)
     _met_s: float | None = None
     """Since when a majority without founders is connected."""
     _has_begun: bool = False
@@ -104,8 +94,10 @@ class Identity:
         self._is_upgraded = kept.get("is_upgraded", store.is_restored)
         newest_ms = milliseconds(store.newest)
         found_ms = (kept.get("found_ms") or newest_ms) if store.is_restored else 0
-        self.setbacks.begin(kept.get("setbacks", {}) if is_own else {}, newest_ms, roster.turn.now_ms)
-        self.lost_ranges.begin(kept, found_ms)
+        roster.histories.setbacks.begin(
+            kept.get("setbacks", {}) if is_own else {}, newest_ms, roster.turn.now_ms
+        )
+        roster.histories.lost_ranges.begin(kept, found_ms)
         roster.latecomers.recall(kept.get("unknown_until", {}).items())
         roster.members.seeds.recall(() if is_copy else kept.get("seeds", ()))
         roster.members.begin(had_no_seeds="awaited" in kept)
@@ -125,7 +117,7 @@ class Identity:
         if not (is_copy or roster.members.is_open):
             roster.holdings.recall_past(kept.get("holdings") or {}, roster.own.view, roster.runs.has_met)
             roster.unlisted.recall(kept, roster.own.view.nodes, roster.turn.mono_s)
-            if self._awaits_deleted:
+            if self.awaits_deleted:
                 roster.unlisted.await_deleted(kept, roster.own.view.nodes, roster.holdings.former_nodes)
         self.keep()
 
@@ -166,7 +158,7 @@ class Identity:
 
     def keep(self) -> None:
         """Store the identity, with the holdings, which describe the same data, and the times of starts."""
-        store = self.roster.store
+        store, histories = self.roster.store, self.roster.histories
         stored: dict[str, Any] = {
             "cluster": self._cluster_name,
             "node": self.roster.node.name,
@@ -181,12 +173,12 @@ class Identity:
             elif seeds := self.roster.members.seeds.stored():
                 stored["seeds"] = seeds
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
-            stored |= self.lost_ranges.stored(self.roster.peers)
-            stored["setbacks"] = self.setbacks.stored(self.roster.peers)
+            stored |= histories.lost_ranges.stored(self.roster.peers)
+            stored["setbacks"] = histories.setbacks.stored(self.roster.peers)
             stored["was_alone"] = bool(self.roster.own.abilities & Ability.WAS_ALONE)
             stored |= self.roster.conflicts.stored(self.roster.own.view.nodes.values())
             if stored["apart"] or not self.roster.has_served:  # a replica may yet tell of a loss
-                stored["found_ms"] = self.lost_ranges.found_ms
+                stored["found_ms"] = histories.lost_ranges.found_ms
             stored |= self.roster.runs.stored(self.roster.peers)
         stored |= self.roster.unlisted.stored(self.roster.turn.mono_s)
         if self.run and (identity := _encode(stored)) != store.identity:
@@ -218,7 +210,7 @@ class Identity:
         return self.roster.node.name in self.durable_nodes
 
     @property
-    def _awaits_deleted(self) -> bool:
+    def awaits_deleted(self) -> bool:
         """Whether the writes of a deleted datacenter count for more than the memory that tombstones take."""
         roster = self.roster
         if roster.members.is_open or roster.settings.accepts_loss:
@@ -231,156 +223,21 @@ class Identity:
         """The identity for a call to `callee`, or for the answer to a caller; None if none is sent."""
         if not (self.run and self.roster.own.abilities):
             return None
-        history = self.roster.runs.history(caller.node if caller else None, self.roster.own.view.nodes)
-        if caller is not None and report is not None:
-            self._tell_edits(history, caller, report)
-            others = [name for name in self._replicas if name != caller.name]
-            history.setbacks_of_peers = self.setbacks.of_peers(others)
-        history.lost_ranges, history.found_ms = self.lost_ranges.known, self.lost_ranges.found_ms
-        own = self.setbacks
-        history.setbacks, history.blanks, history.newest_ms = own.own, own.blanks, own.newest_ms
-        history.deleted_far, expects = tuple(self.roster.unlisted.awaited), None
-        peer = self.roster.peers.get(caller.name if caller else callee or "")
-        if peer is not None and not peer.is_up:
-            history.keys = self._keys
-        if peer is not None:
-            history.heard_ms = self.roster.conflicts.heard_ms(peer.node.id)
+        history, expects = self.roster.histories.own(caller, report, callee), None
         if callee is not None:
             away = (peer.node for peer in self.roster.peers.values() if not peer.is_up)
             expects = expectation(callee, self.roster.members.seeds.all, away, self._running())
         return Claim(self.run, self.data, self.founders, history, expects).packed()
 
-    def _tell_edits(self, history: History, caller: Peer, report: Report) -> None:
-        """Add the former ranges that a caller may need."""
-        roster, holdings = self.roster, self.roster.holdings
-        # With seeds, members stay in the ring until they are forgotten, which accepts a loss. But a file can
-        # add replicas, which must wait for the former ones as this node does.
-        is_edited = not roster.members.is_open or bool(holdings.former_ranges)
-        if is_edited and (
-            not report.has_all_data
-            or caller.name in roster.runs.were_behind
-            or is_left_out(caller.name, holdings.former_ranges)
-        ):
-            history.former_ranges = holdings.ranges_before(report.ring)
-        history.past_rings = holdings.past.rings
-        if holdings.ring is not None and holdings.ring.ring != report.ring and not roster.members.is_open:
-            have_run = all(map(roster.runs.has_met, holdings.ring.nodes.keys() - {roster.node.name}))
-            history.other_ring = holdings.past.dated(ranges_of(holdings.ring), have_run=have_run)
-
     def _running(self) -> Iterator[Node]:
         return (peer.node for peer in self.roster.peers.values() if peer.is_up)
-
-    def _note_age(self, peer: Peer, history: History) -> bool:
-        """Note how old a peer's cluster is. If this node has begun empty since, it may have to copy.
-
-        Return whether anything must be stored."""
-        roster = self.roster
-        runs, holdings = roster.runs, roster.holdings
-        before = runs.since_ms, holdings.began_ms
-        # The side with fewer keys gives way, since its clients miss these until the other has them.
-        is_older = history.since_ms < holdings.began_ms and not self.has_met(peer)
-        if is_older:
-            self._note_collection_alone()
-        if is_older and (history.is_emptied or history.keys > self._keys):
-            begin_again(roster, peer.name)
-        elif holdings.began_ms and self._has_met_all_but(peer):
-            holdings.began_ms = 0
-        runs.since_ms = min(runs.since_ms, history.since_ms)
-        knows_lost_run = history.saw_later_run and self.is_durable
-        is_news = holdings.note_keys(peer.name, has_keys=bool(history.keys), knows_lost_run=knows_lost_run)
-        return is_news or before != (runs.since_ms, holdings.began_ms)
-
-    def _note_collection_alone(self) -> None:
-        """Make the unmet peers latecomers if some cutoffs do not wait for them: they may be former owners."""
-        roster, store = self.roster, self.roster.store
-        unmet = [peer for peer in roster.peers.values() if not self.has_met(peer)]
-        slots = slots_with_garbage(store).union(compress(range(SLOTS), store.cutoffs))
-        if slots.difference(*map(roster.replica.slots_shared_with, unmet)):
-            roster.members.note_late([peer.name for peer in unmet])
-
-    def _note_lost_ranges(self, peer: Peer, history: History) -> None:
-        """Make a replica with data from before a loss a latecomer, before any cutoff reaches it."""
-        roster, own = self.roster, self.lost_ranges
-        if own.known and own.note_return(peer.name, history, roster.replica.slots_shared_with(peer)):
-            roster.members.note_late([peer.name])
-
-    def _learn_lost_ranges(self, peer: Peer, history: History, *, may_be_late: bool) -> None:
-        """Add a peer's losses. Others then no longer see that this node's data is from before them."""
-        roster, own, theirs = self.roster, self.lost_ranges, history.lost_ranges
-        if set(theirs) <= set(own.known):
-            return
-        slots = roster.replica.slots_shared_with(peer)
-        if may_be_late and missed_loss_ms(own.found_ms, own.known, theirs, slots):
-            roster.members.note_late([roster.node.name])
-        shared = [loss for loss in theirs if any(loss[0] <= slot <= loss[1] for slot in slots)]
-        own.hear(shared, has_served=roster.has_served)
-        self.keep()
-
-    def _note_setbacks(self, peer: Peer, history: History) -> None:
-        roster, own = self.roster, self.setbacks
-        names = [peer.name, *[name for name, _, _ in history.setbacks_of_peers]]
-        before = own.of_peers(names)
-        returned = [peer.name] if own.note_return(peer.name, history) else []
-        for name in returned + own.inherit(history.setbacks_of_peers):
-            roster.members.note_late([name])
-            if name in roster.peers and not roster.replica.slots_shared_with(roster.peers[name]):
-                own.returns.note_read(name)  # no sync will follow
-        if history.runs_ms:
-            own.hear(peer.name, history)
-        if own.of_peers(names) != before:
-            self.keep()
-
-    def note_read(self, peer: Peer) -> None:
-        """Note that this node has all records of a peer's run."""
-        if any([kind.returns.note_read(peer.name) for kind in (self.lost_ranges, self.setbacks)]):
-            self.keep()
-
-    def settle_setbacks(self) -> bool:
-        """As `Setbacks.settle`, once the ring is known."""
-        return self.setbacks.settle(self._replicas)
-
-    @property
-    def _replicas(self) -> list[str]:
-        return [peer.name for peer in self.roster.awake if self.roster.replica.slots_shared_with(peer)]
-
-    def _has_met_all_but(self, peer: Peer) -> bool:
-        others = (one for one in self.roster.peers.values() if one is not peer)
-        members = self.roster.members
-        return all(map(self.has_met, others)) and not (members.unmet_seeds or members.lacks_list)
-
-    @property
-    def _keys(self) -> int:
-        store = self.roster.store
-        return store.key_count(0, SLOTS - 1) if store.capabilities.can_list else 0
-
-    def _note_history(self, peer: Peer, history: History | None) -> None:
-        if history is None:
-            if self._note_age(peer, _OLDER_VERSION):
-                self.keep()
-            return
-        is_news = bool(history.runs_ms) and self._note_age(peer, history)  # without runs, no store is open
-        self._note_lost_ranges(peer, history)
-        self._note_setbacks(peer, history)
-        is_near = peer.node.datacenter == self.roster.node.datacenter
-        if history.heard_ms and not is_near:
-            self.roster.conflicts.last_heard_by(peer.node.id, history.heard_ms)
-        is_news |= self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
-        if not self.roster.members.is_open:
-            is_news |= self.roster.holdings.note_past(peer.name, history, self.roster.own.view)
-        for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):
-            self.roster.conflicts.wiped(node, began_ms)
-        # Data that has lived through the edit knows the datacenter itself, or has given it up.
-        if self._awaits_deleted and (self.roster.holdings.ring is None or history.saw_later_run):
-            is_news |= self.roster.unlisted.inherit(history.deleted_far, self.roster.own.view.nodes)
-        if is_news:
-            self.keep()
 
     # Incoming connections
 
     def welcome(self, peer: Peer, claim: Claim, report: Report) -> list[Any] | None:
         """Accept the identity of a caller, and return the one for the answer."""
         self.join(claim.founders)
-        self._note_history(peer, claim.history)
+        self.roster.histories.hear(peer, claim.history)
         return self.claim(peer, report)
 
     def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refuse | None:
@@ -479,10 +336,7 @@ class Identity:
         name."""
         self._note_if_deleted(peer)
         peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
-        self._note_history(peer, claim.history)
-        if claim.history is not None:
-            # Until this node serves, its peers decide: only they know whether its data has returned before.
-            self._learn_lost_ranges(peer, claim.history, may_be_late=self.roster.has_served)
+        self.roster.histories.hear_answer(peer, claim.history)
         for acceptor in list(self.roster.acceptors):
             if acceptor.peer is peer and acceptor.run and claim.run and acceptor.run != claim.run:
                 acceptor.pipe.close(f"another run of {peer.name} answers at its address")
@@ -566,7 +420,8 @@ class Identity:
     @property
     def changing(self) -> object:
         """The parts of the identity that peers must learn without a new connection."""
-        return self.founders, self.setbacks.own, self.lost_ranges.known
+        histories = self.roster.histories
+        return self.founders, histories.setbacks.own, histories.lost_ranges.known
 
     def news(self, link: Link) -> list[Any] | None:
         """The identity for the next ping, if it has changed since the last one."""
@@ -581,15 +436,12 @@ class Identity:
         if foreign is None:
             self.join(claim.founders)
             if acceptor.peer is not None and claim.history is not None:
-                self._note_setbacks(acceptor.peer, claim.history)
-                self._learn_lost_ranges(acceptor.peer, claim.history, may_be_late=True)
+                self.roster.histories.hear_news(acceptor.peer, claim.history)
         else:
             acceptor.pipe.close(foreign)
 
     def tick(self) -> None:
-        """Settle the setbacks, and found the cluster when a majority of its nodes is connected."""
-        if self.setbacks.blanks and self.roster.has_served and self.settle_setbacks():
-            self.keep()
+        """Found the cluster when a majority of its nodes is connected."""
         voices = self._voices() if self.run and not self.founders else None
         if not voices:
             self._met_s = None

@@ -62,9 +62,7 @@ def _finish(roster: Roster) -> None:
         roster.holdings.is_guess |= roster.identity.is_durable and is_unsure
     if roster.holdings.ring is None and not roster.settings.accepts_loss:
         roster.holdings.began_ms = roster.runs.since_ms
-    roster.identity.lost_ranges.begin_serving(roster.runs, missing, roster.turn.now_ms)
-    roster.identity.setbacks.synced_ms = roster.turn.now_ms
-    roster.identity.settle_setbacks()
+    roster.histories.begin_serving(missing)
     if not roster.has_served:
         roster.note_minority()
     roster.holdings.complete(roster.own.view, roster.turn.now_ms)

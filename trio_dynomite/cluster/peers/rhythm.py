@@ -5,18 +5,11 @@ often, nodes synchronise: a node that is pinged after half of its own interval p
 ping and answer at the same time, and each wakes up once per interval instead of several times per peer.
 """
 
-from __future__ import annotations
-
 from math import inf
-from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.model import NodeState
-
-if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.link import Link
-    from trio_dynomite.cluster.peers.roster import Roster
+from trio_dynomite.cluster.peers.settings import RosterSettings
 
 LEASE_SHARE = 0.6
 """The length of a primary's lease as a part of `down_after_s`."""
@@ -31,7 +24,9 @@ _LEAD = 0.95
 class Rhythm:
     """The schedule of one node."""
 
-    roster: Roster
+    settings: RosterSettings
+    pinged_s: float = -inf
+    """When a peer last pinged this node."""
     _ticked_s: float = 0.0
     _asked_s: float = 0.0
     _ask_s: float = 0.0
@@ -40,15 +35,15 @@ class Rhythm:
     @property
     def lease_s(self) -> float:
         """How long a replica's answer allows a primary to act."""
-        return LEASE_SHARE * self.roster.settings.down_after_s
+        return LEASE_SHARE * self.settings.down_after_s
 
-    def silence_s(self, link: Link) -> float:
+    def silence_s(self, longest_bytes: int, attempts: int) -> float:
         """How long a peer may be silent: it does nothing else while it merges a long frame.
 
         The same holds while it encodes a large value. Its size is unknown here, so each attempt gets twice
         the time of the last. Otherwise, no sync would ever get past that value."""
-        factor = 1 << min(link.peer.silent_pages, _DOUBLINGS_MAX) if link.awaits_page else 1
-        return factor * self.roster.settings.down_after_s + link.longest_bytes / MERGED_A_SECOND
+        factor = 1 << min(attempts, _DOUBLINGS_MAX)
+        return factor * self.settings.down_after_s + longest_bytes / MERGED_A_SECOND
 
     def ticked(self, now_s: float) -> None:
         """Note the time of a tick."""
@@ -60,30 +55,17 @@ class Rhythm:
             return False
         keeps_step = now_s < self._ask_s
         self._asked_s = now_s
-        self._ask_s = now_s + self.roster.settings.heartbeat_s * (1 if keeps_step else _LEAD)
+        self._ask_s = now_s + self.settings.heartbeat_s * (1 if keeps_step else _LEAD)
         return True
 
     def _next_s(self, now_s: float) -> float:
         """The next heartbeat: now, if half of the interval is over and a peer pinged in this turn."""
         if now_s < (self._asked_s + self._ask_s) / 2:
             return self._ask_s
-        is_asked = any([acceptor.pinged_s == now_s for acceptor in self.roster.acceptors])
-        return now_s if is_asked else self._ask_s
+        return now_s if self.pinged_s == now_s else self._ask_s
 
-    @property
-    def due_s(self) -> float:
-        """When the roster has work again; a past time means as soon as possible."""
-        roster = self.roster
-        if roster.own.state is not NodeState.NORMAL or not roster.own.has_all_data:
-            return 0.0
-        delivers, leased_s = roster.delivery.is_on, inf
-        for peer in roster.awake:
-            if (delivers and peer.is_open and peer.hints) or peer.needs_sync:
-                return 0.0
-            if peer.grants_lease and peer.leased_s < leased_s:
-                leased_s = peer.leased_s
-        if not roster.peers and not roster.strangers:
-            return inf
+    def due_s(self, now_s: float, leased_s: float) -> float:
+        """When an idle node needs its next tick, if its oldest lease began at `leased_s`."""
         # Frequent ticks show whether this node itself was paused, before it declares peers down.
-        tick_s = self._ticked_s + roster.settings.down_after_s / 4
-        return min(tick_s, self._next_s(roster.turn.mono_s), leased_s + self.lease_s)
+        tick_s = self._ticked_s + self.settings.down_after_s / 4
+        return min(tick_s, self._next_s(now_s), leased_s + self.lease_s)

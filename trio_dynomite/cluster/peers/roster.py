@@ -28,6 +28,7 @@ from trio_dynomite.cluster.peers.clocks import FAR_S, JURY, PROMPT_S, WITNESSES,
 from trio_dynomite.cluster.peers.conflicts import Conflicts
 from trio_dynomite.cluster.peers.delivery import Delivery
 from trio_dynomite.cluster.peers.gossip_view import NoGossip
+from trio_dynomite.cluster.peers.histories import Histories
 from trio_dynomite.cluster.peers.holdings import Holdings
 from trio_dynomite.cluster.peers.identity import Identity
 from trio_dynomite.cluster.peers.latecomers import Latecomers
@@ -99,6 +100,7 @@ class Roster:
     """What gossip knows about peers."""
     members: Members = field(init=False)
     identity: Identity = field(init=False)
+    histories: Histories = field(init=False)
     holdings: Holdings = field(init=False)
     runs: Runs = field(init=False)
     latecomers: Latecomers = field(init=False)
@@ -134,12 +136,13 @@ class Roster:
 
     def __attrs_post_init__(self) -> None:
         self.identity = Identity(self)
+        self.histories = Histories(self)
         self.holdings = Holdings(self.node.name)
         self.runs = Runs(self.holdings)
         self.latecomers = Latecomers(self.store)
         self.delivery = Delivery(self)
         self.clocks = Clocks(self.settings.clock_drift_max_ms)
-        self.rhythm = Rhythm(self)
+        self.rhythm = Rhythm(self.settings)
         self.conflicts = Conflicts(
             self.keyspace.clock,
             self.turn,
@@ -443,6 +446,21 @@ class Roster:
 
     # Time
 
+    @property
+    def due_s(self) -> float:
+        """When the roster has work again; a past time means as soon as possible."""
+        if self.own.state is not NodeState.NORMAL or not self.own.has_all_data:
+            return 0.0
+        delivers, leased_s = self.delivery.is_on, inf
+        for peer in self.awake:
+            if (delivers and peer.is_open and peer.hints) or peer.needs_sync:
+                return 0.0
+            if peer.grants_lease and peer.leased_s < leased_s:
+                leased_s = peer.leased_s
+        if not self.peers and not self.strangers:
+            return inf
+        return self.rhythm.due_s(self.turn.mono_s, leased_s)
+
     def tick(self) -> None:
         """Do what is due: heartbeats, failure detection, syncs, hints. Called a few times a second."""
         now = self.turn.mono_s
@@ -458,6 +476,7 @@ class Roster:
         self.look_at_clocks()
         if self.rhythm.is_time(now):
             self.gossip_view.keep_step()
+            self.histories.tick()
             self.identity.tick()
             initial_sync.check_past(self)
             self.neighbours.look(self.keyspace.rng.random)
@@ -489,7 +508,8 @@ class Roster:
         link = peer.link
         if link is not None:
             link.look_at_pipe()
-        if link is not None and now - link.heard_s > self.rhythm.silence_s(link):
+        attempts = peer.silent_pages if link is not None and link.awaits_page else 0
+        if link is not None and now - link.heard_s > self.rhythm.silence_s(link.longest_bytes, attempts):
             peer.silent_pages += link.awaits_page
             link.close(f"silent for {now - link.heard_s:.1f} s")
             if not self.gossip_view.is_alive(peer):

@@ -55,7 +55,10 @@ class Setbacks:
     def hear(self, name: str, history: History) -> None:
         """Note a peer's history."""
         self._told[name] = history
-        self._of_peers[name] = _latest([*self._of_peers.get(name, ()), *history.setbacks])
+        self._add(name, history.setbacks)
+
+    def _add(self, name: str, setbacks: Periods) -> None:
+        self._of_peers[name] = _latest([*self._of_peers.get(name, ()), *setbacks])
 
     def of_peers(self, names: Iterable[str]) -> tuple[PeerSetbacks, ...]:
         """As in `History`."""
@@ -66,7 +69,7 @@ class Setbacks:
         """Add what a replica knows of others. Return those for which `note_return` has news now."""
         returned = []
         for name, setbacks, copy in told:
-            self._of_peers[name] = _latest([*self._of_peers.get(name, ()), *setbacks])
+            self._add(name, setbacks)
             if copy is not None:
                 self.returns.read.setdefault(name, copy)
             if name in self._told and self.note_return(name, self._told[name]):

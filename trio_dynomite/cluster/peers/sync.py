@@ -554,7 +554,7 @@ class Syncs:
         peer.is_read_in_part = bool(ended.withheld)
         if not ended.withheld:  # otherwise, the next sync may still have to drop deleted keys
             peer.was_learned = True
-            roster.identity.note_read(peer)
+            roster.histories.note_read(peer)
         roster.holdings.note_read(peer.name, ended.withheld)
         if ended.dropped:
             roster.log("sync.dropped", peer=peer.name, records=ended.dropped, why="collected since")

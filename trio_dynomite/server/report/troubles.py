@@ -116,7 +116,7 @@ def incident_totals(server: Server) -> dict[str, int]:
         "server_lost_data": int(has_gone_back and engine.roster.holdings.were_most_behind),
         "writes_unsaved": int(may_have_lost and engine.roster.holdings.were_most_behind),
         "disk_lost_data": int(bool(engine.store.start.lost_files)),
-        "range_lost": int(engine.roster.identity.lost_ranges.is_in_this_run and not is_loss_known),
+        "range_lost": int(engine.roster.histories.lost_ranges.is_in_this_run and not is_loss_known),
         "name_conflicts": engine.roster.gossip_view.name_conflicts,
         "flush_failed": statistics.failed_flushes,
         "clients_refused": statistics.rejected,
