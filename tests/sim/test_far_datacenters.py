@@ -11,8 +11,10 @@ from trio_dynomite.testing.simulation import Simulation
 HERE, THERE = "d1r1n1", "d2r1n1"
 
 
-def far_apart() -> Simulation:
-    simulation = Simulation(evolve(layout([1, 1], [1, 1]), timeouts=Timeouts()), 1)
+def far_apart(racks=(1, 1), *, has_servers=False) -> Simulation:
+    simulation = Simulation(evolve(layout(racks, racks), timeouts=Timeouts()), 1)
+    if has_servers:
+        simulation.give_servers()
     for name, node in simulation.nodes.items():
         others = [other for other in simulation.nodes if other[:2] != name[:2]]
         simulation.network.distances.update({(name, other): 0.15 for other in others})
@@ -41,3 +43,24 @@ def test_far_clock_that_is_set_back_is_measured_again() -> None:
     simulation.run_for(3.0)
     after_ms = roster.clocks.of(THERE).ms
     assert abs(before_ms - after_ms - 500) < 50
+
+
+def test_sync_of_storage_servers_takes_few_round_trips() -> None:
+    simulation = far_apart([1], has_servers=True)
+    keys = [b"{%d}%d" % divmod(number, 3) for number in range(3000)]
+
+    def write(level: Level, value: bytes) -> bytes:
+        return simulation.ask(HERE, level, b"MSET", *[word for key in keys for word in (key, value)])
+
+    assert write(Level.DC_EACH_SAFE_QUORUM, b"old") == b"+OK\r\n"
+    server = simulation.nodes[THERE].server
+    dump = server.back_up()
+    assert write(Level.DC_EACH_SAFE_QUORUM, b"new") == b"+OK\r\n"
+    simulation.crash(THERE)
+    server.restore(dump)
+
+    simulation.restart(THERE)
+    simulation.run_for(10.0)
+
+    assert simulation.nodes[THERE].engine.own.has_all_data
+    assert simulation.ask(THERE, Level.DC_ONE, b"MGET", *keys).count(b"new") == len(keys)

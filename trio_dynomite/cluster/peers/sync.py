@@ -134,7 +134,9 @@ class Sync:
             else:
                 self.roster.turn.soon(self._next)
         elif self._named:
-            named = [one.slot for one in self._named[: store.slots_at_once(self._named_a_page)]]
+            is_far = self.peer.node.datacenter != self.roster.node.datacenter
+            count = self._named_a_page if is_far else store.slots_at_once(self._named_a_page)
+            named = [one.slot for one in self._named[:count]]
             slots = store.leading(takewhile(lambda slot: slot not in self._huge, named), SYNC_PAGE_KEYS)
             self._when_open(slots, lambda: self._ask_for_keys(slots), is_full=False)
         elif self._at and self._at >= len(self.slots):

@@ -112,13 +112,17 @@ class SyncPage:
     _weighed: tuple[int, list[tuple[bytes, Record]], int] = (-1, [], 0)
     """The last slot that needed no parts, its records, and their weight."""
 
-    def to_open(self) -> list[int]:
+    def to_open(self, slots_max: int) -> list[int]:
         """Return the first slots whose records the answer needs, about as many as fill a page."""
         store, asked = self.store, self.asked
         needed = (asked.slots[at] for at in self._differing() if self._needs_records(at))
         is_copy = not asked.known and not (self.may_name and any(asked.digests))
         records_max = SYNC_PAGE_EFFECTS if is_copy else SYNC_PAGE_KEYS
-        return store.leading(islice(needed, store.slots_at_once(len(asked.slots))), records_max)
+        return store.leading(islice(needed, slots_max), records_max)
+
+    def has_room_beside(self, slots: list[int]) -> bool:
+        """Whether twice the records of these open slots would fit into a page."""
+        return 2 * sum([self._scan(slot)[1] for slot in slots]) <= PAGE_BYTES
 
     def answer(self) -> Slots:
         """Return how the first slots differ, and this node's view of the primaries."""
