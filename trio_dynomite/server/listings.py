@@ -143,7 +143,7 @@ def arrange(
     requests: list[Request],
     databases: list[int],
     number_of: NumberOf,
-    share: Callable[[Route], bool] | None,
+    share_for: Callable[[Row], Callable[[Route], bool] | None],
 ) -> Listings | None:
     """Choose an end for each listing. Return None if there is none, or the transaction must be divided."""
     places = [at for at, (row, _) in enumerate(requests) if row.spread is Spread.KEYSPACE]
@@ -163,6 +163,7 @@ def arrange(
             return None
         names = dict.fromkeys([name for one in writes if one < at or not is_first for name in writes[one]])
         listed = [name for name in names if split(name)[0] == databases[at]]
+        share = share_for(requests[at][0])
         listed = [name for name in listed if share is None or share(engine.table.of_key(name))]
         moved[at] = Listing(requests[at], is_first, listed)
     return Listings(moved)

@@ -41,6 +41,7 @@ from trio_dynomite.server.transaction import Transaction, databases_of
 
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
+    from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.native.clients import Client
 
 _CHANGED = RUNS_SCRIPTS | {"copy", "move"}
@@ -401,8 +402,8 @@ class Session(Paced):
         if row.spread is Spread.SESSION:
             reply = self._answer(row, args)
         else:
-            if self.share is not None and row.spread is Spread.KEYSPACE:
-                self.share = self.server.shares.for_command(row.name, self.created_s)
+            if row.spread is Spread.KEYSPACE:
+                self.share = self.share_for(row)
             was_apart = self._is_apart
             self._is_apart = was_apart or bool(self.modes & QUIET)
             if self.database or row.name in _CHANGED or max(args) >= MARK:
@@ -416,6 +417,10 @@ class Session(Paced):
                 self.unanswered.add_requests(self.server.engine, [(row, args)])
         self.server.statistics.tallies.ran(self, row.name, args, perf_counter() - started)
         return reply
+
+    def share_for(self, row: Row) -> Callable[[Route], bool] | None:
+        """Return the routes that a command on all keys covers; None: all."""
+        return None if self.share is None else self.server.shares.for_command(row.name, self.created_s)
 
     def _submit_changed(self, row: Row, args: list[bytes]) -> bytes | None:
         try:

@@ -253,7 +253,7 @@ class Execution:
     def _plan(self) -> None:
         server, requests, steps = self.session.server, self.requests, self._steps
         number_of = server.databases.number_of
-        if listings := arrange(server.engine, requests, self._databases, number_of, self.session.share):
+        if listings := arrange(server.engine, requests, self._databases, number_of, self.session.share_for):
             self._listings = listings
             steps += _steps_around(requests, listings)
             return

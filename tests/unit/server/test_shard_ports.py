@@ -202,3 +202,16 @@ def test_a_client_that_has_missed_the_return_of_a_primary_misses_no_key(cluster:
         assert sorted(key for client in asked for key in all_scanned(client)) == sorted(KEYS)
     assert {ask(client, "FLUSHALL") for client in known} == {b"OK"}
     assert ask(cluster.client(cluster.names[0]), "DBSIZE") == 0
+
+
+def test_a_transaction_counts_the_present_share_after_a_scan(cluster: Cluster) -> None:
+    set_first(cluster, NodeState.STANDBY)
+    known = primaries(cluster)[1:]
+    set_first(cluster, NodeState.NORMAL)
+
+    for client in known:
+        own = ask(client, "DBSIZE")
+        pairs = [word for key in KEYS for word in (key, "v")]
+        for words in (["SCAN", "0"], ["MULTI"], ["MSET", *pairs], ["DBSIZE"]):
+            ask(client, *words)
+        assert ask(client, "EXEC") == [b"OK", own]
