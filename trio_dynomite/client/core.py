@@ -151,13 +151,17 @@ class Core:
         count = 1 if self.topology is None else sum([count for count, _ in self.topology.ranges])
         return self._turn * 7919 % count
 
+    def links_up(self) -> list[Link]:
+        """The shared connections to nodes that answer."""
+        links = [link for pool in self.pools.values() for link in pool.links.values()]
+        return [link for link in links if link.state is State.UP and link.node.silent is None]
+
     def subscription_node(self, key: bytes | None) -> Address:
         """The node for a subscription: the primary of a sharded channel, or any node that is up, in turn."""
         topology = self.topology
         assert topology is not None
         nodes = topology.nodes if key is None else topology.nodes_of(key)
-        links = [link for pool in self.pools.values() for link in pool.links.values()]
-        up = {link.node.address for link in links if link.state is State.UP and link.node.silent is None}
+        up = {link.node.address for link in self.links_up()}
         usable = [address for address in nodes if address in up] or list(nodes)
         self._turn += 1
         return usable[self._turn % len(usable) if key is None else 0]

@@ -27,6 +27,7 @@ _PING_S = 5.0
 _CACHE_PING_S = 1.0
 """A cache sends no requests, so only pings show that a node reports no more changes."""
 _AGAIN_S = 0.5
+_INFO = pack("INFO", "dynomite")
 _PLACES = ("node:", "datacenter:", "rack:", "peer_")
 
 
@@ -52,11 +53,29 @@ class Discovery:
         """The nodes report the owners of slots, so no token map is needed."""
 
     def greeted(self, link: Link) -> None:
-        """Ask for the topology on a new connection."""
+        """Ask for the topology on a new connection, or where its node is."""
+        now = self.core.now
         if self.core.topology is None:
-            self._ask_for_topology(link, self.core.now)
-        else:
-            self.soon(self.core.now)
+            self._ask_for_topology(link, now)
+            return
+        self.soon(now)
+        if self._home and not link.node.location.datacenter:
+            link.send(link.question([_INFO], (now, now + _ANSWER_S), partial(self._located, link)))
+
+    def _located(self, link: Link, replies: Any) -> None:
+        if isinstance(replies, list):
+            self._note_location(link, _text_of(replies[0]))
+
+    def _note_location(self, link: Link, info: str) -> None:
+        """Note where a node is. That can change the order in which nodes get writes."""
+        core, before = self.core, link.node.location
+        if locations := list(locations_in(info).values()):
+            link.node.location, chosen = locations[0], core.options.datacenter
+            self._home = chosen if chosen in [one.datacenter for one in locations] else ""
+        if self._home and link.node.location != before and self._known is not None:
+            if not self._has_slots and self._token_map is None:
+                self._learn_seeds()
+            core.arrange()
 
     def soon(self, now: float) -> None:
         """Ask again soon: something has changed."""
@@ -69,7 +88,7 @@ class Discovery:
     def tick(self, now: float) -> None:
         """Send the requests that are due."""
         core = self.core
-        up = self._links_up()
+        up = core.links_up()
         core.is_lost = not up and core.topology is not None
         if core.is_lost:
             for pool in core.pools.values():
@@ -91,9 +110,10 @@ class Discovery:
                 if not link.waiting:
                     self.measure(link, now)
 
-    def _links_up(self) -> list[Link]:
-        links = [link for pool in self.core.pools.values() for link in pool.links.values()]
-        return [link for link in links if link.state is State.UP and link.node.silent is None]
+    def remoteness(self, address: Address) -> int:
+        """0 for a node of the client's datacenter, 1 if its location is unknown, and 2 for others."""
+        datacenter = self.core.node(address).location.datacenter
+        return 0 if self._home in ("", datacenter) else 1 + bool(datacenter)
 
     def _is_near(self, address: Address) -> bool:
         """Whether a node may be in the client's datacenter. Without one, that of a cut-off node counts."""
@@ -134,7 +154,7 @@ class Discovery:
 
     def _ask_for_topology(self, link: Link, now: float) -> None:
         self._is_asking = True
-        requests = [pack("CLUSTER", "SLOTS"), pack("INFO", "dynomite")]
+        requests = [pack("CLUSTER", "SLOTS"), _INFO]
         link.send(link.question(requests, (now, now + _ANSWER_S), partial(self._answered, link)))
 
     def _answered(self, link: Link, replies: Any) -> None:
@@ -144,12 +164,8 @@ class Discovery:
             self.soon(self.core.now)
             return
         slots = replies[0] if isinstance(replies[0], list) else []
-        info = replies[1].decode() if isinstance(replies[1], bytes) else replies[1]
-        text, core = info if isinstance(info, str) else "", self.core
-        address = link.node.address
-        if locations := list(locations_in(text).values()):
-            link.node.location, chosen = locations[0], core.options.datacenter
-            self._home = chosen if chosen in [one.datacenter for one in locations] else ""
+        text, core, address = _text_of(replies[1]), self.core, link.node.address
+        self._note_location(link, text)
         if not is_cut_off(text) and self._is_near(address):
             self._second_best.clear()
             self._take(link, slots, text)
@@ -161,7 +177,7 @@ class Discovery:
         was_asked, self._second_best[address] = address in self._second_best, None
         known = [*core.seeds, *named, *(() if core.topology is None else core.topology.nodes)]
         better = [other for other in known if self._is_near(other) and other not in self._second_best]
-        has_near = any([self._is_near(one.node.address) for one in self._links_up()])
+        has_near = any([self._is_near(one.node.address) for one in core.links_up()])
         if (was_asked or not better) and (self._is_near(address) or not has_near):
             self._take(link, slots, text)
             self._due_s = min(self._due_s, core.now + _AGAIN_S)
@@ -179,10 +195,13 @@ class Discovery:
             self.learn(of_slots(slots, link.node.address, text))
         elif self._token_map is not None:
             self.learn(self._token_map)
+        elif places:
+            self._learn_seeds()
         else:
-            core, home = self.core, self._home
-            seeds = sorted(core.seeds, key=lambda seed: home not in ("", core.node(seed).location.datacenter))
-            self.learn(interchangeable(seeds) if places else single(link.node.address))
+            self.learn(single(link.node.address))
+
+    def _learn_seeds(self) -> None:
+        self.learn(interchangeable(sorted(self.core.seeds, key=self.remoteness)))
 
     def learn(self, topology: Topology) -> None:
         """Replace the topology."""
@@ -208,3 +227,8 @@ class Discovery:
             self.core.driver.close(link)
             if self.core.cache is not None:
                 self.core.cache.clear()
+
+
+def _text_of(reply: object) -> str:
+    text = reply.decode() if isinstance(reply, bytes) else reply
+    return text if isinstance(text, str) else ""

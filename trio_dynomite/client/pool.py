@@ -132,7 +132,11 @@ class Pool:
         topology = self.core.topology
         others = self.links.values() if topology is not None and topology.forwards else []
         up = [link for link in [*map(self.link, nodes), *others] if link.is_up and not link.is_draining]
-        return min(up, key=lambda link: link.node.silent is not None, default=self.core.parking)
+        return min(up, key=self._rank, default=self.core.parking)
+
+    def _rank(self, link: Link) -> tuple[bool, int]:
+        """Another datacenter comes late, since writes there are concurrent with those here."""
+        return link.node.silent is not None, self.core.discovery.remoteness(link.node.address)
 
     def other(self, call: Call) -> Link | None:
         """The connection for the next attempt: one that is up and was not tried."""
@@ -146,4 +150,4 @@ class Pool:
         if core.topology.forwards:
             links += [link for link in self.links.values() if link not in links]
         usable = [link for link in links if link.is_up and not (link.is_draining or link.node in call.tried)]
-        return min(usable, key=lambda link: link.node.silent is not None, default=None)
+        return min(usable, key=self._rank, default=None)

@@ -12,6 +12,7 @@ import hiredis
 import pytest
 from attrs import evolve
 
+from trio_dynomite.client import simulated
 from trio_dynomite.client.calls import WHOLE, Batch, Call, Exchange, Part, Way
 from trio_dynomite.client.commands import lookup
 from trio_dynomite.client.core import Core
@@ -24,6 +25,8 @@ from trio_dynomite.client.shadow import Shadow
 from trio_dynomite.client.simulated import SimulatedCluster, SimulatedConnection
 from trio_dynomite.client.wire import packed
 from trio_dynomite.coordinator.requests.announcements import refusal_after
+from trio_dynomite.model import Level
+from trio_dynomite.testing.layouts import layout
 
 ADDRESSES = [("10.0.0.1", 1), ("10.0.0.2", 1), ("10.0.0.3", 1)]
 NAMES = ["node1", "node2", "node3"]
@@ -341,3 +344,24 @@ def test_blocking_read_retries_with_its_remaining_timeout() -> None:
 def test_blocking_timeout_is_replaced_and_stays_finite(words: str) -> None:
     command = lookup(words.split())
     assert [command.blocks_s(command.with_limit(words.split(), left_s)) for left_s in (1.5, 0)] == [1.5, 0.01]
+
+
+class SlowToLast(Virtual):
+    """The last node greets when the topology is known already."""
+
+    def open(self, link: Link) -> None:
+        self.timeline.after(0.05 if link.node.address == ADDRESSES[2] else WAY_S, lambda: self._connect(link))
+
+
+@pytest.mark.parametrize("partitioner", ["slots", "murmur"])
+def test_writes_stay_in_the_datacenter_while_one_of_its_nodes_serves(partitioner: str, monkeypatch) -> None:
+    monkeypatch.setattr(simulated, "layout", lambda racks, **more: layout([1], [1, 1], **more))
+    cluster = SimulatedCluster(ADDRESSES, partitioner=partitioner)
+    client = SlowToLast(cluster, datacenter="dc2")
+    cluster.simulation.isolate(["node1"])
+
+    cluster.kill("node2")
+    cluster.run_for(0.01)
+
+    assert client.until_over(client.ask("RPUSH", "k", "v")) == [1]
+    assert cluster.simulation.ask("node1", Level.DC_ONE, b"EXISTS", b"k") == b":0\r\n"
