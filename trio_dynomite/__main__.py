@@ -77,7 +77,7 @@ def _ignore_what_means_nothing() -> None:
     for signum in _MEANINGLESS:
         signal.signal(signum, signal.SIG_IGN)
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # if it is ignored, the exit codes of children are lost
-    signal.pthread_sigmask(signal.SIG_SETMASK, ())
+    signal.pthread_sigmask(signal.SIG_SETMASK, [signal.SIGHUP])  # until `foreground.receive_hangups`
 
 
 if __name__ == "__main__":

@@ -45,6 +45,24 @@ def test_signals_that_mean_nothing_do_nothing(alone: LocalNode) -> None:
     assert alone.is_running
 
 
+def test_a_sighup_during_the_start_is_not_lost(new_interpreters: None, alone: LocalNode) -> None:
+    alone.stop()
+    path, edited = alone.directory / "cluster.toml", alone.directory / "edited.toml"
+    text = path.read_text()
+    edited.write_text(text.replace("clients = 50", "clients = 60"))
+    path.unlink()
+    os.mkfifo(path)
+
+    alone.start()
+    with path.open("w") as pipe:  # it opens when the node reads
+        pipe.write(text)
+        edited.replace(path)
+        alone.send_signal(signal.SIGHUP)
+    alone.wait_ready()
+
+    wait_until(lambda: alone.command("CONFIG", "GET", "maxclients")[1] == b"60", "the edit is in force")
+
+
 def test_at_sighup_the_configuration_is_read_again(alone: LocalNode) -> None:
     alone.command("CONFIG", "SET", "request-timeout", "1234")
 

@@ -11,6 +11,7 @@ import math
 import os
 import signal
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import contextmanager
 from typing import Any, Protocol
 
 import trio
@@ -99,6 +100,14 @@ class Stopper:
             self.scope.deadline = min(self.scope.deadline, trio.current_time() + self.grace_s)
 
 
+@contextmanager
+def receive_hangups() -> Iterator[AsyncIterator[int]]:
+    """Receive SIGHUP, also one that has waited since the start: the file may have been read before it."""
+    with trio.open_signal_receiver(signal.SIGHUP) as hangups:
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGHUP])
+        yield hangups
+
+
 async def _reload_at(
     hangups: AsyncIterator[int], reload: Callable[[], Awaitable[None]], service: Service
 ) -> None:
@@ -133,10 +142,7 @@ async def run(
     has_snapshots = bool(settings.of_node(name).storage.snapshot_every)
     grace_s = math.inf if has_snapshots else settings.timeouts.stop + _LAST_WORDS_S
     stopper = Stopper(grace_s=grace_s, is_supervised=parent_fd is not None, service=service)
-    with (
-        trio.open_signal_receiver(*SIGNALS) as signals,
-        trio.open_signal_receiver(signal.SIGHUP) as hangups,
-    ):
+    with trio.open_signal_receiver(*SIGNALS) as signals, receive_hangups() as hangups:
         async with trio.open_nursery() as watchers:
             watchers.start_soon(stopper.watch_signals, signals)
             watchers.start_soon(_reload_at, hangups, reload, service)

@@ -16,7 +16,7 @@ from attrs import define, field
 
 from trio_dynomite.cli.launch.backoff import Backoff
 from trio_dynomite.cli.launch.child import Child
-from trio_dynomite.cli.launch.foreground import SIGNALS
+from trio_dynomite.cli.launch.foreground import SIGNALS, receive_hangups
 from trio_dynomite.logs import get_logger
 
 KILL_MARGIN_S = 2.0
@@ -55,10 +55,7 @@ class Supervisor:
         parent_fd, alive_fd = os.pipe()
         self.children = [self._child(name, parent_fd) for name in self.commands]
         try:
-            with (
-                trio.open_signal_receiver(*SIGNALS) as signals,
-                trio.open_signal_receiver(signal.SIGHUP) as hangups,
-            ):
+            with trio.open_signal_receiver(*SIGNALS) as signals, receive_hangups() as hangups:
                 async with trio.open_nursery() as watchers:
                     watchers.start_soon(self._watch_signals, signals)
                     watchers.start_soon(self._pass_on, hangups)
