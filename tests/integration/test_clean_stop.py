@@ -9,7 +9,7 @@ import signal
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
@@ -17,6 +17,7 @@ import pytest
 from tests.clusters import NO_TIMEOUTS
 from tests.integration.cluster import QUORUM, Writers, assert_kept, wait_converged
 from tests.integration.conftest import MakeCluster
+from trio_dynomite.network.hub import lingering
 from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
@@ -139,3 +140,27 @@ def test_every_request_that_has_run_gets_its_reply(make_cluster: MakeCluster) ->
     assert [one.exception() for one in counting] == [None] * 32
     may_have_run = [reply for reply in replies if reply.startswith((b":", b"-UNKNOWN"))]
     assert int(cluster["node2"].command("GET", "n")) <= len(may_have_run)
+
+
+def test_many_slow_readers_get_their_last_replies(make_cluster: MakeCluster) -> None:
+    node, size = make_cluster({"dc1": [1]}, sections=NO_TIMEOUTS)["node1"], 20_000
+    node.command("SET", "k", "x" * size)
+    with ExitStack() as stack:
+        clients = [stack.enter_context(socket.socket()) for _ in range(lingering.MOST + 5)]
+        for client in clients:
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            client.connect((node.host, node.port))
+            client.sendall(b"GET k\r\n")
+            assert client.recv(1) == b"$"
+        idle = stack.enter_context(socket.create_connection((node.host, node.port), PATIENCE_S))
+        assert idle.send(b"PING\r\n")
+        assert idle.recv(100) == b"+PONG\r\n"
+
+        node.send_signal(signal.SIGTERM)
+        assert idle.recv(1) == b""
+        node.send_signal(signal.SIGSTOP)  # so that its patience cannot end
+        stack.callback(node.send_signal, signal.SIGCONT)
+
+        for client in clients:
+            client.sendall(b"PING\r\n")
+            assert client.recv(2 * size, socket.MSG_WAITALL).count(b"x") == size

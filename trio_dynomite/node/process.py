@@ -410,6 +410,7 @@ class NodeProcess:
         self.admin.is_stopping = True
         self.services.start_soon("unsent data", self._watch_unsent)
         await self.services.stop("client listener")
+        self.hub.lingering.is_limited = False
         await self.services.stop("read repair")
         stop_s = self.settings.timeouts.stop
         peers = None

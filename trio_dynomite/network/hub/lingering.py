@@ -77,6 +77,8 @@ class LingeringClose:
     hub: Hub
     leaving: dict[_Leaving, None] = field(factory=dict)
     """In order of closing."""
+    is_limited: bool = True
+    """False once no new client can take the descriptor of a closing one."""
     _look_s: float = 0.0
 
     def take(self, sock: socket.socket) -> None:
@@ -86,7 +88,7 @@ class LingeringClose:
         except OSError:  # the other end has closed already
             sock.close()
             return
-        if len(self.leaving) >= MOST:
+        if self.is_limited and len(self.leaving) >= MOST:
             next((one for one in self.leaving if not one.is_sending), next(iter(self.leaving))).close()
         one = _Leaving(self, sock, time.monotonic())
         self.leaving[one] = None
