@@ -95,6 +95,7 @@ def test_quorum_write_is_refused_early_if_replicas_cannot_write() -> None:
     simulation = started()
     become(simulation, "failing", [A, B])
     assert outcomes(simulation) == {b"-NOREPLICAS"}
+    assert b"storage is full or fails" in simulation.ask(C, Level.DC_QUORUM, b"SET", b"k", b"v")
     assert outcomes(simulation, Level.DC_ONE) == {b"+OK"}
 
 

@@ -36,6 +36,7 @@ HELD_FOR_ANY_S = 0.25
 """How long it waits if all are slow. The deadline of its requests begins only when it is sent."""
 HELD_MAX = 500 * FIELDS
 """A batch with more values than this is sent immediately."""
+_CANNOT_STORE = "; replicas whose storage is full or fails do not count"
 _GUARDED_FROM = 3
 """With fewer racks, there is no majority without the primary."""
 _NOT_STARTED = "this node is still opening its storage"
@@ -184,6 +185,8 @@ class Route:
         here = {self.local: int(self.serves)}
         readable = {dc: sum(map(self.may_know, open_)) + here.get(dc, 0) for dc, open_ in others.items()}
         self.write_shortfall = [self._shortfall(level, self.writers, own) for level in Level]
+        if is_left_out or any([len(_writers(open_)) < len(open_) for open_ in others.values()]):
+            self.write_shortfall = [why and why + _CANNOT_STORE for why in self.write_shortfall]
         self.read_shortfall = [self._shortfall(level, readable, own) for level in Level]
         self.acks = [self._acks(level) for level in Level]
         may_guard = bool(own.abilities & Ability.GUARDS) and all([peer.may_guard for peer in self.copies])
