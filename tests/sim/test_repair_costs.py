@@ -192,6 +192,28 @@ def test_a_primary_that_was_killed_after_a_write_fetches_only_the_later_ones(
     assert any(" doubt.kept " in note for note in simulation.notes)
 
 
+def test_a_primary_that_was_cut_off_waits_for_the_replica_with_its_write(monkeypatch) -> None:
+    cluster = Cluster(monkeypatch)
+    cluster.write(*FILL["list"])
+    simulation, name, away = cluster.simulation, cluster.primary.name, cluster.away.name
+    (keeper,) = simulation.nodes.keys() - {name, away}
+
+    def cut_and_heal() -> None:
+        simulation.network.cut(name, away)
+        simulation.network.cut(keeper, name)
+        simulation.call(name, Level.DC_QUORUM, CHANGE["list"][0].split(), lambda reply: None)
+        simulation.run_for(0.05)
+        simulation.isolate([name])
+        simulation.run_for(3.0)
+        assert simulation.ask(away, Level.DC_QUORUM, *NEXT["list"].split())[:1] != b"-"
+        simulation.run_for(0.5)
+        simulation.network.distances[keeper, name] = 0.03
+        simulation.network.heal()
+        simulation.run_for(3.0)
+
+    assert cluster.cost_of(cut_and_heal) < LITTLE
+
+
 @pytest.mark.parametrize("is_back", [False, True])
 @pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
 def test_a_borrowed_list_is_replicated_whole_only_if_a_late_write_may_replace_it(

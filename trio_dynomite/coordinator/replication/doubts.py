@@ -67,6 +67,8 @@ _PAUSE_S = 0.05
 _ATTEMPTS = 40
 """After this many, a doubt is reported."""
 _ATTEMPTS_TO_CONNECT = 5
+_BACK_S = 1.0
+"""A link that is this new may be the first of several."""
 Answers = dict["Peer", Any]
 
 
@@ -284,8 +286,9 @@ class Doubts:
         """Count the acknowledgements that were lost. The other replicas get a moment to connect."""
         acknowledging = [peer for peer, verdict in verdicts.items() if verdict.has_acknowledged]
         silent = [peer for peer in self._judges(doubt) if peer not in verdicts]
-        # After a start, a peer is down until it has connected.
-        may_answer = [peer for peer in silent if peer.liveness is not Liveness.DOWN or not peer.was_learned]
+        # After a start or a cut, a peer is down until it has connected.
+        is_back = any([self.roster.turn.mono_s - peer.since_s < _BACK_S for peer in verdicts])
+        may_answer = [peer for peer in silent if peer.liveness is not Liveness.DOWN or is_back]
         if not doubt.takes_acknowledgements or self.roster.store.has_unstored:
             self._judge(doubt, verdicts)
         elif self._are_enough(doubt, acknowledging):
