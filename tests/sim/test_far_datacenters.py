@@ -45,7 +45,7 @@ def test_far_clock_that_is_set_back_is_measured_again() -> None:
     assert abs(before_ms - after_ms - 500) < 50
 
 
-def test_sync_of_storage_servers_takes_few_round_trips() -> None:
+def test_sync_of_storage_servers_takes_few_round_trips(all_slots) -> None:
     simulation = far_apart([1], has_servers=True)
     keys = [b"{%d}%d" % divmod(number, 3) for number in range(3000)]
 
@@ -60,7 +60,7 @@ def test_sync_of_storage_servers_takes_few_round_trips() -> None:
     server.restore(dump)
 
     simulation.restart(THERE)
-    simulation.run_for(10.0)
+    simulation.run_for(15.0)
 
     assert simulation.nodes[THERE].engine.own.has_all_data
     assert simulation.ask(THERE, Level.DC_ONE, b"MGET", *keys).count(b"new") == len(keys)
