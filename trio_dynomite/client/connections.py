@@ -188,7 +188,7 @@ class Connections:
             self.lost(link, "a call was interrupted", core.now)
         for link in links:
             if not link.is_private:
-                link.state = State.NEW
+                link.state, link.has_failed = State.NEW, False
         core.arrange()
 
     def lost(self, link: Link, reason: str, now: float) -> None:
@@ -197,6 +197,7 @@ class Connections:
         core.now = now
         link.state, link.is_up = State.DOWN, False
         link.node.problem = reason
+        had_failed, link.has_failed = link.has_failed, not was_up or link.node.silent is not None
         if link.node.silent is link:
             link.node.silent = None
         again = link.end()
@@ -211,6 +212,8 @@ class Connections:
                 core.cache.clear()
             core.discovery.soon(now)
             core.arrange()
+        elif not (had_failed or link.is_private) and core.options.datacenter:
+            core.at(now, core.arrange)  # writes may have waited for this attempt
         core.driver.wake()
         for call in again:
             core.retry(call, link)

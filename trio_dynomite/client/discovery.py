@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any
@@ -9,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from trio_dynomite.client.link import DEADLINE, Link, State
 from trio_dynomite.client.topology import (
     Address,
+    Location,
     Topology,
     interchangeable,
     is_cut_off,
@@ -42,7 +44,7 @@ class Discovery:
         self._is_asking = False
         self._second_best: dict[Address, None] = {}
         """The nodes that have answered from a minority or from afar, since the last better answer."""
-        self._home = ""
+        self._home = self._home_among(() if core.topology is None else core.topology.locations.values())
         """The client's datacenter, if the cluster has it. It may come from a variable such as EC2_REGION."""
         self._pinged_s = 0.0
         self.problem = ""
@@ -62,6 +64,10 @@ class Discovery:
         if self._home and not link.node.location.datacenter:
             link.send(link.question([_INFO], (now, now + _ANSWER_S), partial(self._located, link)))
 
+    def _home_among(self, locations: Iterable[Location]) -> str:
+        chosen = self.core.options.datacenter
+        return chosen if chosen in [one.datacenter for one in locations] else ""
+
     def _located(self, link: Link, replies: Any) -> None:
         if isinstance(replies, list):
             self._note_location(link, _text_of(replies[0]))
@@ -70,8 +76,7 @@ class Discovery:
         """Note where a node is. That can change the order in which nodes get writes."""
         core, before = self.core, link.node.location
         if locations := list(locations_in(info).values()):
-            link.node.location, chosen = locations[0], core.options.datacenter
-            self._home = chosen if chosen in [one.datacenter for one in locations] else ""
+            link.node.location, self._home = locations[0], self._home_among(locations)
         if self._home and link.node.location != before and self._known is not None:
             if not self._has_slots and self._token_map is None:
                 self._learn_seeds()

@@ -45,6 +45,7 @@ class Link:
         "_last_taken",
         "_measured_s",
         "early",
+        "has_failed",
         "is_asked",
         "is_draining",
         "is_private",
@@ -97,6 +98,8 @@ class Link:
         """It is reserved for keys that are moving to its node, so each request needs ASKING."""
         self.retry_at = 0.0
         self.tries = 0
+        self.has_failed = False
+        """When it last ended, it had not been made, or its node was silent."""
         self.reset()
 
     def reset(self) -> None:

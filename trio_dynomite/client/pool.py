@@ -112,7 +112,9 @@ class Pool:
     def _primary(self, nodes: Sequence[Address]) -> Link | Parking:
         """The connection for writes to these nodes."""
         chosen = self._choose(nodes)
-        if isinstance(chosen, Parking) or chosen.node.address == nodes[0]:
+        if isinstance(chosen, Parking) or self._awaits_nearer(chosen):
+            return self.core.parking
+        if chosen.node.address == nodes[0]:
             return chosen
         detour = self.detours.get(chosen.node.address)
         if detour is None or detour.state in (State.NEW, State.DOWN):
@@ -120,6 +122,15 @@ class Pool:
             self.private.add(detour)
             self.core.connections.open(detour)
         return detour
+
+    def _awaits_nearer(self, link: Link) -> bool:
+        """Whether a link may lead to another datacenter, while a nearer node may yet connect."""
+        remoteness, topology = self.core.discovery.remoteness, self.core.topology
+        if topology is None or not (far := remoteness(link.node.address)):
+            return False
+        nearer = [self.link(address) for address in topology.nodes if remoteness(address) < far]
+        unconnected = [one for one in nearer if one.state in (State.OPENING, State.DOWN)]
+        return any([not one.has_failed and one.node.silent is None for one in unconnected])
 
     def _choose(self, nodes: Iterable[Address]) -> Link | Parking:
         """The connection to the first usable node, or else to any node that forwards commands."""
@@ -150,4 +161,5 @@ class Pool:
         if core.topology.forwards:
             links += [link for link in self.links.values() if link not in links]
         usable = [link for link in links if link.is_up and not (link.is_draining or link.node in call.tried)]
-        return min(usable, key=self._rank, default=None)
+        found = min(usable, key=self._rank, default=None)
+        return found if found is None or call.command.is_read or not self._awaits_nearer(found) else None

@@ -346,22 +346,37 @@ def test_blocking_timeout_is_replaced_and_stays_finite(words: str) -> None:
     assert [command.blocks_s(command.with_limit(words.split(), left_s)) for left_s in (1.5, 0)] == [1.5, 0.01]
 
 
-class SlowToLast(Virtual):
-    """The last node greets when the topology is known already."""
+class InSecondDatacenter(Virtual):
+    """A client of node2 and node3. They connect later than node1, which is cut off from them."""
 
     def open(self, link: Link) -> None:
-        self.timeline.after(0.05 if link.node.address == ADDRESSES[2] else WAY_S, lambda: self._connect(link))
+        self.timeline.after(0.02 * ADDRESSES.index(link.node.address), lambda: self._connect(link))
+
+    def writes_far(self, level: str = "") -> bool:
+        assert self.until_over(self.ask("RPUSH", "k", "v", level=level)) == [1]
+        return self.cluster.simulation.ask("node1", Level.DC_ONE, b"EXISTS", b"k") == b":1\r\n"
 
 
-@pytest.mark.parametrize("partitioner", ["slots", "murmur"])
-def test_writes_stay_in_the_datacenter_while_one_of_its_nodes_serves(partitioner: str, monkeypatch) -> None:
+@pytest.fixture(params=["slots", "murmur"])
+def second(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> InSecondDatacenter:
     monkeypatch.setattr(simulated, "layout", lambda racks, **more: layout([1], [1, 1], **more))
-    cluster = SimulatedCluster(ADDRESSES, partitioner=partitioner)
-    client = SlowToLast(cluster, datacenter="dc2")
-    cluster.simulation.isolate(["node1"])
+    client = InSecondDatacenter(SimulatedCluster(ADDRESSES, partitioner=request.param), datacenter="dc2")
+    client.cluster.simulation.isolate(["node1"])
+    return client
 
-    cluster.kill("node2")
-    cluster.run_for(0.01)
 
-    assert client.until_over(client.ask("RPUSH", "k", "v")) == [1]
-    assert cluster.simulation.ask("node1", Level.DC_ONE, b"EXISTS", b"k") == b":0\r\n"
+@pytest.mark.parametrize("level", ["", "DC_ONE"])
+@pytest.mark.parametrize("killed", [[], ["node2"], ["node2", "node3"]], ids=len)
+def test_writes_leave_the_datacenter_only_if_all_its_nodes_fail(second, killed, level) -> None:
+    for name in killed:
+        second.cluster.kill(name)
+    second.cluster.run_for(0.01)
+
+    assert second.writes_far(level) == (len(killed) == 2)
+
+
+def test_writes_stay_in_the_datacenter_if_only_connections_end(second) -> None:
+    for address in ADDRESSES[1:]:
+        second.core.connections.cut(second.core.pool("").link(address), "reset")
+
+    assert not second.writes_far()
