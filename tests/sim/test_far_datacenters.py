@@ -3,8 +3,10 @@
 from attrs import evolve
 
 from tests.sim.joining import wait_serving
+from trio_dynomite.cluster.peers.page_slots import PageSlots
 from trio_dynomite.config.settings import Timeouts
 from trio_dynomite.model import Level
+from trio_dynomite.storage.contract import SLOTS_OPEN
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -64,3 +66,28 @@ def test_sync_of_storage_servers_takes_few_round_trips(all_slots) -> None:
 
     assert simulation.nodes[THERE].engine.own.has_all_data
     assert simulation.ask(THERE, Level.DC_ONE, b"MGET", *keys).count(b"new") == len(keys)
+
+
+def test_empty_slots_of_a_storage_server_do_not_fill_a_page() -> None:
+    store, pages = far_apart([1], has_servers=True).nodes[HERE].engine.store, []
+    slots = list(range(3 * SLOTS_OPEN))
+
+    PageSlots(store, lambda: slots, 1, is_far=False).open(pages.append)
+
+    assert pages == [slots]
+
+
+def test_comparison_of_storage_servers_takes_few_round_trips(all_slots, monkeypatch) -> None:
+    simulation = far_apart([1], has_servers=True)
+    here, there = simulation.nodes[HERE].engine, simulation.nodes[THERE].engine
+    simulation.run_for(5.0)
+    with monkeypatch.context() as patch:
+        patch.setattr(type(there.replica), "merge_effects", lambda *sent: [])
+        simulation.ask(HERE, Level.DC_ONE, b"MSET", *[b"%d" % number for number in range(2000)])
+        simulation.run_for(1.0)
+    assert simulation.ask(THERE, Level.DC_ONE, b"DBSIZE") == b":0\r\n"
+
+    here.repair.hurry(here.roster.peers[THERE])
+    simulation.run_for(10.0)
+
+    assert simulation.ask(THERE, Level.DC_ONE, b"DBSIZE") == b":1000\r\n"

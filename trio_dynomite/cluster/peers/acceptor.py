@@ -269,25 +269,14 @@ class Acceptor:
         )
         if parts is not None and asked.known[0].differing == [parts.count - 1]:
             self._parts = None
-        self._read_page(making, self.roster.store.slots_at_once(len(asked.slots)))
-
-    def _read_page(self, making: SyncPage, count: int) -> None:
-        """Read so many slots, and answer. A round trip to another datacenter is worth a full page."""
-        asked, slots = making.asked, making.to_open(count)
 
         def send() -> None:
-            assert self.peer is not None
-            is_far = self.peer.node.datacenter != self.roster.node.datacenter
-            if is_far and len(slots) == count < len(asked.slots) and making.has_room_beside(slots):
-                self._read_page(making, 2 * count)
-                return
             page = making.answer()
             if asked.wants_cutoffs:
                 page.equal_cutoffs = making.equal_cutoffs(page.compared, self.roster.replica.regained)
             self._send_slots(asked, page)
 
-        if self.roster.store.when_open(slots, partial(self._read_late, send)):
-            send()
+        making.slots(is_far=self.roster.is_far(peer)).open(lambda _: self._read_late(send))
 
     def _send_slots(self, asked: SyncSlots, page: Slots) -> None:
         if self.is_closed:

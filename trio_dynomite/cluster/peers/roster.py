@@ -283,7 +283,7 @@ class Roster:
         self._become(peer, Liveness.UP, "connected")
         if all([one.is_open and not one.hints for one in self.awake]):  # none has missed a write
             self.own.abilities &= ~int(Ability.WAS_ALONE)
-        self.conflicts.met(peer.node.id, is_far=peer.node.datacenter != self.node.datacenter)
+        self.conflicts.met(peer.node.id, is_far=self.is_far(peer))
         peer.synced, peer.agreed = False, frozenset()
         self.coordinator.peer_back(peer)
         self.members.exchange(peer)
@@ -306,7 +306,7 @@ class Roster:
             self._become(peer, Liveness.LIMBO, reason)
             # Until its next heartbeat was due, writes may have reached it.
             since_s = link.heard_s + self.settings.heartbeat_s
-            if peer.node.datacenter != self.node.datacenter:  # it writes without waiting for ours
+            if self.is_far(peer):  # it writes without waiting for ours
                 since_s = min(since_s, self.turn.mono_s - link.lag_s(self.turn.mono_s) - _STAMPED_S)
             if self.own.state is NodeState.NORMAL:
                 self.note_minority()
@@ -445,6 +445,10 @@ class Roster:
             neighbours.call(peer)
 
     # Time
+
+    def is_far(self, peer: Peer) -> bool:
+        """Whether a peer is in another datacenter."""
+        return peer.node.datacenter != self.node.datacenter
 
     @property
     def due_s(self) -> float:

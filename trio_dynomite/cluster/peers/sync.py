@@ -134,7 +134,7 @@ class Sync:
             else:
                 self.roster.turn.soon(self._next)
         elif self._named:
-            is_far = self.peer.node.datacenter != self.roster.node.datacenter
+            is_far = self.roster.is_far(self.peer)
             count = self._named_a_page if is_far else store.slots_at_once(self._named_a_page)
             named = [one.slot for one in self._named[:count]]
             slots = store.leading(takewhile(lambda slot: slot not in self._huge, named), SYNC_PAGE_KEYS)

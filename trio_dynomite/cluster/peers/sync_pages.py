@@ -14,12 +14,13 @@ equal slots. Without them, it would take a deleted key from another replica's ba
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import compress, count, islice, starmap
+from itertools import compress, count, starmap
 from operator import ne
 from typing import TYPE_CHECKING
 
 from attrs import define
 
+from trio_dynomite.cluster.peers.page_slots import PageSlots
 from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.data.digests import DIGEST_BYTES, packed_digest
 from trio_dynomite.data.effect import FIELDS, offer_effect, record_effect
@@ -112,17 +113,14 @@ class SyncPage:
     _weighed: tuple[int, list[tuple[bytes, Record]], int] = (-1, [], 0)
     """The last slot that needed no parts, its records, and their weight."""
 
-    def to_open(self, slots_max: int) -> list[int]:
+    def slots(self, *, is_far: bool) -> PageSlots:
         """Return the first slots whose records the answer needs, about as many as fill a page."""
-        store, asked = self.store, self.asked
-        needed = (asked.slots[at] for at in self._differing() if self._needs_records(at))
+        asked = self.asked
         is_copy = not asked.known and not (self.may_name and any(asked.digests))
-        records_max = SYNC_PAGE_EFFECTS if is_copy else SYNC_PAGE_KEYS
-        return store.leading(islice(needed, slots_max), records_max)
+        return PageSlots(self.store, self._needed, SYNC_PAGE_EFFECTS if is_copy else SYNC_PAGE_KEYS, is_far)
 
-    def has_room_beside(self, slots: list[int]) -> bool:
-        """Whether twice the records of these open slots would fit into a page."""
-        return 2 * sum([self._scan(slot)[1] for slot in slots]) <= PAGE_BYTES
+    def _needed(self) -> Iterator[int]:
+        return (self.asked.slots[at] for at in self._differing() if self._needs_records(at))
 
     def answer(self) -> Slots:
         """Return how the first slots differ, and this node's view of the primaries."""

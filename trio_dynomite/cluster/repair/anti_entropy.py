@@ -17,7 +17,9 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field, frozen
 
+from trio_dynomite.cluster.peers.page_slots import PageSlots
 from trio_dynomite.cluster.peers.parts import Parts, parts_for
+from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS
 from trio_dynomite.cluster.repair.comparison import SLOTS_A_BRANCH, Branches, Comparison, key_digests
 from trio_dynomite.cluster.repair.handoff import Handoff
 from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
@@ -275,16 +277,16 @@ class AntiEntropy:
         """Compare keys. First read the slots that a late member hands over: it would drop what is older than
         their cutoffs, and so would this node if that came as hints."""
         peer, store = acceptor.peer, self.roster.store
-        page = call.slots[: store.slots_at_once(len(call.slots))]
+        is_far = peer is not None and self.roster.is_far(peer)
+        page = PageSlots(store, lambda: [one.slot for one in call.slots], SYNC_PAGE_KEYS, is_far)
 
-        def compare() -> None:
-            if store.when_open([one.slot for one in page], compare):
-                with store.beside_damage(lambda: answer(None)):
-                    self._compare_keys(acceptor, call, page, answer, of_part)
+        def compare(slots: list[int]) -> None:
+            with store.beside_damage(lambda: answer(None)):
+                self._compare_keys(acceptor, call, call.slots[: len(slots)], answer, of_part)
 
         def copied(is_complete: bool) -> None:
             if is_complete:
-                compare()
+                page.open(compare)
             else:
                 answer(None)
 
@@ -292,7 +294,7 @@ class AntiEntropy:
         if peer is not None and is_first and (slots := self._collected_without(peer, call)):
             self.roster.syncs.copy_again(peer, slots, copied)
         else:
-            compare()
+            page.open(compare)
 
     def _collected_without(self, peer: Peer, call: CompareKeys) -> list[int]:
         """Return the slots that a peer hands over, and whose cutoffs are from before it was met."""

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.link import LOST
+from trio_dynomite.cluster.peers.page_slots import PageSlots
 from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.cluster.peers.pull import Pull
 from trio_dynomite.cluster.peers.second_hand import first_hand
@@ -222,11 +223,10 @@ class Comparison:
         if self._parts is not None:
             self._send_part(self._parts)
             return
-        last = reversed(self.left[-roster.store.slots_at_once(_SLOTS_A_PAGE) :])
-        slots = roster.store.leading(takewhile(lambda slot: slot not in self.huge, last), _KEYS_A_PAGE)
+        last = list(takewhile(lambda slot: slot not in self.huge, reversed(self.left[-_SLOTS_A_PAGE:])))
         self._is_waiting = True
-        if roster.store.when_open(slots, lambda: self._read(lambda: self._send_keys(slots)), is_full=False):
-            self._send_keys(slots)
+        page = PageSlots(roster.store, lambda: last, _KEYS_A_PAGE, roster.is_far(self.peer), is_full=False)
+        page.open(lambda slots: self._read(lambda: self._send_keys(slots)))
 
     def _send_part(self, parts: Parts) -> None:
         self._is_waiting = True
