@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Any
 
 import hiredis
@@ -39,6 +40,7 @@ class Connections:
     def open(self, link: Link) -> None:
         """Start to connect."""
         link.state = State.DOWN if self.core.is_ended else State.OPENING
+        link.opening_s = inf
         if not self.core.is_ended:
             self.core.driver.open(link)
 

@@ -77,9 +77,7 @@ class Discovery:
         core, before = self.core, link.node.location
         if locations := list(locations_in(info).values()):
             link.node.location, self._home = locations[0], self._home_among(locations)
-        if self._home and link.node.location != before and self._known is not None:
-            if not self._has_slots and self._token_map is None:
-                self._learn_seeds()
+        if self._home and link.node.location != before:
             core.arrange()
 
     def soon(self, now: float) -> None:
@@ -200,13 +198,9 @@ class Discovery:
             self.learn(of_slots(slots, link.node.address, text))
         elif self._token_map is not None:
             self.learn(self._token_map)
-        elif places:
-            self._learn_seeds()
         else:
-            self.learn(single(link.node.address))
-
-    def _learn_seeds(self) -> None:
-        self.learn(interchangeable(sorted(self.core.seeds, key=self.remoteness)))
+            seeds = sorted(self.core.seeds, key=self.remoteness)
+            self.learn(interchangeable(seeds) if places else single(link.node.address))
 
     def learn(self, topology: Topology) -> None:
         """Replace the topology."""

@@ -57,6 +57,7 @@ class Link:
         "on_closed",
         "on_open",
         "on_push",
+        "opening_s",
         "out",
         "pool",
         "quiet_since",
@@ -99,7 +100,9 @@ class Link:
         self.retry_at = 0.0
         self.tries = 0
         self.has_failed = False
-        """When it last ended, it had not been made, or its node was silent."""
+        """While it is not up: an attempt to connect has failed or is overdue, or its node was silent."""
+        self.opening_s = inf
+        """The time of the first tick since it began to connect."""
         self.reset()
 
     def reset(self) -> None:

@@ -80,6 +80,11 @@ class Maintenance:
             else:
                 link.pool.links.pop(link.node.address, None)
             return True
+        if link.state is State.OPENING and not (link.has_failed or link.is_private):
+            link.opening_s = now if is_late else min(link.opening_s, now)
+            if now - link.opening_s >= self.core.options.silence:
+                link.has_failed = True
+                self.core.arrange()
         if not link.waiting and not link.early:
             self._answered_again(link)
             if (

@@ -110,7 +110,8 @@ class Pool:
                 self.core.connections.open(link)
 
     def _primary(self, nodes: Sequence[Address]) -> Link | Parking:
-        """The connection for writes to these nodes."""
+        """The connection for writes to these nodes. The first may be the primary of another datacenter."""
+        nodes = sorted(nodes, key=self.core.discovery.remoteness)
         chosen = self._choose(nodes)
         if isinstance(chosen, Parking) or self._awaits_nearer(chosen):
             return self.core.parking

@@ -349,8 +349,11 @@ def test_blocking_timeout_is_replaced_and_stays_finite(words: str) -> None:
 class InSecondDatacenter(Virtual):
     """A client of node2 and node3. They connect later than node1, which is cut off from them."""
 
+    connect_s = 0.02
+
     def open(self, link: Link) -> None:
-        self.timeline.after(0.02 * ADDRESSES.index(link.node.address), lambda: self._connect(link))
+        delay_s = (0, self.connect_s, self.connect_s + 0.02)[ADDRESSES.index(link.node.address)]
+        self.timeline.after(delay_s, lambda: self._connect(link))
 
     def writes_far(self, level: str = "") -> bool:
         assert self.until_over(self.ask("RPUSH", "k", "v", level=level)) == [1]
@@ -380,3 +383,12 @@ def test_writes_stay_in_the_datacenter_if_only_connections_end(second) -> None:
         second.core.connections.cut(second.core.pool("").link(address), "reset")
 
     assert not second.writes_far()
+
+
+@pytest.mark.parametrize(("connect_s", "is_far"), [(0.35, False), (10.0, True)])
+def test_writes_wait_for_a_slow_datacenter_until_it_is_silent(second, connect_s, is_far, monkeypatch) -> None:
+    monkeypatch.setattr(InSecondDatacenter, "connect_s", connect_s)
+    client = InSecondDatacenter(second.cluster, datacenter="dc2")
+    client.cluster.run_for(0.2)
+
+    assert client.writes_far() == is_far
