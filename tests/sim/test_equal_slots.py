@@ -8,6 +8,8 @@ from tests.sim import test_moves as moves
 from tests.sim.test_missing_data import ABSENT, KEYS, OK, SECOND, THIRD, VALUE, A, fill, restart, values
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.model import Level
+from trio_dynomite.storage.contract import SLOTS_OPEN
+from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.topology import changes
@@ -86,3 +88,28 @@ def test_new_replica_takes_no_cutoff_without_the_keys_in_doubt() -> None:
     restart(simulation, *others)
     assert ours.cutoffs[slot]
     assert {simulation.ask(name, Level.DC_ONE, b"HGET", b"{t}hash", b"old") for name in (A, far)} == {VALUE}
+
+
+def test_an_old_server_drops_deleted_keys_from_few_slots_at_a_time(monkeypatch) -> None:
+    simulation = Simulation(layout([1, 1], repair=SOON), seed=1)
+    simulation.give_servers()
+    simulation.start()
+    keys, server = [b"%d" % number for number in range(300)], simulation.nodes[A].server
+    assert simulation.ask(A, Level.DC_QUORUM, b"MSET", *[word for key in keys for word in (key, b"v")]) == OK
+    dump = server.back_up()
+    assert simulation.ask(A, Level.DC_QUORUM, b"DEL", *keys[10:]) == b":290\r\n"
+    simulation.run_for(15.0)
+    look, sizes = ListedStore.look, []
+
+    def counted(store, slots, then, **options) -> None:
+        sizes.append(sum(bool(store.records[slot]) for slot in slots) if options["is_full"] else 0)
+        look(store, slots, then, **options)
+
+    monkeypatch.setattr(ListedStore, "look", counted)
+    simulation.crash(A)
+    server.restore(dump)
+    restart(simulation, A)
+    simulation.run_for(3.0)
+
+    assert simulation.ask(A, Level.DC_ONE, b"EXISTS", *keys) == b":10\r\n"
+    assert max(sizes) == SLOTS_OPEN

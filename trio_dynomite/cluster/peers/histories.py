@@ -78,7 +78,7 @@ class Histories:
         is_news = bool(history.runs_ms) and self._note_age(peer, history)  # without runs, no store is open
         self._note_lost_ranges(peer, history)
         self._note_setbacks(peer, history)
-        is_near = peer.node.datacenter == self.roster.node.datacenter
+        is_near = not self.roster.is_far(peer)
         if history.heard_ms and not is_near:
             self.roster.conflicts.last_heard_by(peer.node.id, history.heard_ms)
         is_news |= self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)

@@ -47,7 +47,7 @@ class PageSlots:
         return self.store.leading(self._until_filled(count), self.records_max)
 
     def _until_filled(self, count: int) -> Iterator[int]:
-        """Iterate until so many slots have had records. Empty ones cost nothing."""
+        """Iterate until so many slots have had records. Empty ones cost nothing here."""
         for slot in self.wanted():
             yield slot
             if not (count := count - bool(len(self.store.records[slot]))):

@@ -380,8 +380,7 @@ class Roster:
     def _is_prompt(self, peer: Peer, took_s: float) -> bool:
         """Whether an answer that took `took_s` measures the peer's clock."""
         peer.round_trip_s = min(peer.round_trip_s, took_s)
-        is_near = peer.node.datacenter == self.node.datacenter
-        return took_s <= PROMPT_S + (0.0 if is_near else min(peer.round_trip_s, FAR_S))
+        return took_s <= PROMPT_S + (min(peer.round_trip_s, FAR_S) if self.is_far(peer) else 0.0)
 
     def ring_changed(self) -> None:
         """Drop all agreements after this node's ring has changed, and report the new ring to all peers."""

@@ -15,10 +15,11 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.link import LOST, Link
+from trio_dynomite.cluster.peers.page_slots import PageSlots
 from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.cluster.peers.pull import Pull
 from trio_dynomite.cluster.peers.second_hand import SecondHand
-from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS, known_keys, known_part, whole_part
+from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS, divided, known_keys, known_part, whole_part
 from trio_dynomite.data.effect import FIELDS, unpack_record
 from trio_dynomite.data.stamp import cutoff_at, is_partial, unpack
 from trio_dynomite.model import NodeState
@@ -138,17 +139,13 @@ class Sync:
             count = self._named_a_page if is_far else store.slots_at_once(self._named_a_page)
             named = [one.slot for one in self._named[:count]]
             slots = store.leading(takewhile(lambda slot: slot not in self._huge, named), SYNC_PAGE_KEYS)
-            self._when_open(slots, lambda: self._ask_for_keys(slots), is_full=False)
+            if store.when_open(slots, lambda: self._ask_for_keys(slots), is_full=False):
+                self._ask_for_keys(slots)
         elif self._at and self._at >= len(self.slots):
             self.peer.silent_pages = 0
             self.on_done(self.roster.own.view_number == self._own_view)
         else:
             self._ask(self.slots[self._at : self._at + self.slots_a_page])
-
-    def _when_open(self, slots: list[int], step: Callable[[], None], *, is_full: bool = True) -> None:
-        """Take a step when these slots can be read."""
-        if self.roster.store.when_open(slots, step, is_full=is_full):
-            step()
 
     def _ask_for_keys(self, slots: list[int]) -> None:
         self._ask(slots, tuple([known_keys(self.roster.store, one) for one in self._named[: len(slots)]]))
@@ -188,9 +185,21 @@ class Sync:
             return
         for cutoff, slots in page.equal_cutoffs:
             self._take_equal(unpack(cutoff), slots)
+        self._learn_page(page)
+
+    def _learn_page(self, page: Slots) -> None:
+        """Take a page in steps: a higher cutoff reads all records here, however few the peer has left."""
         store = self.roster.store
         higher = [one.slot for one in page.limits if unpack(one.cutoff) > store.cutoffs[one.slot]]
-        self._when_open(higher, lambda: self._learn_limits(page))
+
+        def opened(slots: list[int]) -> None:
+            if slots == higher:
+                self._learn_limits(page, partial(self._turn_page, page))
+            else:
+                first, rest = divided(page, set(slots))
+                self._learn_limits(first, lambda: self.roster.turn.soon(partial(self._learn_page, rest)))
+
+        PageSlots(store, lambda: higher, SYNC_PAGE_KEYS, is_far=False).open(opened)
 
     def _take_equal(self, cutoff: int, slots: list[int]) -> None:
         """Take the peer's cutoff for slots that are still equal, so that there is nothing to remove.
@@ -224,7 +233,7 @@ class Sync:
             self._cleaned += 1
         elif not self._part:
             self._part_cutoff = cutoff
-        self._learn(page, {slot: cutoff})
+        self._learn(page, {slot: cutoff}, partial(self._turn_page, page))
 
     def _early_cutoff(self, slot: int, key: bytes) -> int:
         """As in `Store.early_cutoffs`. A key of a later part is checked with that, also if it is new here."""
@@ -242,7 +251,7 @@ class Sync:
         self._parts, self._part, self._cleaned = None, 0, None
         del self._huge[slot]
 
-    def _learn_limits(self, page: Slots) -> None:
+    def _learn_limits(self, page: Slots, then: Callable[[], None]) -> None:
         cutoffs: dict[int, int] = {}
         packed: dict[int, list[tuple[bytes, Any]]] = {}
         if any([is_partial(unpack(one.cutoff)) for one in page.limits]):
@@ -252,10 +261,10 @@ class Sync:
         for one in page.limits:
             cutoffs[one.slot] = unpack(one.cutoff)
             self._raise_cutoff(one.slot, cutoffs[one.slot], packed.get(one.slot, []))
-        self._learn(page, cutoffs)
+        self._learn(page, cutoffs, then)
 
-    def _learn(self, page: Slots, cutoffs: dict[int, int]) -> None:
-        if not self.roster.store.when_here(page.effects[2::FIELDS], lambda: self._learn(page, cutoffs)):
+    def _learn(self, page: Slots, cutoffs: dict[int, int], then: Callable[[], None]) -> None:
+        if not self.roster.store.when_here(page.effects[2::FIELDS], lambda: self._learn(page, cutoffs, then)):
             return
         replica = self.roster.replica
         cutoffs = self.roster.latecomers.cutoffs_of(self.peer.name, page.effects[1::FIELDS], cutoffs)
@@ -269,14 +278,17 @@ class Sync:
         self.records += replica.merge_records(effects, cutoffs)
         offered = replica.offered(effects)
         self.has_differences = bool(self.records or offered)
-        Pull(replica.keyspace, self.link.fetch, offered, partial(self._pulled, page), cutoffs).start()
+        Pull(replica.keyspace, self.link.fetch, offered, partial(self._pulled, then), cutoffs).start()
 
-    def _pulled(self, page: Slots, pull: Pull) -> None:
-        """Go on after a page: all of its records are here, unless the link has ended."""
+    def _pulled(self, then: Callable[[], None], pull: Pull) -> None:
         self.records += pull.records
-        if not pull.is_complete:
+        if pull.is_complete:
+            then()
+        else:
             self._fail()
-            return
+
+    def _turn_page(self, page: Slots) -> None:
+        """Go on after a page: all of its records are here."""
         if self._parts is not None:
             self._part += 1
             if self._part == self._parts.count:

@@ -19,11 +19,12 @@ from operator import ne
 from typing import TYPE_CHECKING
 
 from attrs import define
+from msgspec.structs import replace
 
 from trio_dynomite.cluster.peers.page_slots import PageSlots
 from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.data.digests import DIGEST_BYTES, packed_digest
-from trio_dynomite.data.effect import FIELDS, offer_effect, record_effect
+from trio_dynomite.data.effect import FIELDS, newest_clock, offer_effect, record_effect, selected
 from trio_dynomite.data.record import Record, digest
 from trio_dynomite.data.stamp import is_partial, pack, unpack
 from trio_dynomite.protocol.frames import PAGE_BYTES
@@ -77,6 +78,19 @@ def shorten(page: Slots) -> None:
     """Leave only the newest clock in a finished page. Records have their timestamps, and no other is read."""
     if clocks := page.effects[3::FIELDS]:
         page.effects[3::FIELDS] = [max(clocks), *[0] * (len(clocks) - 1)]
+
+
+def divided(page: Slots, slots: set[int]) -> tuple[Slots, Slots]:
+    """Return a page with the limits and records of these slots, and one with those of the others."""
+
+    def part(*, is_first: bool) -> Slots:
+        limits = [one for one in page.limits if (one.slot in slots) == is_first]
+        effects = selected(page.effects, lambda one: (one[1] in slots) == is_first)
+        if effects:
+            effects[3] = newest_clock(page.effects)  # see `shorten`
+        return replace(page, limits=limits, effects=effects)
+
+    return part(is_first=True), part(is_first=False)
 
 
 def _terms(store: Store, slot: int) -> list[tuple[int, int]]:
