@@ -90,7 +90,8 @@ def test_new_replica_takes_no_cutoff_without_the_keys_in_doubt() -> None:
     assert {simulation.ask(name, Level.DC_ONE, b"HGET", b"{t}hash", b"old") for name in (A, far)} == {VALUE}
 
 
-def test_an_old_server_drops_deleted_keys_from_few_slots_at_a_time(monkeypatch) -> None:
+def with_old_server() -> tuple[Simulation, list[bytes]]:
+    """A is down, and its server has keys of which all but ten were deleted long ago."""
     simulation = Simulation(layout([1, 1], repair=SOON), seed=1)
     simulation.give_servers()
     simulation.start()
@@ -99,6 +100,35 @@ def test_an_old_server_drops_deleted_keys_from_few_slots_at_a_time(monkeypatch) 
     dump = server.back_up()
     assert simulation.ask(A, Level.DC_QUORUM, b"DEL", *keys[10:]) == b":290\r\n"
     simulation.run_for(15.0)
+    simulation.crash(A)
+    server.restore(dump)
+    return simulation, keys
+
+
+def test_a_server_never_has_a_cutoff_without_its_removals(monkeypatch) -> None:
+    simulation, keys = with_old_server()
+    server, dumps = simulation.nodes[A].server, []
+    answer = type(server)._answer
+
+    def watched(asked, data: bytes):
+        reply = answer(asked, data)
+        if asked is server and not dumps and any(name.startswith(b"C") for name in server.notes):
+            dumps.append(server.back_up())
+        return reply
+
+    monkeypatch.setattr(type(server), "_answer", watched)
+    restart(simulation, A)
+    simulation.run_for(3.0)
+    simulation.crash(A)
+    server.restore(dumps[0])
+    restart(simulation, A)
+    simulation.run_for(3.0)
+
+    assert simulation.ask(A, Level.DC_QUORUM, b"EXISTS", *keys) == b":10\r\n"
+
+
+def test_an_old_server_drops_deleted_keys_from_few_slots_at_a_time(monkeypatch) -> None:
+    simulation, keys = with_old_server()
     look, sizes = ListedStore.look, []
 
     def counted(store, slots, then, **options) -> None:
@@ -106,8 +136,6 @@ def test_an_old_server_drops_deleted_keys_from_few_slots_at_a_time(monkeypatch) 
         look(store, slots, then, **options)
 
     monkeypatch.setattr(ListedStore, "look", counted)
-    simulation.crash(A)
-    server.restore(dump)
     restart(simulation, A)
     simulation.run_for(3.0)
 

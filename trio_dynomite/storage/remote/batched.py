@@ -30,7 +30,7 @@ class Parcel:
     entries: list[tuple[bytes, Entry]] = field(factory=list)
     commits: list[Commit] = field(factory=list)
     changes: list[Change] = field(factory=list)
-    has_note: bool = False
+    notes: dict[bytes, Callable[[], bytes]] = field(factory=dict)
     sending: int | None = None
     """The number of the sending that it ends (`in_core.py`)."""
 
@@ -44,7 +44,8 @@ class BatchedStore(BatchedReader):
     """Notes that are written at the end of the turn."""
     _requests: dict[bytes, bytes] = field(factory=dict)
     """The last request for each note. An earlier one is never sent again."""
-    _is_unsettled_due: bool = False
+    _bound_notes: dict[bytes, Callable[[], bytes]] = field(factory=dict)
+    """Notes that are true only together with the changed records, and what encodes them."""
     _parcel: Parcel | None = None
     """The one that is being filled."""
     _unanswered: int = 0
@@ -67,10 +68,8 @@ class BatchedStore(BatchedReader):
             self._delayed = self._delayed or self._new_commit(1)
             self.cache.end_turn()
             return
-        if self._is_unsettled_due:
-            self._is_unsettled_due, parcel = False, self._open_parcel()
-            parcel.bundle.add_note(self.driver.note(UNSETTLED, self.unsettled()))
-            parcel.has_note, parcel.commits = True, [self._new_commit(1)]
+        if self._bound_notes:
+            self._add_bound_notes()
         self._begin_sending()
         super().commit()
         self._send_parcel()
@@ -78,6 +77,15 @@ class BatchedStore(BatchedReader):
         if delayed is not None:
             delayed.left -= 1
             self._confirm_commits()
+
+    def _add_bound_notes(self) -> None:
+        """After a refusal, the records may take several parcels. Only doubts may be stored ahead of them."""
+        if names := [name for name in self._bound_notes if name == UNSETTLED or not self.unwritten.last_why]:
+            parcel = self._open_parcel()
+            parcel.notes = {name: self._bound_notes.pop(name) for name in names}
+            parcel.commits = [self._new_commit(1)]
+            for name, encode in parcel.notes.items():
+                parcel.bundle.add_note(self.driver.note(name, encode()))
 
     def _take_notes(self) -> Collection[bytes]:
         """Make the requests for the notes of this turn, and return their names."""
@@ -93,7 +101,7 @@ class BatchedStore(BatchedReader):
         """As in `Store`. They go with the records, or a doubt could end before its writes are withdrawn.
 
         They are encoded only then, since many turns may wait for one sending."""
-        self._is_unsettled_due = True
+        self._bound_notes[UNSETTLED] = self.unsettled
 
     def _write_notes(self, names: Iterable[bytes], commit: Commit) -> None:
         """Send the last value of these notes. Each must succeed eventually."""
@@ -193,7 +201,7 @@ class BatchedStore(BatchedReader):
         try:
             outcome = parcel.bundle.done(replies)
         except FullError as why:
-            self._is_unsettled_due |= parcel.has_note
+            self._bound_notes |= parcel.notes
             self._overwrote(why.was)
             self._answered(parcel, is_full=True)
             self._not_taken(sent, commits, str(why))
@@ -252,7 +260,7 @@ class BatchedStore(BatchedReader):
         unwritten, dirty, self.cache.dirty = self.unwritten, self.cache.dirty, {}
         unwritten.entries.update(dirty)
         unwritten.notes |= dict.fromkeys(notes)
-        if unwritten.is_news and (dirty or notes or self._delayed or self._is_unsettled_due):
+        if unwritten.is_news and (dirty or notes or self._delayed or UNSETTLED in self._bound_notes):
             commit, self._delayed = self._delayed or self._new_commit(1), None
             # The replies of this turn reach the gate after this call, so they are refused in a later one.
             self._try(lambda _: self._not_taken([], [commit], unwritten.last_why), commit)

@@ -383,9 +383,9 @@ class ListedStore(BatchedStore):
     # What is written beside the records
 
     def set_cutoff(self, slot: int, cutoff: int) -> None:
-        """As in `Store`; the server keeps it, too."""
+        """As in `Store`; stored ahead of the removals, it would make deleted keys valid after a crash."""
         super().set_cutoff(slot, cutoff)
-        self._notes[_CUTOFF + slot.to_bytes(2)] = pack(cutoff)
+        self._bound_notes[_CUTOFF + slot.to_bytes(2)] = lambda: pack(self.cutoffs[slot])
 
     def keep_identity(self, identity: bytes) -> None:
         """As in `Store`; the server keeps it, too."""
