@@ -636,6 +636,9 @@ class Engine:
         else:
             nodes = view.nodes.values()
             serving = [one for one in nodes if members.state_of(members.known[one.name]) is NodeState.NORMAL]
+            racks = {one.rack for one in serving if one.tokens and one.datacenter == self.node.datacenter}
+            if members.had_others and racks and self.node.rack not in racks:
+                serving.append(view.nodes[self.node.name])  # it is upgraded, and no new replica
         if not any(node.tokens for node in serving):
             return None
         return make_routes(self._view(serving, 0), self.node, self.roster.peers, self.keyspace)

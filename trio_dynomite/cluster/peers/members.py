@@ -93,7 +93,7 @@ class Members:
     _kept_past: tuple[set[FormerRange], int] | None = None
     _lacks_members: bool = False
     """The data is of an older version, which did not store the members."""
-    _had_others: bool = False
+    had_others: bool = False
     """Such data shows that there were other members."""
     _recalled: list[str] | None = None
     """The members that its own data names, unless that may be outdated. `init` writes an empty list."""
@@ -280,7 +280,7 @@ class Members:
         data = store.last_members
         has_run = store.is_restored or (store.capabilities.can_list and bool(self.roster.identity.founders))
         self._lacks_members = self.is_open and has_run and not data
-        self._had_others = self._lacks_members and (
+        self.had_others = self._lacks_members and (
             bool(self.roster.identity.founders) or has_other_authors(store, self.roster.node.id)
         )
         if self.is_open and data:
@@ -422,7 +422,7 @@ class Members:
         """Whether this node knows only itself, although its seeds or its data suggest other nodes."""
         if not self.is_open or len(self.known) > 1:
             return False
-        return not self.seeds.are_connected or self._had_others
+        return not self.seeds.are_connected or self.had_others
 
     @property
     def lacks_list(self) -> bool:
