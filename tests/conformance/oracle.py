@@ -14,6 +14,7 @@ OURS_ALONE = frozenset(
     [
         "dyno_config:conn_consistency",
         "dyno_config:conn_deadline",
+        "dyno_config:members",
         "xackdel",
         "xdelex",
         "cluster|repair",

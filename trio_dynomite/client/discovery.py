@@ -29,7 +29,7 @@ _PING_S = 5.0
 _CACHE_PING_S = 1.0
 """A cache sends no requests, so only pings show that a node reports no more changes."""
 _AGAIN_S = 0.5
-_INFO = pack("INFO", "dynomite")
+_INFO, _MEMBERS = pack("INFO", "dynomite"), pack("DYNO_CONFIG:MEMBERS")
 _PLACES = ("node:", "datacenter:", "rack:", "peer_")
 
 
@@ -46,6 +46,8 @@ class Discovery:
         """The nodes that have answered from a minority or from afar, since the last better answer."""
         self._home = self._home_among(() if core.topology is None else core.topology.locations.values())
         """The client's datacenter, if the cluster has it. It may come from a variable such as EC2_REGION."""
+        self._members_request = _INFO
+        """Older versions know only INFO, which many users may not send."""
         self._pinged_s = 0.0
         self.problem = ""
         """Why the token map could not be read."""
@@ -62,7 +64,9 @@ class Discovery:
             return
         self.soon(now)
         if self._home and not link.node.location.datacenter:
-            link.send(link.question([_INFO], (now, now + _ANSWER_S), partial(self._located, link)))
+            link.send(
+                link.question([self._members_request], (now, now + _ANSWER_S), partial(self._located, link))
+            )
 
     def _home_among(self, locations: Iterable[Location]) -> str:
         chosen = self.core.options.datacenter
@@ -157,14 +161,18 @@ class Discovery:
 
     def _ask_for_topology(self, link: Link, now: float) -> None:
         self._is_asking = True
-        requests = [pack("CLUSTER", "SLOTS"), _INFO]
-        link.send(link.question(requests, (now, now + _ANSWER_S), partial(self._answered, link)))
+        requests = [pack("CLUSTER", "SLOTS"), self._members_request]
+        link.send(link.question(requests, (now, now + _ANSWER_S), partial(self._answered, link, requests[1])))
 
-    def _answered(self, link: Link, replies: Any) -> None:
+    def _answered(self, link: Link, request: bytes, replies: Any) -> None:
         """Build the topology from a node's answers."""
         self._is_asking = False
         if isinstance(replies, Exception):
             self.soon(self.core.now)
+            return
+        if request is _INFO and isinstance(replies[1], Exception) and str(replies[1]).startswith("NOPERM"):
+            self._members_request = _MEMBERS
+            self._ask_for_topology(link, self.core.now)
             return
         slots = replies[0] if isinstance(replies[0], list) else []
         text, core, address = _text_of(replies[1]), self.core, link.node.address

@@ -392,3 +392,13 @@ def test_writes_wait_for_a_slow_datacenter_until_it_is_silent(second, connect_s,
     client.cluster.run_for(0.2)
 
     assert client.writes_far() == is_far
+
+
+def test_a_user_who_may_not_send_info_writes_in_the_own_datacenter(second) -> None:
+    second.cluster.simulation.network.heal()
+    second.until_over(second.ask("ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all", "-@dangerous"))
+    client = InSecondDatacenter(second.cluster, datacenter="dc2", username="app", password="pw")
+    client.cluster.simulation.isolate(["node1"])
+
+    assert not client.writes_far()
+    assert not client.core.is_redis_cluster

@@ -112,6 +112,7 @@ SESSION_ROWS = (
     _row("role", 1, "noscript loading stale fast", "admin fast dangerous"),
     _row("dyno_config:conn_consistency", 2, "noscript loading stale fast", "fast connection"),
     _row("dyno_config:conn_deadline", -1, "noscript loading stale fast no_auth", "fast connection"),
+    _row("dyno_config:members", 1, "noscript loading stale", "slow connection"),
 )
 
 TRANSACTION_ROWS = (

@@ -96,6 +96,17 @@ def deadline(session: Session, args: list[bytes]) -> bytes:
     return integer(int(session.server.engine.turn.steady_ms))
 
 
+def members(session: Session, args: list[bytes]) -> bytes:
+    """DYNO_CONFIG:MEMBERS: the fields of INFO that a client needs for routing. INFO itself is @dangerous."""
+    node, peers = session.server.engine.node, session.server.engine.roster.peers
+    lines = [f"node:{node.name}", f"datacenter:{node.datacenter}", f"rack:{node.rack}"]
+    lines += [
+        f"peer_{name}:liveness={peer.liveness.value},datacenter={peer.node.datacenter},rack={peer.node.rack}"
+        for name, peer in sorted(peers.items())
+    ]
+    return bulk("\r\n".join(lines).encode())
+
+
 ANSWERS: Mapping[str, Answer] = {
     "ping": ping,
     "echo": echo,
@@ -104,6 +115,7 @@ ANSWERS: Mapping[str, Answer] = {
     "select": select,
     "dyno_config:conn_consistency": consistency,
     "dyno_config:conn_deadline": deadline,
+    "dyno_config:members": members,
     # Any node serves any key, so there is nothing to switch.
     "readonly": ok,
     "readwrite": ok,
