@@ -777,6 +777,20 @@ def test_data_without_members_is_no_quorum_until_another_node_is_met() -> None:
     assert_whole(simulation)
 
 
+def test_upgraded_node_makes_a_quorum_while_another_is_down() -> None:
+    simulation = on_disks()
+    fill(simulation, "a")
+    simulation.run_for(1.0)
+    simulation.crash("a")
+    simulation.crash("c")
+    store = simulation.nodes["c"].engine.store
+    store.members = store.identity = b""
+
+    start(simulation, "c", 5.0)
+
+    assert {simulation.ask("c", Level.DC_QUORUM, b"SET", key, b"new") for key in KEYS} == {OK}
+
+
 def test_only_seed_with_data_of_the_first_release_sees_that_others_have_written_it() -> None:
     simulation = on_disks(seeds="a")
     fill(simulation, "a")
