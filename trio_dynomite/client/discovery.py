@@ -174,6 +174,8 @@ class Discovery:
             self._members_request = _MEMBERS
             self._ask_for_topology(link, self.core.now)
             return
+        if isinstance(replies[1], Exception):  # the user may get either permission later
+            self._members_request = _INFO
         slots = replies[0] if isinstance(replies[0], list) else []
         text, core, address = _text_of(replies[1]), self.core, link.node.address
         self._note_location(link, text)
