@@ -783,8 +783,7 @@ def test_upgraded_node_makes_a_quorum_while_another_is_down() -> None:
     simulation.run_for(1.0)
     simulation.crash("a")
     simulation.crash("c")
-    store = simulation.nodes["c"].engine.store
-    store.members = store.identity = b""
+    simulation.nodes["c"].engine.store.members = b""
 
     start(simulation, "c", 5.0)
 

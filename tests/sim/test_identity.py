@@ -8,6 +8,7 @@ from tests.sim.test_full_stop import members, on_disks, start
 from tests.sim.test_missing_data import VALUE, fill, values
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.model import Level, NodeState
+from trio_dynomite.storage.authors import has_other_authors
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
@@ -448,3 +449,18 @@ def test_nodes_that_place_primaries_differently_refuse_each_other() -> None:
         peer = simulation.nodes[name].engine.roster.peers[other]
         assert not peer.is_open
         assert "primaries: one rack" in peer.refusal
+
+
+@pytest.mark.parametrize("racks", [1, 3])
+def test_records_on_a_storage_server_show_whether_there_were_other_nodes(racks: int) -> None:
+    simulation, name = Simulation(layout([1] * racks), 1), "d1r1n1"
+    simulation.give_servers()
+    simulation.start()
+    simulation.ask(name, Level.DC_QUORUM, b"MSET", *[b"%d" % number for number in range(40)])
+    simulation.run_for(0.5)
+    simulation.crash(name)
+    simulation.restart(name)
+    simulation.run_for(1.0)
+
+    engine = simulation.nodes[name].engine
+    assert has_other_authors(engine.store, engine.node.id) == (racks > 1)

@@ -1,5 +1,6 @@
 """Tell from its records whether a store was part of a cluster. The first release stored no other sign."""
 
+from collections.abc import Iterator
 from itertools import islice
 
 from trio_dynomite.data.record import STAMP
@@ -14,13 +15,12 @@ _OWN = range(128)
 
 def has_other_authors(store: Store, node: int) -> bool:
     """Whether a sample of the records has one that the node with this id has not written."""
-    if store.capabilities.is_remote:  # its records cannot be read within a turn
-        return False
+    authors = store.listed_authors() if store.capabilities.is_remote else _sampled_authors(store)
+    return any(0 < author < MAJORITY and author - node not in _OWN for author in authors)
+
+
+def _sampled_authors(store: Store) -> Iterator[int]:
     filled = store.filled(range(SLOTS))
     for slot in filled[:: len(filled) // _SAMPLES + 1]:
         with store.beside_damage():
-            for _, record in islice(store.records[slot].items(), 1):
-                author = record[STAMP] & NODE_MASK
-                if 0 < author < MAJORITY and author - node not in _OWN:
-                    return True
-    return False
+            yield from [record[STAMP] & NODE_MASK for _, record in islice(store.records[slot].items(), 1)]

@@ -344,6 +344,10 @@ class Store(Listing):
         """Like `walk`. Records without tombstones may be left out, unless they expire by the cutoff."""
         return self.walk(slot)
 
+    def listed_authors(self) -> Iterable[int]:
+        """Return the ids in some timestamps that a server has listed at the start."""
+        return ()
+
     def slots_at_once(self, most: int) -> int:
         """How many of `most` slots to read together."""
         return most

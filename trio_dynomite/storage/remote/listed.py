@@ -9,13 +9,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
+from itertools import islice
 from typing import ClassVar
 
 from attrs import define, field
 
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.data.record import ABSENT, EXPIRES, VALUE, Record, tombstone
-from trio_dynomite.data.stamp import milliseconds, pack, unpack
+from trio_dynomite.data.stamp import NODE_MASK, milliseconds, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
 from trio_dynomite.storage.remote.batched import UNSETTLED, BatchedStore
@@ -59,6 +60,7 @@ class ListedStore(BatchedStore):
     """The fingerprint of the partitioner by whose slots the server has the heads."""
     _waiting: dict[int, list[Look]] = field(factory=dict)
     """Slots whose listing was requested."""
+    _authors: set[int] = field(factory=set)
     _has_listed: bool = False
     """Whether that happened since `_note_unsent`."""
     _open: set[int] = field(factory=set)
@@ -152,6 +154,7 @@ class ListedStore(BatchedStore):
     def _add(self, slot: int, heads: dict[bytes, Head]) -> None:
         records = self.records[slot]
         records.size = len(heads)
+        self._authors.update([head.reset & NODE_MASK for head in islice(heads.values(), 1)])
         for key, head in heads.items():
             if key >= MARK:
                 is_live = head.kind is not None and head.newest >= self.floors[slot]
@@ -165,6 +168,10 @@ class ListedStore(BatchedStore):
                     self.expiry_index.plan(key, due_ms)
             if head.has_dead:
                 self.with_dead_cells.add(slot)
+
+    def listed_authors(self) -> Iterable[int]:
+        """As in `Store`."""
+        return self._authors
 
     @property
     def knows_any(self) -> bool:
