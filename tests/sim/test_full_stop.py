@@ -781,11 +781,15 @@ def test_upgraded_node_makes_a_quorum_while_another_is_down() -> None:
     simulation = on_disks()
     fill(simulation, "a")
     simulation.run_for(1.0)
-    simulation.crash("a")
-    simulation.crash("c")
-    simulation.nodes["c"].engine.store.members = b""
 
-    start(simulation, "c", 5.0)
+    def upgrade(name: str) -> None:
+        simulation.crash(name)
+        simulation.nodes[name].engine.store.members = b""
+        start(simulation, name, 5.0)
+
+    upgrade("b")
+    simulation.crash("a")
+    upgrade("c")
 
     assert {simulation.ask("c", Level.DC_QUORUM, b"SET", key, b"new") for key in KEYS} == {OK}
 
