@@ -7,8 +7,11 @@ from tests.sim.joining import a_node, nobody_yet
 from tests.sim.test_full_stop import members, on_disks, start
 from tests.sim.test_missing_data import VALUE, fill, values
 from trio_dynomite.config.settings import Settings
+from trio_dynomite.data.record import written
+from trio_dynomite.data.stamp import cutoff_at, expiry_at
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.storage.authors import has_other_authors
+from trio_dynomite.storage.redis.cells import FOREIGN
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
@@ -452,11 +455,15 @@ def test_nodes_that_place_primaries_differently_refuse_each_other() -> None:
 
 
 @pytest.mark.parametrize("racks", [1, 3])
-def test_records_on_a_storage_server_show_whether_there_were_other_nodes(racks: int) -> None:
+@pytest.mark.parametrize(
+    "write", [b"SET %d v", b"INCR %d", b"SADD %d m", b"HINCRBY %d f 1", b"ZINCRBY %d 1 m"]
+)
+def test_records_on_a_storage_server_show_whether_there_were_other_nodes(racks: int, write: bytes) -> None:
     simulation, name = Simulation(layout([1] * racks), 1), "d1r1n1"
     simulation.give_servers()
     simulation.start()
-    simulation.ask(name, Level.DC_QUORUM, b"MSET", *[b"%d" % number for number in range(40)])
+    for number in range(20):
+        simulation.ask(name, Level.DC_QUORUM, *(write % number).split())
     simulation.run_for(0.5)
     simulation.crash(name)
     simulation.restart(name)
@@ -464,3 +471,13 @@ def test_records_on_a_storage_server_show_whether_there_were_other_nodes(racks: 
 
     engine = simulation.nodes[name].engine
     assert has_other_authors(engine.store, engine.node.id) == (racks > 1)
+
+
+@pytest.mark.parametrize("stamp", [FOREIGN, expiry_at(1000), cutoff_at(1000)])
+def test_a_timestamp_that_no_node_has_given_is_no_sign_of_another_node(stamp: int) -> None:
+    simulation = Simulation(layout([1]), 1)
+    simulation.start()
+    engine = simulation.nodes["d1r1n1"].engine
+    engine.store.set(0, b"k", written(stamp, b"v"))
+
+    assert not has_other_authors(engine.store, engine.node.id)

@@ -38,7 +38,7 @@ from typing import Any, Final, TypeAlias
 
 import xxhash
 
-from trio_dynomite.data.stamp import NODE_BITS, is_cutoff, pack
+from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, is_cutoff, pack
 from trio_dynomite.errors import CommandError
 
 WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
@@ -175,6 +175,11 @@ def _origin_weight(origin: int) -> int:
 def newest(record: Record) -> int:
     """Return the newest timestamp in `record`."""
     return max(record[STAMP], record[EXPIRY], made(record))
+
+
+def author(record: Record) -> int:
+    """Return the id of a node that has written `record`. Increments leave their id only in the counts."""
+    return int(record[COUNTS][-1][0] if is_counted(record[COUNTS]) else newest(record)) & NODE_MASK
 
 
 def made(record: Record) -> int:

@@ -25,6 +25,7 @@ from trio_dynomite.data.record import (
     STAMP,
     VALUE,
     Record,
+    author,
     digest,
     has_body,
     kind,
@@ -149,4 +150,5 @@ def listed_head(data: bytes) -> Head:
         summary.due_ms if is_body else 0,
         is_body and summary.dead > 0,
         record[STAMP],
+        author(record),
     )

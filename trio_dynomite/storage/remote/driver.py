@@ -6,7 +6,7 @@ from typing import Any, Protocol
 from attrs import frozen
 
 from trio_dynomite.data.cells import Cells
-from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, VALUE, Record, digest, kind, newest
+from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, VALUE, Record, author, digest, kind, newest
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.storage.remote.cache import Entry
 
@@ -37,6 +37,7 @@ class Head:
     """Whether there are tombstones among the elements."""
     reset: int = 0
     """Everything as old as this is deleted."""
+    author: int = 0
 
 
 def head_of(record: Record) -> Head:
@@ -51,6 +52,7 @@ def head_of(record: Record) -> Head:
         body.due_ms if is_cells else 0,
         is_cells and body.dead > 0,
         record[STAMP],
+        author(record),
     )
 
 

@@ -16,7 +16,7 @@ from attrs import define, field
 
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.data.record import ABSENT, EXPIRES, VALUE, Record, tombstone
-from trio_dynomite.data.stamp import NODE_MASK, milliseconds, pack, unpack
+from trio_dynomite.data.stamp import milliseconds, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
 from trio_dynomite.storage.remote.batched import UNSETTLED, BatchedStore
@@ -154,7 +154,7 @@ class ListedStore(BatchedStore):
     def _add(self, slot: int, heads: dict[bytes, Head]) -> None:
         records = self.records[slot]
         records.size = len(heads)
-        self._authors.update([head.reset & NODE_MASK for head in islice(heads.values(), 1)])
+        self._authors.update([head.author for head in islice(heads.values(), 1)])
         for key, head in heads.items():
             if key >= MARK:
                 is_live = head.kind is not None and head.newest >= self.floors[slot]
