@@ -14,8 +14,8 @@ from trio_dynomite.storage.remote.driver import Bundle, Change, FullError, Reply
 from trio_dynomite.storage.remote.unwritten import Unwritten
 from trio_dynomite.storage.servers.pipe import LOST
 
-UNSETTLED, _TRIAL = b"U", b"T"
-"""Names of notes."""
+UNSETTLED, FLOOR, _TRIAL = b"U", b"F", b"T"
+"""Names of notes. That of a floor goes on with its slots."""
 UNANSWERED_MAX = 16 << 20
 """With more bytes of unanswered writes, writers wait: the node keeps several copies of them."""
 _ELEMENT_BYTES = 100
@@ -30,7 +30,8 @@ class Parcel:
     entries: list[tuple[bytes, Entry]] = field(factory=list)
     commits: list[Commit] = field(factory=list)
     changes: list[Change] = field(factory=list)
-    notes: dict[bytes, Callable[[], bytes]] = field(factory=dict)
+    notes: Collection[bytes] = ()
+    bound_notes: dict[bytes, Callable[[], bytes]] = field(factory=dict)
     sending: int | None = None
     """The number of the sending that it ends (`in_core.py`)."""
 
@@ -41,7 +42,7 @@ class BatchedStore(BatchedReader):
 
     unwritten: Unwritten = field(factory=Unwritten)
     _notes: dict[bytes, bytes] = field(factory=dict)
-    """Notes that are written at the end of the turn."""
+    """Notes that have changed since they were sent."""
     _requests: dict[bytes, bytes] = field(factory=dict)
     """The last request for each note. An earlier one is never sent again."""
     _bound_notes: dict[bytes, Callable[[], bytes]] = field(factory=dict)
@@ -58,40 +59,52 @@ class BatchedStore(BatchedReader):
         """Send the changes in one transaction, so that a crash leaves no part of a command.
 
         A key can be sent only after the reply to its last change. Until then, the other keys wait, too."""
-        notes = self._take_notes() if self._notes else ()
         if self.unwritten.why is not None:
-            self._keep_back(notes)
+            self._keep_back(self._take_notes([*self._notes]))
             return
-        if notes:
-            self._write_notes(notes, self._new_commit(0))
+        # Slots are wiped without waiting, and a crash must not leave a part of a flush.
+        if self._notes and (floors := [name for name in self._notes if name.startswith(FLOOR)]):
+            self._write_notes(self._take_notes(floors), self._new_commit(0))
         if self._must_wait:
             self._delayed = self._delayed or self._new_commit(1)
             self.cache.end_turn()
             return
-        if self._bound_notes:
-            self._add_bound_notes()
+        if self._notes:
+            self._add_notes()
+        if UNSETTLED in self._bound_notes:
+            self._add_bound_notes([UNSETTLED])
         self._begin_sending()
-        super().commit()
+        if self.cache.dirty:
+            self._pack(self._take_dirty())
+        # The records may take several parcels, of which a full server takes only some.
+        if self._bound_notes and not self.unwritten.last_why:
+            self._add_bound_notes([*self._bound_notes])
         self._send_parcel()
+        self.cache.end_turn()
         delayed, self._delayed = self._delayed, None
         if delayed is not None:
             delayed.left -= 1
             self._confirm_commits()
 
-    def _add_bound_notes(self) -> None:
-        """After a refusal, the records may take several parcels. Only doubts may be stored ahead of them."""
-        if names := [name for name in self._bound_notes if name == UNSETTLED or not self.unwritten.last_why]:
-            parcel = self._open_parcel()
-            parcel.notes = {name: self._bound_notes.pop(name) for name in names}
-            parcel.commits = [self._new_commit(1)]
-            for name, encode in parcel.notes.items():
-                parcel.bundle.add_note(self.driver.note(name, encode()))
+    def _add_notes(self) -> None:
+        """They go with the records, or the identity could call slots complete that a crash leaves empty."""
+        parcel = self._open_parcel()
+        parcel.notes = self._take_notes([*self._notes])
+        parcel.commits.append(self._new_commit(1))
+        for name in parcel.notes:
+            parcel.bundle.add_note(self._requests[name])
 
-    def _take_notes(self) -> Collection[bytes]:
-        """Make the requests for the notes of this turn, and return their names."""
-        notes, self._notes = self._notes, {}
-        self._requests |= {name: self.driver.note(name, value) for name, value in notes.items()}
-        return notes
+    def _add_bound_notes(self, names: list[bytes]) -> None:
+        parcel = self._parcel or self._open_parcel()
+        parcel.commits.append(self._new_commit(1))
+        for name in names:
+            encode = parcel.bound_notes[name] = self._bound_notes.pop(name)
+            parcel.bundle.add_note(self.driver.note(name, encode()))
+
+    def _take_notes(self, names: list[bytes]) -> list[bytes]:
+        """Make the requests for these changed notes, and return their names."""
+        self._requests |= {name: self.driver.note(name, self._notes.pop(name)) for name in names}
+        return names
 
     @property
     def _must_wait(self) -> bool:
@@ -127,6 +140,11 @@ class BatchedStore(BatchedReader):
 
     def _send_all(self, changed: list[tuple[bytes, Entry]]) -> None:
         """Send the changes in a few requests."""
+        self._pack(changed)
+        self._send_parcel()
+
+    def _pack(self, changed: list[tuple[bytes, Entry]]) -> None:
+        """Put changes into parcels. The last one stays open."""
         for sent in changed:
             key, entry = sent
             parcel = self._open_parcel()
@@ -136,7 +154,6 @@ class BatchedStore(BatchedReader):
             parcel.entries.append(sent)
             parcel.commits += entry.commits
             entry.commits.clear()
-        self._send_parcel()
 
     def _open_parcel(self) -> Parcel:
         """Return a parcel that has room."""
@@ -201,7 +218,8 @@ class BatchedStore(BatchedReader):
         try:
             outcome = parcel.bundle.done(replies)
         except FullError as why:
-            self._bound_notes |= parcel.notes
+            self._bound_notes |= parcel.bound_notes
+            self.unwritten.notes |= dict.fromkeys(parcel.notes)
             self._overwrote(why.was)
             self._answered(parcel, is_full=True)
             self._not_taken(sent, commits, str(why))

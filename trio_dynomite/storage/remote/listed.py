@@ -19,14 +19,14 @@ from trio_dynomite.data.record import ABSENT, EXPIRES, VALUE, Record, tombstone
 from trio_dynomite.data.stamp import milliseconds, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
-from trio_dynomite.storage.remote.batched import UNSETTLED, BatchedStore
+from trio_dynomite.storage.remote.batched import FLOOR, UNSETTLED, BatchedStore
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.calendar import ServerCalendar
 from trio_dynomite.storage.remote.driver import WITNESS, Head, Reply, Was
 from trio_dynomite.storage.remote.slots import NO_KEYS, ListedSlot, Look, counted_as
 from trio_dynomite.storage.store import Store
 
-_FLOOR, _CUTOFF, _IDENTITY, _MEMBERS, _LIBRARIES = b"F", b"C", b"I", b"N", b"L"
+_CUTOFF, _IDENTITY, _MEMBERS, _LIBRARIES = b"C", b"I", b"N", b"L"
 _SERVER_RUN = b"S"
 PARTITIONER = b"P"
 SKEW_MS = 5000
@@ -112,7 +112,7 @@ class ListedStore(BatchedStore):
         for name, value in notes.items():
             if name[:1] == _CUTOFF and not was_flushed:
                 Store.set_cutoff(self, int.from_bytes(name[1:]), unpack(value))
-            elif name[:1] == _FLOOR:
+            elif name[:1] == FLOOR:
                 for slot in range(int.from_bytes(name[1:3]), int.from_bytes(name[3:]) + 1):
                     self.floors[slot] = max(self.floors[slot], unpack(value))
         for slot, pair in enumerate(zip(self.floors, self.cutoffs, strict=True)):
@@ -417,13 +417,13 @@ class ListedStore(BatchedStore):
         """As in `Store`; the server keeps it, too."""
         super().flush(first, last, stamp)
         floor = min(self.floors[first : last + 1])  # not lower, should an older flush have come late
-        self._notes[_FLOOR + first.to_bytes(2) + last.to_bytes(2)] = pack(floor)
+        self._notes[FLOOR + first.to_bytes(2) + last.to_bytes(2)] = pack(floor)
 
     def is_unstored(self, keys: Sequence[bytes]) -> bool:
         """As in `Store`."""
         if not self.has_unstored:
             return False
-        has_flush = any([name.startswith(_FLOOR) for name in (*self._notes, *self.unwritten.notes)])
+        has_flush = any([name.startswith(FLOOR) for name in (*self._notes, *self.unwritten.notes)])
         return has_flush or self._has_unsent(keys)
 
     def _has_unsent(self, keys: Sequence[bytes]) -> bool:

@@ -257,13 +257,13 @@ class RemoteStore(Store):
 
     def commit(self) -> None:
         """Send what the turn changed."""
-        dirty = self.cache.dirty
-        if dirty:
-            self.cache.dirty = {}
-            self._commit(dirty)
+        if self.cache.dirty:
+            self._send_all(self._take_dirty())
         self.cache.end_turn()
 
-    def _commit(self, dirty: dict[bytes, Entry]) -> None:
+    def _take_dirty(self) -> list[tuple[bytes, Entry]]:
+        """Make a commit of the changed entries, and return those that can be sent now."""
+        dirty, self.cache.dirty = self.cache.dirty, {}
         commit = self._new_commit(len(dirty))
         ready, weigh = [], self.cache.weigh
         for changed in dirty.items():
@@ -272,7 +272,7 @@ class RemoteStore(Store):
             entry.commits.append(commit)
             if not entry.is_sent:
                 ready.append(changed)
-        self._send_all(ready)
+        return ready
 
     def _new_commit(self, left: int) -> Commit:
         self.gate.made += 1
