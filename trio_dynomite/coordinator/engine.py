@@ -536,7 +536,7 @@ class Engine:
 
     def needs_agreement_of(self, peer: Peer) -> bool:
         """As in `Coordinator`."""
-        is_near = peer.node.datacenter == self.node.datacenter
+        is_near = not self.roster.is_far(peer)
         return self.own.has_all_data and (
             (is_near and self.roster.holdings.is_behind)
             or peer.name in awaited_formers(self.table)

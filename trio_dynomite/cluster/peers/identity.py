@@ -379,7 +379,7 @@ class Identity:
         A minority keeps its tombstones only within a datacenter, and if a node has a disk. Otherwise, its
         cutoff must not drop records here: the rest may have acknowledged them."""
         roster, peers = self.roster, self.roster.peers.values()
-        is_safe = self.durable_nodes and peer.node.datacenter == roster.node.datacenter
+        is_safe = self.durable_nodes and not roster.is_far(peer)
         if self.has_deleted_us(peer) and (
             is_safe or 2 * sum(map(roster.members.is_unknown_to, peers)) > len(peers)
         ):

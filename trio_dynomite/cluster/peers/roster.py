@@ -201,7 +201,7 @@ class Roster:
             [
                 peer.abilities & Ability.ONLY_QUORUMS or not (peer.abilities or peer.is_open)
                 for peer in self.peers.values()
-                if peer.node.id == node_id and peer.node.datacenter == self.node.datacenter
+                if peer.node.id == node_id and not self.is_far(peer)
             ]
         )
 

@@ -407,7 +407,7 @@ class Syncs:
     def is_catching_up(self) -> bool:
         """Whether this node reads a peer of its datacenter, or is about to."""
         peers = [*self._wanted(), *[sync.peer for sync in self]]
-        return any([peer.node.datacenter == self.roster.node.datacenter for peer in peers])
+        return not all(map(self.roster.is_far, peers))
 
     def let_finish(self, primaries: list[Peer]) -> None:
         """Begin no sync until these primaries of the former ring use the new one, or a moment has passed.
@@ -441,8 +441,7 @@ class Syncs:
         roster, wanted = self.roster, self._wanted()
         if roster.own.state.is_warming:
             # Copy from the local datacenter first; little is left to fetch from others then.
-            here = roster.node.datacenter
-            wanted = [peer for peer in wanted if peer.node.datacenter == here] or wanted
+            wanted = [peer for peer in wanted if not roster.is_far(peer)] or wanted
         for peer in wanted:
             if peer.name not in self.under_way:
                 self._start(peer)

@@ -273,7 +273,7 @@ class Unsettled:
         only another part of a divided slot, or none of these keys."""
         routes, beside = self._shared(peer), self._beside(peer)
         if doubts := self.doubts.on(routes):
-            is_near = peer.node.datacenter == self.roster.node.datacenter
+            is_near = not self.roster.is_far(peer)
             may_judge = is_near and (peer.has_same_ring or self.roster.members.is_open)
             its_own = self.doubts.on([one for one in routes if _may_hold(peer, one)])
             if may_judge and its_own and not self.doubts.may_be_left_out(its_own):

@@ -237,6 +237,6 @@ class Edits:
     def _may_be_untold(self, peer: Peer) -> bool:
         """Whether an added owner may still need the former ranges. It has no stored ring that shows them."""
         roster = self.roster
-        is_owner = peer.node.datacenter == roster.node.datacenter and bool(peer.node.tokens)
+        is_owner = not roster.is_far(peer) and bool(peer.node.tokens)
         has_copied = roster.identity.has_met(peer) and peer.is_up and peer.has_all_data
         return is_owner and not has_copied and is_left_out(peer.name, roster.holdings.former_ranges)
