@@ -674,3 +674,50 @@ def test_dead_nodes_keep_their_slots_while_only_they_may_have_some_writes() -> N
     until(simulation, lambda: a not in table.view.nodes and not table.is_changing)
 
     assert simulation.ask(A, Level.DC_QUORUM, b"GET", key) == b"$3\r\nnew\r\n"
+
+
+def planned() -> Simulation:
+    simulation = cluster()
+    ask(simulation, A, partial(changes.rebalance, weights={B: 2}))
+    settle(simulation)
+    return simulation
+
+
+@pytest.mark.parametrize("edit", [{"rack": "other"}, {"datacenter": "other"}])
+def test_an_empty_node_that_returns_in_another_rack_is_refused_and_keeps_its_share(edit) -> None:
+    simulation = planned()
+    plan, node = plan_of(simulation), simulation.nodes[C]
+    settings = node.settings
+
+    for nodes, serves in [((evolve(settings.nodes[0], **edit),), False), (settings.nodes, True)]:
+        simulation.crash(C)
+        node.disk.restore(None)
+        node.settings = evolve(settings, nodes=nodes)
+        simulation.restart(C)
+        simulation.run_for(15.0)
+
+        assert (plan_of(simulation), node.is_serving) == (plan, serves)
+        assert replies(simulation) == FOUND
+    assert held(simulation, C) == len(KEYS)
+
+
+def test_gossip_of_another_rack_takes_no_share_away() -> None:
+    simulation = planned()
+    plan, members = plan_of(simulation), simulation.nodes[A].engine.roster.members
+    simulation.crash(C)
+    moved = evolve(members.known[C], rack="other", incarnation=members.known[C].incarnation + 1)
+
+    simulation.nodes[A].turn(lambda: members.hear([moved]))
+    simulation.run_for(5.0)
+
+    assert plan_of(simulation) == plan
+    assert members.roster.own.view.nodes[C].rack == plan.share(C).place[1]
+
+
+def test_a_stored_plan_rules_out_another_rack() -> None:
+    members = planned().nodes[C].engine.roster.members
+    assert members.why_other_rack() is None
+
+    members.known[C] = evolve(members.own, rack="other")
+
+    assert "/other: change the file back" in members.why_other_rack()

@@ -13,7 +13,16 @@ from trio_dynomite.membership.member import Member, Status
 from trio_dynomite.membership.ring import nodes_of
 from trio_dynomite.model import Node
 from trio_dynomite.protocol.calls import Vote
-from trio_dynomite.topology.plan import OWNED, TARGET, Layout, Plan, decode_plan, slot_counts, with_owner
+from trio_dynomite.topology.plan import (
+    OWNED,
+    TARGET,
+    Layout,
+    Plan,
+    Share,
+    decode_plan,
+    slot_counts,
+    with_owner,
+)
 
 NO_VOTE = Vote(b"", (0, 0), (0, 0), b"")
 _decoder = msgspec.msgpack.Decoder(tuple[Vote, bool])
@@ -45,7 +54,7 @@ class KnownPlan:
         plan, before = decode_plan(packed), self.plan
         if before is not None and not plan.supersedes(before):
             return False
-        if not all([share.name in members for share in plan.shares]):
+        if not all([share.name in members for share in plan.shares]) or why_misplaced(members[self.me], plan):
             return False
         if before is None:
             owners = {name for name, node in last_ring.items() if node.tokens}
@@ -77,25 +86,41 @@ class KnownPlan:
             self.has_left = has_left and is_own
 
     def absent(self, members: Mapping[str, Member]) -> set[str]:
-        """The nodes of the plan that were forgotten, or have come back in another rack."""
-        places = {one.name: (one.datacenter, one.rack) for one in members.values() if _is_member(one)}
-        return {
-            one.name for one in (self.plan.shares if self.plan else ()) if places.get(one.name) != one.place
-        }
+        """The nodes of the plan that were forgotten."""
+        present = {one.name for one in members.values() if _is_member(one)}
+        return {one.name for one in (self.plan.shares if self.plan else ())} - present
 
     def nodes(self, members: Mapping[str, Member], layout: Layout = OWNED) -> list[Node]:
-        """The nodes of the ring, with their tokens."""
+        """The nodes of the ring, with their tokens. The rack of a share overrides an announced one."""
         if self.plan is None:
             return with_owner(nodes_of(members.values()))
-        tokens = {share.name: layout(share) for share in self.plan.without(self.absent(members)).shares}
+        shares = {share.name: share for share in self.plan.shares}
         present = [members[name] for name in sorted(members) if _is_member(members[name])]
-        return with_owner([evolve(member.node, tokens=tokens.get(member.name, ())) for member in present])
+        return with_owner([_placed(member.node, shares.get(member.name), layout) for member in present])
 
     def forgotten(self, members: Mapping[str, Member]) -> list[Member]:
         """The members that the plan forgets."""
         named = self.plan.forgotten if self.plan else ()
         found = [(members[name], incarnation) for name, incarnation in named if name in members]
         return [evolve(one, incarnation=incarnation, status=Status.FORGOTTEN) for one, incarnation in found]
+
+
+def why_misplaced(member: Member, plan: Plan | None) -> str | None:
+    """Why a member cannot run in the rack that it names: the rack of its share would lose a replica."""
+    share = plan and plan.share(member.name)
+    if not share or share.place == (member.datacenter, member.rack):
+        return None
+    return (
+        f"the ring's plan has {member.name} in {'/'.join(share.place)}, and its file in"
+        f" {member.datacenter}/{member.rack}: change the file back. To move the node, `remove` it first, and"
+        " start it without its directory"
+    )
+
+
+def _placed(node: Node, share: Share | None, layout: Layout) -> Node:
+    if share is None:
+        return evolve(node, tokens=())
+    return evolve(node, datacenter=share.place[0], rack=share.place[1], tokens=layout(share))
 
 
 def _is_member(member: Member) -> bool:

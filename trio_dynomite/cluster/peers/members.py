@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any
 import xxhash
 from attrs import define, evolve, field
 
-from trio_dynomite.cluster.peers.known_plan import KnownPlan
+from trio_dynomite.cluster.peers.known_plan import KnownPlan, why_misplaced
 from trio_dynomite.cluster.peers.latecomers import LATECOMERS
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.cluster.peers.seeds import SOURCE, Address, Seeds, address_of
@@ -331,6 +331,13 @@ class Members:
             "the data is of a cluster with another name, and only its plan says which keys each node has:"
             " keep that name, or start empty and import its backups"
         )
+
+    def why_other_rack(self) -> str | None:
+        """Why the stored plan rules out the rack in this node's file. Ask before `begin`."""
+        stored = KnownPlan(self.own.name)
+        if self.is_open and (data := self.roster.store.last_members):
+            stored.recall(decode_members(data, self.roster.settings.cluster)[2], is_own=False)
+        return why_misplaced(self.own, stored.plan)
 
     def _recall(self, owner: str, stored: list[Member], plan: bytes) -> None:
         self.plans.recall(plan, is_own=owner == self.own.name)
@@ -775,7 +782,7 @@ class Members:
         peer = self.roster.peers.get(member.name)
         if self.is_open and peer is not None and peer.is_open and address_of(known) != address_of(member):
             return f"there is a {member.name!r} already, at {known.host} port {known.peer_port}"
-        return None
+        return why_misplaced(member, self.plans.plan)
 
     def _why_gone(self, member: Member) -> str | None:
         known = self.known.get(member.name)
