@@ -1,5 +1,6 @@
 """Datacenters with a round trip of 300 ms work with the default settings."""
 
+import pytest
 from attrs import evolve
 
 from tests.sim.joining import wait_serving
@@ -7,6 +8,7 @@ from trio_dynomite.cluster.peers.page_slots import PageSlots
 from trio_dynomite.config.settings import Timeouts
 from trio_dynomite.model import Level
 from trio_dynomite.storage.contract import SLOTS_OPEN
+from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -91,3 +93,27 @@ def test_comparison_of_storage_servers_takes_few_round_trips(all_slots, monkeypa
     simulation.run_for(10.0)
 
     assert simulation.ask(THERE, Level.DC_ONE, b"DBSIZE") == b":1000\r\n"
+
+
+@pytest.mark.parametrize("size", [2000, 20_000])
+def test_a_large_hash_that_both_datacenters_write_is_compared_in_few_round_trips(size: int) -> None:
+    simulation = far_apart()
+    timeline, counted = simulation.timeline, []
+    fields = [word for number in range(size) for word in (b"%d" % number, b"0")]
+    simulation.ask(HERE, Level.DC_QUORUM, b"HSET", b"k", *fields)
+    simulation.run_for(2.0)
+    writers = [Connection.open(simulation.nodes[name], Level.DC_QUORUM) for name in (HERE, THERE)]
+
+    def write() -> None:
+        for writer in writers:
+            writer.send([[b"HINCRBY", b"k", b"sum", b"1"]], [counted.append])
+        timeline.at(timeline.now_s + 0.05, write)
+
+    write()
+    simulation.run_for(1.0)
+    for name in (HERE, "d1r2n1"):
+        for request in (b"HGET k sum", b"HINCRBY k other 1"):
+            began_s, before = timeline.now_s, len(counted)
+            reply = simulation.ask(name, Level.DC_EACH_SAFE_QUORUM, *request.split())
+            assert timeline.now_s - began_s < 1.7
+            assert int(reply.split()[1]) >= before if b"HGET" in request else reply.startswith(b":")

@@ -314,6 +314,8 @@ class Lack(Fields):
     """The type of its collection. Empty: it needs the whole record."""
     ranges: list[tuple[tuple[int, int], bytes]] = []
     """Of a hash, set or sorted set: ranges with the digests of their branches (`data/ranges.py`)."""
+    is_urgent: bool = False
+    """A client may wait, and the nodes are far apart. So fewer steps are worth more bytes."""
 
 
 class Delta(Fields):

@@ -423,6 +423,7 @@ class Acceptor:
             return
         self.peer, self.run = roster.peers[name], claim.run
         self.peer.called_from, self._alive_s = self.caller, roster.turn.mono_s
+        self._gaps.is_far = roster.is_far(self.peer)
         roster.introduced(self)
         self._reader.frame_max = FRAME_MAX
         report = report_in(hello)

@@ -36,6 +36,10 @@ if TYPE_CHECKING:
 CELLS_A_STEP, PATCHES_A_STEP = 32_768, 5000
 CELL_BYTES = 64
 """Reading a cell counts like sending this many bytes."""
+_FEW, _URGENT_BRANCH_BYTES = 16, 64 << 10
+"""A branch with so many cells is sent, not divided. For an urgent lack, so is one with so many bytes."""
+_URGENT_RANGES_MAX = 64
+"""With more differences, large branches would add up to much of the collection."""
 
 
 def deltas_for(
@@ -66,8 +70,10 @@ def _delta_for(store: Store, lack: Lack, record: Record) -> tuple[Delta, int]:
 
 def _cells_for(lack: Lack, record: Record) -> tuple[Delta, int]:
     body: Cells = record[COUNTS]
-    reader, compared, cost = RangeReader(body), 0, 0
     element_bytes = weight_of_any(lack.key, record) // (body.live + body.dead)
+    is_urgent = lack.is_urgent and len(lack.ranges) <= _URGENT_RANGES_MAX
+    few = max(_FEW, _URGENT_BRANCH_BYTES // max(element_bytes, CELL_BYTES)) if is_urgent else _FEW
+    reader, compared, cost = RangeReader(body, few), 0, 0
     for range_, digests in lack.ranges:
         reader.compare(range_, digests)
         compared += 1
@@ -85,16 +91,21 @@ class CatchUp:
     key: bytes
     cutoff_there: int = 0
     """The peer's cutoff of the slot, if it is known."""
+    is_urgent: bool = False
+    """As in `Lack`."""
     is_new: bool = False
     """Whether the peer had anything that was new here."""
     cost: int = 0
     """About the bytes that were received, and the work on them."""
-    _ranges: list[Range] = field(factory=lambda: [ROOT])
+    _ranges: list[Range] = field(init=False)
     """The ranges that are left to compare, the next one last."""
     _asked: list[Range] = field(factory=list)
     _cells: Record | None = None
     """The peer's cells so far. They are merged together, so that no reader sees a part of a write."""
     _wants_whole: bool = False
+
+    def __attrs_post_init__(self) -> None:
+        self._ranges = branches_of(ROOT) if self.is_urgent else [ROOT]
 
     @property
     def has_begun(self) -> bool:
@@ -123,7 +134,7 @@ class CatchUp:
                 self._asked.append(range_)
                 ranges.append((range_, digests))
         self.cost += reader.work * CELL_BYTES
-        return Lack(self.key, stamp, body.kind, ranges)
+        return Lack(self.key, stamp, body.kind, ranges, self.is_urgent)
 
     def only_looks(self, delta: Delta) -> bool:
         """Whether taking this answer changes no record, since more steps follow."""

@@ -31,6 +31,8 @@ class Gaps:
     """The open gaps of one connection."""
 
     keyspace: StoreKeyspace
+    is_far: bool = False
+    """Each step takes long, and delays the acknowledgements of all later frames."""
     _wholes: dict[bytes, int] = field(factory=dict)
     """Keys whose whole records were requested, and the first frame that needs each."""
     _fillings: dict[bytes, Filling] = field(factory=dict)
@@ -65,12 +67,15 @@ class Gaps:
             elif key in self._wholes:
                 continue
             elif has_deltas and is_divisible(key, store.get(store.slot_of(key), key)):
-                self._fillings[key] = filling = Filling(CatchUp(self.keyspace, key), frame)
+                self._fillings[key] = filling = self._filling(key, frame)
                 lacks.append(filling.catch_up.lack())
             else:
                 self._wholes[key] = frame
                 wholes.append(key)
         return Gap(wholes, tuple(lacks)) if wholes or lacks else None
+
+    def _filling(self, key: bytes, frame: int) -> Filling:
+        return Filling(CatchUp(self.keyspace, key, is_urgent=self.is_far), frame)
 
     def advance(self, deltas: list[Delta]) -> tuple[list[Delta], Gap | None]:
         """Process the deltas that change no record. Return the others, and the next question, if any."""
@@ -100,6 +105,6 @@ class Gaps:
                     on_new(key)
                 if not filling.next_frame:
                     continue
-                self._fillings[key] = filling = Filling(CatchUp(self.keyspace, key), filling.next_frame)
+                self._fillings[key] = filling = self._filling(key, filling.next_frame)
             lacks.append(filling.catch_up.lack())
         return Gap([], tuple(lacks)) if lacks else None

@@ -29,6 +29,8 @@ class Pull:
     """Called once, when all is merged or the link has ended."""
     cutoffs: Mapping[int, int] = field(factory=dict)
     """The peer's cutoffs of the keys' slots, if they are known."""
+    is_urgent: bool = False
+    """As in `Lack`."""
     is_complete: bool = False
     records: int = 0
     """Number of records that had something new."""
@@ -59,7 +61,8 @@ class Pull:
         keyspace, keys = self.keyspace, self.keys[-count:]
         del self.keys[-count:]
         self._begun = [
-            CatchUp(keyspace, key, self.cutoffs.get(keyspace.store.slot_of(key), 0)) for key in keys
+            CatchUp(keyspace, key, self.cutoffs.get(keyspace.store.slot_of(key), 0), self.is_urgent)
+            for key in keys
         ]
         self._ask()
 

@@ -7,7 +7,7 @@ acknowledged, the reply is made from the merged records. So a value that was rea
 later quorum read returns an older one. A record that storage has refused does not count for that quorum.
 
 Between replicas, a write on its way looks like a difference. Only the primary compares in the order of its
-writes. So other replicas do not repair large values: they pass the read to the primary.
+writes. So if a large value differs within a datacenter, other replicas pass the read to the primary.
 """
 
 from __future__ import annotations
@@ -192,8 +192,9 @@ class Comparison:
         return primary if primary is not None and route.is_away and route.knows(primary) else None
 
     def _is_hard_to_repair(self) -> bool:
-        """Whether a difference is better left to the primary."""
-        return max(map(self.comparing.replica.weight_of, self.keys)) > LARGE_BYTES
+        """Whether a difference is better left to the primary. It would find a far one, too, but later."""
+        is_near = not all(map(self.comparing.unsettled.roster.is_far, self.differing))
+        return is_near and max(map(self.comparing.replica.weight_of, self.keys)) > LARGE_BYTES
 
     def leave_to_primary(self, primary: Peer) -> None:
         """Leave a difference to the primary. By default it is repaired here all the same."""
@@ -209,7 +210,8 @@ class Comparison:
             keys, keyspace = list(dict.fromkeys(self.keys)), self.comparing.replica.keyspace
             cutoffs = peer.link.roster.latecomers.cutoffs_of(peer.name, map(keyspace.store.slot_of, keys), {})
             if peer.takes_deltas:
-                Pull(keyspace, peer.link.fetch, keys, self._pulled, cutoffs).ask_for(len(keys))
+                is_urgent = peer.link.roster.is_far(peer)
+                Pull(keyspace, peer.link.fetch, keys, self._pulled, cutoffs, is_urgent).ask_for(len(keys))
             else:
                 peer.link.fetch(self.keys, partial(self._fetched, cutoffs))
 

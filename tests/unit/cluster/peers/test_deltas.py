@@ -53,10 +53,14 @@ def share(here: StoreKeyspace, there: StoreKeyspace) -> None:
 
 
 def catch_up(
-    here: StoreKeyspace, there: StoreKeyspace, between: Callable[[], None] = lambda: None
+    here: StoreKeyspace,
+    there: StoreKeyspace,
+    between: Callable[[], None] = lambda: None,
+    *,
+    is_urgent: bool = False,
 ) -> list[int]:
     """Return the bytes of each answer."""
-    catching, sizes = CatchUp(here, KEY), []
+    catching, sizes = CatchUp(here, KEY, is_urgent=is_urgent), []
     while True:
         sent = msgspec.msgpack.encode(answers(there.store, [catching.lack()])[0])
         sizes.append(len(sent))
@@ -70,7 +74,8 @@ def fill(here: StoreKeyspace, there: StoreKeyspace) -> None:
     share(here, there)
 
 
-def test_both_sides_may_have_written(pair: Pair) -> None:
+@pytest.mark.parametrize("is_urgent", [False, True])
+def test_both_sides_may_have_written(pair: Pair, is_urgent: bool) -> None:
     here, there = pair
     fill(here, there)
     rng = Random(1)
@@ -84,7 +89,7 @@ def test_both_sides_may_have_written(pair: Pair) -> None:
         assert here.store.digest_here(SLOT, KEY) == digest_before
 
     digest_before = here.store.digest_here(SLOT, KEY)
-    sizes = catch_up(here, there, is_unchanged)
+    sizes = catch_up(here, there, is_unchanged, is_urgent=is_urgent)
 
     assert plain(copy_of(here)) == plain(expected) != before
     assert sum(sizes) < SIZE * 100 // 10
