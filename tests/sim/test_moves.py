@@ -716,8 +716,18 @@ def test_gossip_of_another_rack_takes_no_share_away() -> None:
 
 def test_a_stored_plan_rules_out_another_rack() -> None:
     members = planned().nodes[C].engine.roster.members
-    assert members.why_other_rack() is None
+    assert members.why_against_plan() is None
 
     members.known[C] = evolve(members.own, rack="other")
 
-    assert "/other: change the file back" in members.why_other_rack()
+    assert "/other: change the file back" in members.why_against_plan()
+
+
+def test_a_file_without_seeds_must_list_the_nodes_of_the_stored_plan() -> None:
+    members = planned().nodes[C].engine.roster.members
+    members.is_open = False
+    assert members.why_against_plan() is None
+
+    del members.known[A]
+
+    assert f"also has {A}: put cluster.seeds back" in members.why_against_plan()

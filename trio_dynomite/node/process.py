@@ -289,8 +289,8 @@ class NodeProcess:
             raise ConfigError("the configuration", (ConfigProblem("cluster.seeds", reason),))
         if reason := self.engine.roster.members.why_no_copy():
             raise ConfigError("the configuration", (ConfigProblem("cluster.name", reason),))
-        if misplaced := self.engine.roster.members.why_other_rack():
-            raise ConfigError("the configuration", (ConfigProblem("nodes", misplaced),))
+        if conflict := self.engine.roster.members.why_against_plan():
+            raise ConfigError("the configuration", (ConfigProblem("nodes", conflict),))
         await self.services.nursery.start(self._note_start)
         await start("pulse", self._pulse)
         if self.snapshots is not None:

@@ -51,7 +51,8 @@ def next_step(plan: Plan, progress: Mapping[str, Progress], down: Collection[str
             rack = plan.racks()[place]
             return Step(plan.with_shares([replace(one, tokens=one.target, former_weight=0) for one in rack]))
         awaited += takers
-    return Step(obstacle=_obstacle([*awaited, *leavers], progress) or _why_incomplete(plan))
+    obstacle = _obstacle(awaited, progress) or _obstacle(leavers, progress, "let it connect, or stop it")
+    return Step(obstacle=obstacle or _why_incomplete(plan))
 
 
 def _switched(plan: Plan) -> list[Place]:
@@ -80,10 +81,12 @@ def _emptied(plan: Plan) -> list[Share]:
     return [share for share in plan.shares if share.is_leaving and not (share.tokens or share.former)]
 
 
-def _obstacle(names: Iterable[str], progress: Mapping[str, Progress]) -> str:
+def _obstacle(
+    names: Iterable[str], progress: Mapping[str, Progress], todo: str = "start it, or remove it"
+) -> str:
     for name in names:
         if name not in progress:
-            return f"{name} does not answer: start it, or remove it"
+            return f"{name} does not answer: {todo}"
         if progress[name].obstacle:
             return f"{name} {progress[name].obstacle}"
     return ""

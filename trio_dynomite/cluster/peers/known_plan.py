@@ -112,8 +112,8 @@ def why_misplaced(member: Member, plan: Plan | None) -> str | None:
         return None
     return (
         f"the ring's plan has {member.name} in {'/'.join(share.place)}, and its file in"
-        f" {member.datacenter}/{member.rack}: change the file back. To move the node, `remove` it first, and"
-        " start it without its directory"
+        f" {member.datacenter}/{member.rack}: change the file back. To move the node, stop it, `remove` it,"
+        " and start it without its directory"
     )
 
 

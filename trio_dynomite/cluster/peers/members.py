@@ -332,12 +332,19 @@ class Members:
             " keep that name, or start empty and import its backups"
         )
 
-    def why_other_rack(self) -> str | None:
-        """Why the stored plan rules out the rack in this node's file. Ask before `begin`."""
-        stored = KnownPlan(self.own.name)
-        if self.is_open and (data := self.roster.store.last_members):
-            stored.recall(decode_members(data, self.roster.settings.cluster)[2], is_own=False)
-        return why_misplaced(self.own, stored.plan)
+    def why_against_plan(self) -> str | None:
+        """Why the stored plan rules out this node's file. Ask before `begin`, which may drop that plan."""
+        stored, settings = KnownPlan(self.own.name), self.roster.settings
+        if data := self.roster.store.last_members:
+            stored.recall(decode_members(data, settings.cluster)[2], is_own=False)
+        if self.is_open:
+            return why_misplaced(self.own, stored.plan)
+        if settings.accepts_loss or not (unlisted := stored.absent(self.known)):
+            return None
+        return (
+            f"the ring's plan also has {', '.join(sorted(unlisted))}: put cluster.seeds back, or list these"
+            " nodes. If they are lost, start once with storage.accept_loss=true"
+        )
 
     def _recall(self, owner: str, stored: list[Member], plan: bytes) -> None:
         self.plans.recall(plan, is_own=owner == self.own.name)
