@@ -303,9 +303,9 @@ def test_storms_find_nothing_if_every_collection_and_slot_is_large(
         sizes: {"LARGE_BYTES": 0},
         patches: {"LARGE_BYTES": 0, "_ELEMENTS_MIN": 0, "_TRAIL_BYTES": 0},
         sync_pages: {"_TINY": 0, "_GROUPS_FROM": 1, "_KEYS_A_GROUP": 1},
-        deltas: {"CELLS_A_STEP": 40, "PATCHES_A_STEP": 2, "_FEW": 1},
+        deltas: {"CELLS_A_STEP": 40, "PATCHES_A_STEP": 2},
         cells: {"PARTS_FROM": 2 + seed % 2 * 100},
-        ranges: {"PARTS_FROM": 2 + seed % 2 * 100},
+        ranges: {"PARTS_FROM": 2 + seed % 2 * 100, "_FEW": 1},
     }.items():
         for name, value in limits.items():
             monkeypatch.setattr(module, name, value)

@@ -21,6 +21,8 @@ ROOT: Final[Range] = (0, 0)
 
 _BRANCH_BITS = 4
 _BRANCHES = 1 << _BRANCH_BITS
+_FEW = 16
+"""A branch with this many cells is sent, not divided."""
 _EMPTY = packed_digest(0)
 
 
@@ -35,8 +37,6 @@ class RangeReader:
     """Reads ranges of one body, and counts the work."""
 
     body: Cells
-    few: int = 0
-    """A branch with this many cells is sent, not divided."""
     work: int = 0
     """The number of cells that were read."""
     elements: list[bytes] = field(factory=list)
@@ -60,18 +60,19 @@ class RangeReader:
             there = theirs[at * DIGEST_BYTES : (at + 1) * DIGEST_BYTES]
             if not sums[at] or packed_digest(sums[at]) == there:
                 continue
-            if elements and (len(elements[at]) <= self.few or there == _EMPTY or branch[0] == PLACE_BITS):
+            if elements and (len(elements[at]) <= _FEW or there == _EMPTY or branch[0] == PLACE_BITS):
                 self.elements += elements[at]
-            elif not elements and (small := self._elements_if_few(branch)):
-                self.elements += small
             else:
                 self.deeper.append(branch)
 
-    def _elements_if_few(self, branch: Range) -> list[bytes]:
-        """Read a branch of which only the partial sum was compared, unless it is likely to be large."""
-        is_small = branch[0] == PART_BITS and self.body.live + self.body.dead >> PART_BITS <= self.few
-        found = self._read(branch) if is_small else None
-        return [] if found is None else [element for some in found[1] for element in some]
+    def take_deeper(self, most: int) -> None:
+        """Take the elements of the branches to compare next, unless there are probably more than `most`."""
+        cells = self.body.live + self.body.dead
+        if sum([cells >> bits for bits, _ in self.deeper]) > most:
+            return
+        branches, self.deeper = self.deeper, []
+        for branch in branches:
+            self.compare(branch, _EMPTY * _BRANCHES)
 
     def _read(self, range_: Range) -> tuple[list[int], list[list[bytes]]] | None:
         """Return the sum of each branch, and its elements if they had to be read for that."""

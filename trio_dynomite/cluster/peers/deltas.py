@@ -36,10 +36,8 @@ if TYPE_CHECKING:
 CELLS_A_STEP, PATCHES_A_STEP = 32_768, 5000
 CELL_BYTES = 64
 """Reading a cell counts like sending this many bytes."""
-_FEW, _URGENT_BRANCH_BYTES = 16, 64 << 10
-"""A branch with so many cells is sent, not divided. For an urgent lack, so is one with so many bytes."""
-_URGENT_RANGES_MAX = 64
-"""With more differences, large branches would add up to much of the collection."""
+_URGENT_BYTES = 1 << 20
+"""So many bytes are worth the last steps for an urgent lack."""
 
 
 def deltas_for(
@@ -70,13 +68,13 @@ def _delta_for(store: Store, lack: Lack, record: Record) -> tuple[Delta, int]:
 
 def _cells_for(lack: Lack, record: Record) -> tuple[Delta, int]:
     body: Cells = record[COUNTS]
+    reader, compared, cost = RangeReader(body), 0, 0
     element_bytes = weight_of_any(lack.key, record) // (body.live + body.dead)
-    is_urgent = lack.is_urgent and len(lack.ranges) <= _URGENT_RANGES_MAX
-    few = max(_FEW, _URGENT_BRANCH_BYTES // max(element_bytes, CELL_BYTES)) if is_urgent else _FEW
-    reader, compared, cost = RangeReader(body, few), 0, 0
     for range_, digests in lack.ranges:
         reader.compare(range_, digests)
         compared += 1
+        if lack.is_urgent and compared == len(lack.ranges):
+            reader.take_deeper(_URGENT_BYTES // max(element_bytes, CELL_BYTES))
         cost = reader.work * CELL_BYTES + len(reader.elements) * element_bytes
         if reader.work > CELLS_A_STEP or cost > PAGE_BYTES:
             break

@@ -36,6 +36,7 @@ def pair(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Ite
     monkeypatch.setattr(cells, "PARTS_FROM", 100)
     monkeypatch.setattr(ranges, "PARTS_FROM", 100)
     monkeypatch.setattr(deltas, "CELLS_A_STEP", 1000)
+    monkeypatch.setattr(deltas, "_URGENT_BYTES", 30_000)
     with folder() as path:
         memory, disk = keyspace(MemoryStore(redis_slot)), keyspace(opened(path))  # type: ignore[arg-type]
         disk.clock.node, disk.origin = 2, disk.origin + 1
@@ -142,3 +143,17 @@ def test_answers_end_after_a_page(pair: Pair, monkeypatch: pytest.MonkeyPatch) -
 def test_a_range_that_does_not_exist_is_refused(range_: tuple[int, int]) -> None:
     with pytest.raises(ProtocolError, match="no range"):
         ranges.RangeReader(cells.ShelvedCells("set")).digests(range_)
+
+
+def test_an_urgent_lack_gets_undivided_branches_only_while_few_differ() -> None:
+    here, there = keyspace(MemoryStore(redis_slot)), keyspace(MemoryStore(redis_slot))
+    there.hash_at(KEY).put([(b"f%d" % at, b"v" * 100) for at in range(40_000)])
+    share(here, there)
+
+    there.hash_at(KEY).put([(b"f%d" % at, b"few") for at in range(10)])
+    assert len(catch_up(here, there, is_urgent=True)) == 1
+    assert plain(copy_of(here)) == plain(copy_of(there))
+
+    there.hash_at(KEY).put([(b"f%d" % at, b"many") for at in range(300)])
+    assert sum(catch_up(here, there, is_urgent=True)) < 500_000
+    assert plain(copy_of(here)) == plain(copy_of(there))
