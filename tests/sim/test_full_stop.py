@@ -549,6 +549,32 @@ def test_backup_that_serves_before_it_hears_of_a_move_reads_no_moved_key_as_abse
     assert values(simulation, "a") == {VALUE, ABSENT}
 
 
+@pytest.mark.parametrize("was_restored", [False, True])
+def test_snapshot_from_before_a_removal_waits_for_the_removed_node(was_restored: bool) -> None:
+    simulation = two_in_a_plan()
+    fill(simulation, "a")
+    node = simulation.nodes["a"]
+    backups = {name: simulation.nodes[name].disk.back_up() for name in "ax"}
+    node.engine.roster.unsaved.save = lambda saved: saved(None)
+    remove(simulation, "x")
+    simulation.crash("x")
+    simulation.run_for(15.0)
+    assert not node.engine.roster.peers
+    node.directory = SimDirectory(members=node.engine.store.members)
+    simulation.crash("a")
+    node.disk.restore(backups["a"] if was_restored else node.disk.back_up())
+
+    node.start()
+    node.engine.roster.unsaved.save = lambda saved: saved(None)
+    simulation.run_for(8.0)
+
+    if was_restored:
+        assert "older than the removal" in troubles(simulation, "a")["data_missing"].reason
+        simulation.nodes["x"].disk.restore(backups["x"])
+        start(simulation, "x", 8.0)
+    assert values(simulation, "a") == {VALUE}
+
+
 def test_restored_node_takes_a_range_without_keys_in_a_later_move() -> None:
     simulation = two_in_a_plan()
     key = next(key for key in KEYS if simulation.nodes["a"].engine.table.of_key(key).is_replica)

@@ -731,3 +731,21 @@ def test_a_file_without_seeds_must_list_the_nodes_of_the_stored_plan() -> None:
     del members.known[A]
 
     assert f"also has {A}: put cluster.seeds back" in members.why_against_plan()
+
+
+def test_backup_from_the_middle_of_a_copy_does_not_pass_for_the_whole_range(all_slots) -> None:
+    simulation = cluster(1, repair=SLOWLY)
+    add(simulation, "new")
+    node = simulation.nodes["new"]
+    until(simulation, lambda: held(simulation, "new"))
+    backup, copied = node.disk.back_up(), held(simulation, "new")
+    settle(simulation)
+    assert copied < held(simulation, "new")
+    simulation.crash("new")
+    node.disk.restore(backup)
+
+    simulation.restart("new")
+    simulation.run_for(10.0)
+
+    assert not node.is_serving
+    assert "older than their move" in node.engine.roster.holdings.waits_for

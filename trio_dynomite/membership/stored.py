@@ -21,6 +21,8 @@ class _Stored(msgspec.Struct, frozen=True):
     former_ranges: tuple[FormerRange, ...] = ()
     since_ms: int = 0
     """These two are as in `Holdings` and `Runs`, which are lost with the data."""
+    saved_syncs: int = 0
+    """As in `Holdings`."""
 
 
 _decoder = msgspec.msgpack.Decoder(_Stored)
@@ -36,12 +38,13 @@ def encode_members(
     is_beside_disks: bool = False,
     former_ranges: Iterable[FormerRange] = (),
     since_ms: int = 0,
+    saved_syncs: int = 0,
 ) -> bytes:
     """Encode the members that `node` knows, forgotten ones too. Their states end with their processes."""
     packed = [encode_member(evolve(member, state=NodeState.UNKNOWN)) for member in members]
     ids, ranges = tuple(sorted(founders)), tuple(sorted(former_ranges))
     return msgspec.msgpack.encode(
-        _Stored(cluster, node, packed, plan, ids, is_beside_disks, ranges, since_ms)
+        _Stored(cluster, node, packed, plan, ids, is_beside_disks, ranges, since_ms, saved_syncs)
     )
 
 
@@ -64,6 +67,11 @@ def former_ranges_of(data: bytes) -> tuple[FormerRange, ...]:
 def since_ms_of(data: bytes) -> int:
     """Return the age of the cluster that was stored with the members."""
     return _decoder.decode(data).since_ms
+
+
+def saved_syncs_of(data: bytes) -> int:
+    """Return how many initial syncs had reached the disk when the members were stored."""
+    return _decoder.decode(data).saved_syncs if data else 0
 
 
 def plan_of_other_cluster(data: bytes, cluster: str) -> bytes:

@@ -29,7 +29,7 @@ from attrs import define, field, frozen
 from trio_dynomite.cluster.peers.past_rings import PastRings
 from trio_dynomite.membership.member import Member, decode_member, encode_member
 from trio_dynomite.membership.ring import is_on_ring, nodes_of
-from trio_dynomite.membership.stored import decode_members, former_ranges_of
+from trio_dynomite.membership.stored import decode_members, former_ranges_of, saved_syncs_of
 from trio_dynomite.model import FormerRange, Node
 from trio_dynomite.topology.view import Placement, View
 
@@ -130,6 +130,12 @@ class Holdings:
     """The node may be wiped or restored: it has begun `ring` without seeds that it still lacks."""
     may_predate_moves: bool = False
     """The data may be a backup from before a change of the ring, and not all peers have confirmed `ring`."""
+    syncs: int = 0
+    """The number of the last initial sync that the data has."""
+    saved_syncs: int = 0
+    """That of the last one that has brought records to the disk. It is stored beside the data."""
+    has_found_records: bool = False
+    """One of the peers in `read` that may have had a missing part has records of it."""
     is_behind: bool = False
     """The node may lack writes that it has acknowledged in an earlier run."""
     has_caught_up: bool = False
@@ -147,6 +153,11 @@ class Holdings:
         """The nodes of `former_ring`."""
         return {} if self.former_ring is None else self.former_ring.nodes
 
+    @property
+    def is_rolled_back(self) -> bool:
+        """Whether the data was replaced by a copy from before the node got a range."""
+        return self.owner == self.me and self.syncs < self.saved_syncs
+
     def recall(self, stored: Mapping[str, Any] | None, store: Store, view: View) -> None:
         """Read the stored holdings. Data without any is of an older version.
 
@@ -154,7 +165,9 @@ class Holdings:
         self.is_behind |= store.start.may_lack_writes or bool(stored and stored.get("is_behind"))
         self.elders.update(stored.get("elders", ()) if stored else ())
         self.is_emptied = store.start.has_lost_data or bool(stored and stored.get("has_lost_data"))
+        self.saved_syncs = saved_syncs_of(store.last_members)
         if stored:
+            self.syncs = stored.get("syncs", 0)
             self.former_ranges |= msgspec.convert(stored.get("former_ranges", ()), set[FormerRange])
             self.seen_with_keys.update(stored.get("seen_with_keys", ()))
             self.is_wiped = stored.get("is_wiped", False)
@@ -205,7 +218,7 @@ class Holdings:
             return both | peers | {"has_lost_data": self.is_emptied, "is_wiped": self.is_wiped}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         doubts = {"is_guess": self.is_guess, "may_predate_moves": self.may_predate_moves}
-        origin = {"began_ms": self.began_ms, "first_ring": self.first_ring}
+        origin = {"began_ms": self.began_ms, "first_ring": self.first_ring, "syncs": self.syncs}
         return both | doubts | origin | {"owner": self.owner, "ring": ring}
 
     def ranges_before(self, ring: int) -> tuple[FormerRange, ...]:
@@ -283,12 +296,19 @@ class Holdings:
         if withheld:
             self.withheld[name] = withheld
 
+    def note_filled(self, name: str, filled: Collection[int] | None, view: View) -> None:
+        """Note in which slots a peer has records. Another new replica may have only a part of a copy."""
+        parts = [one for one in self.missing(view) if name not in one.replicas or name in (one.formers or ())]
+        slots = set(filled or ())
+        self.has_found_records |= filled is None or any([not slots.isdisjoint(one.slots) for one in parts])
+
     def withholding(self, part: Missing) -> set[str]:
         """The peers that have withheld keys of a missing part."""
         return {name for name, slots in self.withheld.items() if any(slot in part.slots for slot in slots)}
 
     def complete(self, view: View, now_ms: int) -> None:
         """Note that the data has all of this node's ranges in `view`."""
+        self.syncs = max(self.syncs, self.saved_syncs) + 1
         if self.ring is None or self.ring.ring != view.ring:
             self.past.held_ms, self.past.is_shared = now_ms, False
         if self.ring is None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 from trio_dynomite.cluster.peers.peer import Liveness
@@ -73,7 +74,8 @@ def _finish(roster: Roster) -> None:
     # After a kill, the former `[[nodes]]` would count the slots that it has given away as complete.
     is_edited = not roster.members.is_open and before is not None and before.ring != roster.own.view.ring
     roster.unsaved.copied(
-        lambda: is_edited or any(len(records[slot]) for part in missing for slot in part.slots)
+        lambda: is_edited or any(len(records[slot]) for part in missing for slot in part.slots),
+        partial(_note_saved, roster, roster.holdings.syncs),
     )
     if roster.own.state is not NodeState.NORMAL:
         roster.coordinator.set_state(NodeState.NORMAL)
@@ -82,6 +84,11 @@ def _finish(roster: Roster) -> None:
     else:
         roster.coordinator.routes_changed()
         roster.report_state()
+
+
+def _note_saved(roster: Roster, syncs: int) -> None:
+    roster.holdings.saved_syncs = syncs
+    roster.members.keep()
 
 
 def begin_again(roster: Roster, name: str) -> None:
@@ -275,7 +282,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
             return f"this node has the data of {part.guessed}, which has no records of them"
         sources = (formers & read) - roster.holdings.no_sources
         reason = _why_shed(roster, sources) if sources else _why_moved(roster, sorted(formers - read))
-        return reason or _why_unread(roster, part, read)
+        return reason or _why_unread(roster, part, read) or _why_removed(roster, formers)
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
     if awaited := _elders(roster, part):
@@ -343,15 +350,29 @@ def _was_swapped(roster: Roster) -> bool:
 def _why_shed(roster: Roster, formers: frozenset[str]) -> str:
     """Why the former owners of a range do not help, although they were read.
 
-    They delete a range when its new owners have it. If these return to older backups, nobody has it. Ranges
-    without keys look the same, so snapshots and storage servers are trusted: any kill leaves them behind."""
-    store, missing = roster.store, roster.holdings.missing(roster.own.view)
-    if not roster.holdings.may_predate_moves or _is_often_behind(roster):
+    They delete a range when its new owners have it. If these return to older backups, nobody has it."""
+    holdings, records = roster.holdings, roster.store.records
+    if not _may_be_backup(roster) or not (holdings.is_rolled_back or any(records)):
         return ""
-    if any(len(store.records[slot]) for part in missing for slot in part.slots) or not any(store.records):
+    slots = (slot for part in holdings.missing(roster.own.view) for slot in part.slots)
+    if holdings.has_found_records and any(len(records[slot]) for slot in slots):
         return ""
     names = ", ".join(sorted(formers))
     return f"this node's data is older than their move, and their former nodes have none ({names})"
+
+
+def _why_removed(roster: Roster, formers: frozenset[str]) -> str:
+    """Like `_why_shed`, if the former owners have left the cluster. That has accepted no later loss."""
+    have_left = roster.members.is_open and formers.isdisjoint(roster.peers)
+    if roster.has_served or not (have_left and _may_be_backup(roster)):
+        return ""
+    return f"this node's data is older than the removal of their former nodes ({', '.join(sorted(formers))})"
+
+
+def _may_be_backup(roster: Roster) -> bool:
+    """A range without keys looks like a lost one, so data that any kill leaves behind needs another sign."""
+    holdings = roster.holdings
+    return holdings.is_rolled_back or (holdings.may_predate_moves and not _is_often_behind(roster))
 
 
 def _is_often_behind(roster: Roster) -> bool:

@@ -416,6 +416,7 @@ class Members:
                 is_beside_disks=has_lost or self._is_beside_disks,
                 former_ranges=roster.holdings.former_ranges,
                 since_ms=roster.runs.since_ms,
+                saved_syncs=roster.holdings.saved_syncs,
             )
             roster.store.keep_members(members)
 

@@ -180,6 +180,8 @@ class Sync:
         (no_sources.add if page.is_no_source else no_sources.discard)(self.peer.name)
         if self.roster.holdings.ring is None:  # `identity.keep` stores them with its first ring
             self.roster.holdings.former_ranges.update(page.former_ranges)
+        if not self.roster.own.has_all_data:
+            self.roster.holdings.note_filled(self.peer.name, page.filled, self.roster.own.view)
         if self._parts is not None:
             self._learn_part(page, self._parts.slot)
             return

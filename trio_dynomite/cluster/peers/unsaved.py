@@ -36,14 +36,18 @@ class Unsaved:
     """Requests a snapshot, if this node makes any."""
     sync: Callable[[OnSaved], None] | None = None
     """Requests a sync of all writes so far, if its storage writes them to a disk later."""
+    _then: Callable[[], None] = lambda: None
     _requests: int = 0
     _is_pending: bool = False
     _again_s: float = inf
 
-    def copied(self, has_records: Callable[[], bool] = lambda: True) -> None:
-        """Bring the records that are here now to the disk, if some were copied."""
+    def copied(
+        self, has_records: Callable[[], bool] = lambda: True, then: Callable[[], None] | None = None
+    ) -> None:
+        """Bring the records that are here now to the disk, if some were copied. Call `then` after that."""
         if (request := self.save or self.sync) is not None and has_records():
             self.own.abilities |= _UNSAVED
+            self._then = then or self._then
             self._requests, self._is_pending, self._again_s = self._requests + 1, True, inf
             request(partial(self._saved, self._requests))
 
@@ -57,5 +61,6 @@ class Unsaved:
     def _saved(self, request: int, failure: str | None) -> None:
         if request == self._requests and failure is None:
             self._is_pending = False
+            self._then()
         elif request == self._requests:
             self._again_s = self.turn.mono_s + _AGAIN_S
