@@ -749,3 +749,19 @@ def test_backup_from_the_middle_of_a_copy_does_not_pass_for_the_whole_range(all_
 
     assert not node.is_serving
     assert "older than their move" in node.engine.roster.holdings.waits_for
+
+
+def test_keys_of_one_former_owner_do_not_vouch_for_the_range_of_another() -> None:
+    simulation, taker = cluster(3), "d1r1n3"
+    backups = {name: simulation.nodes[name].disk.back_up() for name in (A, taker)}
+    ask(simulation, A, partial(changes.rebalance, weights={taker: 9}))
+    settle(simulation)
+    for name, backup in backups.items():
+        simulation.crash(name)
+        simulation.nodes[name].disk.restore(backup)
+
+    for name in backups:
+        simulation.restart(name)
+    simulation.run_for(10.0)
+
+    assert "former nodes have none (d1r1n2)" in simulation.nodes[taker].engine.roster.holdings.waits_for

@@ -134,8 +134,8 @@ class Holdings:
     """The number of the last initial sync that the data has."""
     saved_syncs: int = 0
     """That of the last one that has brought records to the disk. It is stored beside the data."""
-    has_found_records: bool = False
-    """One of the peers in `read` that may have had a missing part has records of it."""
+    found: set[frozenset[str] | None] = field(factory=set)
+    """The `formers` of the missing parts of which a peer in `read` may have had records."""
     is_behind: bool = False
     """The node may lack writes that it has acknowledged in an earlier run."""
     has_caught_up: bool = False
@@ -300,7 +300,7 @@ class Holdings:
         """Note in which slots a peer has records. Another new replica may have only a part of a copy."""
         parts = [one for one in self.missing(view) if name not in one.replicas or name in (one.formers or ())]
         slots = set(filled or ())
-        self.has_found_records |= filled is None or any([not slots.isdisjoint(one.slots) for one in parts])
+        self.found |= {one.formers for one in parts if filled is None or not slots.isdisjoint(one.slots)}
 
     def withholding(self, part: Missing) -> set[str]:
         """The peers that have withheld keys of a missing part."""

@@ -281,7 +281,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         if not formers:
             return f"this node has the data of {part.guessed}, which has no records of them"
         sources = (formers & read) - roster.holdings.no_sources
-        reason = _why_shed(roster, sources) if sources else _why_moved(roster, sorted(formers - read))
+        reason = _why_shed(roster, part, sources) if sources else _why_moved(roster, sorted(formers - read))
         return reason or _why_unread(roster, part, read) or _why_removed(roster, formers)
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
@@ -347,15 +347,15 @@ def _was_swapped(roster: Roster) -> bool:
     return any(len(roster.store.records[slot]) for part in parts for slot in part.slots)
 
 
-def _why_shed(roster: Roster, formers: frozenset[str]) -> str:
+def _why_shed(roster: Roster, part: Missing, formers: frozenset[str]) -> str:
     """Why the former owners of a range do not help, although they were read.
 
     They delete a range when its new owners have it. If these return to older backups, nobody has it."""
     holdings, records = roster.holdings, roster.store.records
     if not _may_be_backup(roster) or not (holdings.is_rolled_back or any(records)):
         return ""
-    slots = (slot for part in holdings.missing(roster.own.view) for slot in part.slots)
-    if holdings.has_found_records and any(len(records[slot]) for slot in slots):
+    alike = [one for one in holdings.missing(roster.own.view) if one.formers == part.formers]
+    if part.formers in holdings.found and any(len(records[slot]) for one in alike for slot in one.slots):
         return ""
     names = ", ".join(sorted(formers))
     return f"this node's data is older than their move, and their former nodes have none ({names})"

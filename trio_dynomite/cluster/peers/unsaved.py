@@ -45,9 +45,13 @@ class Unsaved:
         self, has_records: Callable[[], bool] = lambda: True, then: Callable[[], None] | None = None
     ) -> None:
         """Bring the records that are here now to the disk, if some were copied. Call `then` after that."""
-        if (request := self.save or self.sync) is not None and has_records():
+        if not has_records():
+            return
+        self._then = then or self._then
+        if (request := self.save or self.sync) is None:
+            self._then()
+        else:
             self.own.abilities |= _UNSAVED
-            self._then = then or self._then
             self._requests, self._is_pending, self._again_s = self._requests + 1, True, inf
             request(partial(self._saved, self._requests))
 
