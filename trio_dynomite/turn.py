@@ -10,6 +10,9 @@ from collections.abc import Callable
 
 from attrs import define, field
 
+FLUSHES_MAX = 100
+"""In one turn. Only a fault needs as many, so the simulator reports that."""
+
 
 @define(eq=False)
 class Turn:
@@ -61,7 +64,9 @@ class Turn:
 def end_turn(end: Callable[[], None], flush: Callable[[], bool]) -> None:
     """Let the node `end` a turn, and `flush` its connections, until `flush` has found no output.
 
-    A failed flush closes a connection, which can produce output for others."""
-    end()
-    while flush():
+    A failed flush closes a connection, which can produce output for others. But a turn always ends: a
+    request that each `end` repeats would otherwise keep the node from reading its reply."""
+    for _ in range(FLUSHES_MAX):
         end()
+        if not flush():
+            return

@@ -1,6 +1,6 @@
 """The time of a turn, and what waits for the next one."""
 
-from trio_dynomite.turn import Turn
+from trio_dynomite.turn import FLUSHES_MAX, Turn, end_turn
 
 
 def test_the_steady_clock_goes_on_while_the_wall_clock_is_set_back() -> None:
@@ -19,3 +19,15 @@ def test_work_that_was_put_off_runs_once_and_may_put_off_more() -> None:
     assert (done, turn.has_more) == (["first"], True)
     turn.run_waiting()
     assert (done, turn.has_more) == (["first", "second"], False)
+
+
+def test_a_turn_ends_although_each_end_has_new_output() -> None:
+    unsent, sent = list[bytes](), list[bytes]()
+
+    def flush() -> bool:
+        sent.append(unsent.pop())
+        return True
+
+    end_turn(lambda: unsent.append(b"request"), flush)
+
+    assert (unsent, len(sent)) == ([], FLUSHES_MAX)

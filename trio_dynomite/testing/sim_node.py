@@ -34,7 +34,7 @@ from trio_dynomite.testing.disk import SimDirectory, SimDisk
 from trio_dynomite.testing.network import Nobody
 from trio_dynomite.testing.server import SimServer
 from trio_dynomite.topology.partitioner import Partitioner
-from trio_dynomite.turn import end_turn
+from trio_dynomite.turn import FLUSHES_MAX, end_turn
 
 if TYPE_CHECKING:
     from trio_dynomite.testing.simulation import Simulation
@@ -49,7 +49,6 @@ _ROUNDED_S = 1e-6
 _SCRIPT_LOOK_S = 10.0
 """Seconds that pass between two checks of a script's time."""
 _PAUSE_MAX_S, _TURNS_MAX_S = 0.9, 0.06
-_FLUSHES_MAX = 100
 PEER_PORT = 1
 """The peer port of every node. Their hosts are their names, unless `Simulation.move` gives them others."""
 Turn = Callable[[Callable[[], None]], None]
@@ -364,7 +363,7 @@ class SimNode:
     def _flush(self) -> bool:
         """Send what the turn has written. Return whether there was anything for a peer or the server."""
         self._flushes += 1
-        assert self._flushes < _FLUSHES_MAX, f"a turn of {self.name} does not end"
+        assert self._flushes < FLUSHES_MAX, f"a turn of {self.name} does not end"
         if self.front.native is not None:
             self.front.native.core.deliver()
         if self.disk is not None:

@@ -432,10 +432,13 @@ class ListedStore(BatchedStore):
     def commit(self) -> None:
         """Send the changes of the turn."""
         self._note_unsent()
-        if _IDENTITY in self._notes:  # so every session has a witness, even one without writes
-            self._advance_witness()
         super().commit()
         self.expiry_index.send()
+
+    def _take_notes(self, names: list[bytes]) -> list[bytes]:
+        if _IDENTITY in names:  # so every session has a witness, even one without writes
+            self._advance_witness()
+        return super()._take_notes(names)
 
     def _rebuild(self, slot: int, floor: int) -> None:
         self.sums[slot] = self.dead[slot] = self.dated[slot] = self.dates[slot] = 0

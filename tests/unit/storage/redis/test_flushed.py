@@ -119,3 +119,26 @@ def test_a_server_that_may_evict_the_witness_gets_room_before_the_session_ends()
     assert not room.needs_new_session
     room.received(b"used_memory:1\r\nmaxmemory:100\r\nmaxmemory_policy:allkeys-lru\r\n")
     assert room.needs_new_session
+
+
+def test_an_identity_that_waits_for_a_reply_advances_the_witness_once(
+    wire: SyncConnection, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Each further request would make the node end its turn again, before it reads that reply."""
+    monkeypatch.setattr("tests.unit.storage.redis.node.listed_store_class", lambda: ListedStore)
+    store = identified(wire)
+    store.fetch([b"key"], lambda: None)
+    wire.pump()
+    before = store.witness
+    store.put(store.slot_of(b"key"), b"key", 1 << 80, b"sent", 0)
+    store.commit()
+    store.put(store.slot_of(b"key"), b"key", 1 << 81, b"waits", 0)
+    assert store.cache.dirty[b"key"].is_sent
+
+    store.keep_identity(b"cluster with news")
+    for _ in range(2):
+        store.commit()
+        store.commit()
+        wire.pump()
+
+    assert (store.witness, begun(wire).identity) == (before + 1, b"cluster with news")
