@@ -133,7 +133,9 @@ def test_range_that_has_moved_between_two_backups_needs_an_accepted_loss() -> No
     start(simulation)
     simulation.run_for(5.0)
 
-    assert reason(simulation, A).endswith(f"older than their move, and their former nodes have none ({B})")
+    assert reason(simulation, A).endswith(
+        f"older than their move, and their former nodes have given them up ({B})"
+    )
     accept_loss(simulation, A)
     assert values(simulation, A) == {VALUE, ABSENT}
 

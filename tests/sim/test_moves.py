@@ -754,14 +754,87 @@ def test_backup_from_the_middle_of_a_copy_does_not_pass_for_the_whole_range(all_
 def test_keys_of_one_former_owner_do_not_vouch_for_the_range_of_another() -> None:
     simulation, taker = cluster(3), "d1r1n3"
     backups = {name: simulation.nodes[name].disk.back_up() for name in (A, taker)}
-    ask(simulation, A, partial(changes.rebalance, weights={taker: 9}))
-    settle(simulation)
+    weigh(simulation, taker, 9)
+
+    go_back(simulation, backups)
+
+    assert (
+        "former nodes have given them up (d1r1n2)" in simulation.nodes[taker].engine.roster.holdings.waits_for
+    )
+
+
+def go_back(simulation: Simulation, backups: dict[str, bytes]) -> None:
     for name, backup in backups.items():
         simulation.crash(name)
         simulation.nodes[name].disk.restore(backup)
-
     for name in backups:
         simulation.restart(name)
     simulation.run_for(10.0)
 
-    assert "former nodes have none (d1r1n2)" in simulation.nodes[taker].engine.roster.holdings.waits_for
+
+def weigh(simulation: Simulation, name: str, weight: int) -> None:
+    ask(simulation, A, partial(changes.rebalance, weights={name: weight}))
+    settle(simulation)
+
+
+def test_keys_of_a_second_move_do_not_vouch_for_those_of_the_first() -> None:
+    simulation, taker = cluster(2), "d1r1n2"
+    backups = {taker: simulation.nodes[taker].disk.back_up()}
+    weigh(simulation, taker, 2)
+    backups[A] = simulation.nodes[A].disk.back_up()
+    weigh(simulation, taker, 9)
+
+    go_back(simulation, backups)
+
+    assert "older than their move" in simulation.nodes[taker].engine.roster.holdings.waits_for
+
+
+def test_copy_of_a_stopped_node_from_before_a_move_is_noticed() -> None:
+    simulation = cluster(2)
+    simulation.crash(A)
+    copy = simulation.nodes[A].disk.back_up(is_last=True)
+    simulation.restart(A)
+    simulation.run_for(3.0)
+    weigh(simulation, A, 9)
+
+    go_back(simulation, {A: copy})
+
+    assert "older than their move" in simulation.nodes[A].engine.roster.holdings.waits_for
+
+
+def test_backup_that_serves_before_it_hears_of_a_removal_waits_for_the_removed_node() -> None:
+    simulation, removed, other = cluster(3), "d1r1n2", "d1r1n3"
+    weigh(simulation, A, 2)
+    backups = {name: simulation.nodes[name].disk.back_up() for name in (A, removed)}
+    ask(simulation, A, partial(changes.remove, names=[removed]))
+    settle(simulation)
+    simulation.crash(removed)
+    until(simulation, lambda: removed not in simulation.nodes[other].engine.roster.peers)
+    simulation.crash(other)
+    go_back(simulation, {A: backups[A]})
+    roster = simulation.nodes[A].engine.roster
+    assert roster.has_served
+
+    simulation.restart(other)
+    simulation.run_for(10.0)
+
+    assert "older than the removal" in roster.holdings.waits_for
+    for name in (A, other):
+        assert simulation.ask(name, Level.DC_ONE, b"DBSIZE").startswith(b"-")
+        assert b":1\r\n" not in {simulation.ask(name, Level.DC_ONE, b"SETNX", key, b"v") for key in KEYS[::5]}
+    simulation.nodes[removed].disk.restore(backups[removed])
+    simulation.restart(removed)
+    simulation.run_for(10.0)
+    assert {simulation.ask(A, Level.DC_ONE, b"GET", key) for key in KEYS} == FOUND
+
+
+def test_forgetting_the_last_copy_after_a_power_cut_accepts_its_loss_on_all_nodes() -> None:
+    simulation, dead, rest = cluster(3), "d1r1n2", (A, "d1r1n3")
+    weigh(simulation, A, 2)
+    simulation.crash(dead)
+    go_back(simulation, {name: simulation.nodes[name].disk.back_up() for name in rest})
+
+    simulation.nodes[A].turn(lambda: simulation.nodes[A].engine.roster.members.forget(dead))
+    settle(simulation)
+
+    assert {simulation.ask(A, Level.DC_ONE, b"GET", key) for key in KEYS} == {*FOUND, b"$-1\r\n"}

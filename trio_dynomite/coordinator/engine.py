@@ -75,6 +75,7 @@ from trio_dynomite.protocol.calls import Command, NodeCall, Survey, read_call
 from trio_dynomite.storage.expiry import DEL_FOR_ALL
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.topology.plan import FORMER
+from trio_dynomite.topology.spans import are_covered
 from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
@@ -481,6 +482,7 @@ class Engine:
         self.edits.begin()
         for route in table.routes:
             if peer is None or _concerns(route) or peer.name in route.placement.all:
+                route.lacks_keys = self._lacks_keys(route)
                 route.refresh(self.node.name, self.own)
         self.edits.end()
         self.roster.choose_neighbours(self._sharing())
@@ -553,9 +555,17 @@ class Engine:
             self.turn.soon(self.routes_changed)
         for route in self.table.routes:
             if route.is_replica:
+                route.lacks_keys = self._lacks_keys(route)
                 route.check_ready()
         self._retry_all()
         self.on_routes()
+
+    def _lacks_keys(self, route: Route) -> bool:
+        is_growing = self.roster.has_served and not self.own.has_all_data
+        if not (is_growing and route.is_replica and self.store.capabilities.can_list):
+            return False
+        holdings = self.roster.holdings
+        return not are_covered(holdings.lacking(route.spans, self.own.view), [holdings.found])
 
     def _retry_all(self) -> None:
         """Try again what waits: something may be possible now."""

@@ -342,6 +342,13 @@ class MembersChanged(NodeCall):
     members: list[bytes]
 
 
+class Forgetting(NodeCall):
+    """Tells that CLUSTER FORGET removes a member now. `MembersChanged` may be about an earlier removal."""
+
+    name = b"forgetting"
+    member: str
+
+
 class Repair(NodeCall):
     """CLUSTER REPAIR NOW, for some slots or for all. The answer is the number of comparisons."""
 

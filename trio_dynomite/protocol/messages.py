@@ -457,8 +457,8 @@ class Slots(Message):
     """For a node that still copies: the ranges of all former rings that the sender waits for."""
     is_no_source: bool = False
     """The sender has lost the data of its former ranges, or its data began after them."""
-    filled: list[int] | None = None
-    """For a node that still copies: the slots of this page that have records."""
+    held: tuple[tuple[int, int], ...] | None = None
+    """The slots that the sender has completely, as first and last ones. Older versions do not tell."""
 
 
 # Forwarded requests

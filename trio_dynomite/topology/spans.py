@@ -31,6 +31,11 @@ def common(ours: Spans, theirs: Spans) -> Spans:
     return tuple(found)
 
 
+def without(spans: Spans, first: int, last: int) -> Spans:
+    """Return the positions that are not in this stretch."""
+    return common(spans, ((0, first - 1), (last + 1, spans[-1][1]))) if spans else ()
+
+
 def are_covered(spans: Spans, others: Iterable[Spans]) -> bool:
     """Whether each position of `spans` is in one of `others`."""
     return common(spans, union([stretch for other in others for stretch in other])) == spans

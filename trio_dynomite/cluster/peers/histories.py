@@ -82,6 +82,8 @@ class Histories:
         if history.heard_ms and not is_near:
             self.roster.conflicts.last_heard_by(peer.node.id, history.heard_ms)
         is_news |= self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
+        if history.saw_later_run and self.roster.store.is_restored:
+            self.roster.holdings.may_predate_moves |= self.roster.holdings.is_behind
         if not self.roster.members.is_open:
             is_news |= self.roster.holdings.note_past(peer.name, history, self.roster.own.view)
         for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):

@@ -31,6 +31,7 @@ from trio_dynomite.membership.member import Member, decode_member, encode_member
 from trio_dynomite.membership.ring import is_on_ring, nodes_of
 from trio_dynomite.membership.stored import decode_members, former_ranges_of, saved_syncs_of
 from trio_dynomite.model import FormerRange, Node
+from trio_dynomite.topology.spans import Spans, are_covered, common, union
 from trio_dynomite.topology.view import Placement, View
 
 if TYPE_CHECKING:
@@ -46,11 +47,11 @@ def ranges_of(view: View) -> tuple[FormerRange, ...]:
 
 def has_other_slots(stored: Mapping[str, Any], name: str, view: View) -> bool:
     """Whether a ring gives a node other slots than those of some stored holdings."""
+    return "ring" in stored and _slots_of(stored["owner"], _ring_of(stored, view)) != _slots_of(name, view)
 
-    def slots_of(owner: str, ring: View) -> set[int]:
-        return {slot for slots, names in _holders(ranges_of(ring)) if owner in names for slot in slots}
 
-    return "ring" in stored and slots_of(stored["owner"], _ring_of(stored, view)) != slots_of(name, view)
+def _slots_of(name: str, view: View) -> Spans:
+    return union([(slots[0], slots[-1]) for slots, names in _holders(ranges_of(view)) if name in names])
 
 
 def _ring_of(stored: Mapping[str, Any], view: View) -> View:
@@ -94,6 +95,8 @@ class Holdings:
     """The node whose ranges in `ring` the data has."""
     ring: View | None = None
     """None: the data has no range completely."""
+    held: Spans = ()
+    """The slots that the data has completely: those of `ring`, and former ones until they are handed over."""
     read: set[str] = field(factory=set)
     """Peers that this node has copied from since its ring last changed."""
     withheld: dict[str, set[int]] = field(factory=dict)
@@ -133,9 +136,11 @@ class Holdings:
     syncs: int = 0
     """The number of the last initial sync that the data has."""
     saved_syncs: int = 0
-    """That of the last one that has brought records to the disk. It is stored beside the data."""
-    found: set[frozenset[str] | None] = field(factory=set)
-    """The `formers` of the missing parts of which a peer in `read` may have had records."""
+    """That of the last one whose new slots have reached the disk. It is stored beside the data."""
+    found: Spans = ()
+    """The slots that were read from peers which held them, since the last initial sync."""
+    given_up: Spans = ()
+    """Those whose loss CLUSTER FORGET has accepted since then."""
     is_behind: bool = False
     """The node may lack writes that it has acknowledged in an earlier run."""
     has_caught_up: bool = False
@@ -152,11 +157,6 @@ class Holdings:
     def former_nodes(self) -> Mapping[str, Node]:
         """The nodes of `former_ring`."""
         return {} if self.former_ring is None else self.former_ring.nodes
-
-    @property
-    def is_rolled_back(self) -> bool:
-        """Whether the data was replaced by a copy from before the node got a range."""
-        return self.owner == self.me and self.syncs < self.saved_syncs
 
     def recall(self, stored: Mapping[str, Any] | None, store: Store, view: View) -> None:
         """Read the stored holdings. Data without any is of an older version.
@@ -181,6 +181,8 @@ class Holdings:
             self.began_ms = stored.get("began_ms", 0)
             self.first_ring = stored.get("first_ring", 0)
             self.may_predate_moves = store.start.may_lack_writes or stored.get("may_predate_moves", False)
+            self.may_predate_moves |= self.owner == self.me and self.syncs < self.saved_syncs
+            self.held = union(stored.get("held", _slots_of(self.owner, self.ring)))
             self.former_ranges.update(self.ranges_before(view.ring))
         elif stored is None and store.is_restored:
             own = {slot for part in self.missing(view) for slot in part.slots}
@@ -219,7 +221,7 @@ class Holdings:
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         doubts = {"is_guess": self.is_guess, "may_predate_moves": self.may_predate_moves}
         origin = {"began_ms": self.began_ms, "first_ring": self.first_ring, "syncs": self.syncs}
-        return both | doubts | origin | {"owner": self.owner, "ring": ring}
+        return both | doubts | origin | {"owner": self.owner, "ring": ring, "held": self.held}
 
     def ranges_before(self, ring: int) -> tuple[FormerRange, ...]:
         """The ranges of the last ring that this node remembers, other than the one with this number."""
@@ -288,19 +290,33 @@ class Holdings:
         self.is_wiped |= knows_lost_run and name in self.seen_with_keys
         return before != (len(self.seen_with_keys), self.is_wiped)
 
-    def note_read(self, name: str, withheld: set[int]) -> None:
-        """Note a complete sync with a peer."""
+    def note_read(self, name: str, withheld: set[int], held: Spans) -> None:
+        """Note a complete sync with a peer, which held these of its slots."""
+        self.found = union(self.found + held)
         self.read.add(name)
         self.withheld.pop(name, None)
         self.unlisted.pop(name, None)
         if withheld:
             self.withheld[name] = withheld
 
-    def note_filled(self, name: str, filled: Collection[int] | None, view: View) -> None:
-        """Note in which slots a peer has records. Another new replica may have only a part of a copy."""
-        parts = [one for one in self.missing(view) if name not in one.replicas or name in (one.formers or ())]
-        slots = set(filled or ())
-        self.found |= {one.formers for one in parts if filled is None or not slots.isdisjoint(one.slots)}
+    def give_up(self, name: str, running: Collection[str], view: View) -> None:
+        """Accept the loss of the slots that a member had without any running node."""
+        holders = _holders(ranges_of(view) + ranges_of(self.ring or view))
+        lost = [
+            (slots[0], slots[-1]) for slots, names in holders if name in names and names.isdisjoint(running)
+        ]
+        self.given_up = union([*self.given_up, *lost])
+
+    def lacking(self, spans: Spans, view: View) -> Spans:
+        """The missing slots that have any of these positions."""
+        slot_of = view.partitioner.slot_of_position
+        missing = union([(part.slots[0], part.slots[-1]) for part in self.missing(view)])
+        return common(missing, union([(slot_of(first), slot_of(last)) for first, last in spans]))
+
+    def may_have_lost(self, part: Missing) -> bool:
+        """Whether only a later state of this data may have had a missing part."""
+        slots = ((part.slots[0], part.slots[-1]),)
+        return self.may_predate_moves and not are_covered(slots, [self.found, self.given_up])
 
     def withholding(self, part: Missing) -> set[str]:
         """The peers that have withheld keys of a missing part."""
@@ -316,17 +332,20 @@ class Holdings:
             formers = [names for _, names in _holders(self.former_ranges) if self.me in names]
             has_formers = bool(formers) and all([names & (self.read - self.no_sources) for names in formers])
             self.first_ring = 0 if has_formers else view.ring
+            self.held = union([(slot, slot) for slot in self.lost_for_others()]) if has_formers else ()
         elif view.ring != self.first_ring:
             self.first_ring = 0
         self._hold(view)
 
     def _hold(self, view: View) -> None:
         self.owner, self.ring, self._missing, self.is_emptied = self.me, view, None, False
+        self.held, self.found, self.given_up = union(self.held + _slots_of(self.me, view)), (), ()
 
     def take_back(self) -> None:
         """Note that the data has no range completely after all."""
         self.ring = self.former_ring = self._missing = None
         self.began_ms = self.first_ring = 0
+        self.held = ()
         self.former_ranges.clear()
         self.past.rings = ()
 

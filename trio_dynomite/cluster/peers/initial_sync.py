@@ -73,10 +73,9 @@ def _finish(roster: Roster) -> None:
     records = roster.store.records
     # After a kill, the former `[[nodes]]` would count the slots that it has given away as complete.
     is_edited = not roster.members.is_open and before is not None and before.ring != roster.own.view.ring
-    roster.unsaved.copied(
-        lambda: is_edited or any(len(records[slot]) for part in missing for slot in part.slots),
-        partial(_note_saved, roster, roster.holdings.syncs),
-    )
+    has_grown = before is not None and bool(missing)
+    if is_edited or has_grown or any(len(records[slot]) for part in missing for slot in part.slots):
+        roster.unsaved.copied(partial(_note_saved, roster, roster.holdings.syncs))
     if roster.own.state is not NodeState.NORMAL:
         roster.coordinator.set_state(NodeState.NORMAL)
         if roster.store.start.has_lost_data:  # what the stored members tell of that is outdated now
@@ -281,8 +280,9 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         if not formers:
             return f"this node has the data of {part.guessed}, which has no records of them"
         sources = (formers & read) - roster.holdings.no_sources
-        reason = _why_shed(roster, part, sources) if sources else _why_moved(roster, sorted(formers - read))
-        return reason or _why_unread(roster, part, read) or _why_removed(roster, formers)
+        is_lacking = not sources or roster.holdings.may_have_lost(part)
+        reason = _why_moved(roster, sorted(formers - read)) if is_lacking else ""
+        return reason or _why_unread(roster, part, read) or _why_handed_over(roster, part, formers, sources)
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
     if awaited := _elders(roster, part):
@@ -347,32 +347,22 @@ def _was_swapped(roster: Roster) -> bool:
     return any(len(roster.store.records[slot]) for part in parts for slot in part.slots)
 
 
-def _why_shed(roster: Roster, part: Missing, formers: frozenset[str]) -> str:
-    """Why the former owners of a range do not help, although they were read.
+def _why_handed_over(roster: Roster, part: Missing, formers: frozenset[str], sources: frozenset[str]) -> str:
+    """Why the former owners of a range do not help, of which `sources` were read and have kept their data.
 
-    They delete a range when its new owners have it. If these return to older backups, nobody has it."""
-    holdings, records = roster.holdings, roster.store.records
-    if not _may_be_backup(roster) or not (holdings.is_rolled_back or any(records)):
+    They delete a range, or leave, when its new owners have it. If these return to backups, nobody has it."""
+    if not roster.holdings.may_have_lost(part):
         return ""
-    alike = [one for one in holdings.missing(roster.own.view) if one.formers == part.formers]
-    if part.formers in holdings.found and any(len(records[slot]) for one in alike for slot in one.slots):
-        return ""
-    names = ", ".join(sorted(formers))
-    return f"this node's data is older than their move, and their former nodes have none ({names})"
-
-
-def _why_removed(roster: Roster, formers: frozenset[str]) -> str:
-    """Like `_why_shed`, if the former owners have left the cluster. That has accepted no later loss."""
-    have_left = roster.members.is_open and formers.isdisjoint(roster.peers)
-    if roster.has_served or not (have_left and _may_be_backup(roster)):
-        return ""
-    return f"this node's data is older than the removal of their former nodes ({', '.join(sorted(formers))})"
-
-
-def _may_be_backup(roster: Roster) -> bool:
-    """A range without keys looks like a lost one, so data that any kill leaves behind needs another sign."""
-    holdings = roster.holdings
-    return holdings.is_rolled_back or (holdings.may_predate_moves and not _is_often_behind(roster))
+    if sources:
+        names = ", ".join(sorted(sources))
+        return (
+            f"this node's data is older than their move, and their former nodes have given them up ({names})"
+        )
+    if roster.members.is_open and formers.isdisjoint(roster.peers):
+        return (
+            f"this node's data is older than the removal of their former nodes ({', '.join(sorted(formers))})"
+        )
+    return ""
 
 
 def _is_often_behind(roster: Roster) -> bool:

@@ -37,7 +37,14 @@ from trio_dynomite.membership.stored import (
     plan_of_other_cluster,
 )
 from trio_dynomite.model import FormerRange, Node, NodeState
-from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged, Share
+from trio_dynomite.protocol.calls import (
+    ExchangeMembers,
+    Forgetting,
+    KnownMembers,
+    MembersChanged,
+    PlanChanged,
+    Share,
+)
 from trio_dynomite.protocol.frames import PROTOCOL, Ability
 from trio_dynomite.storage.authors import has_other_authors
 from trio_dynomite.topology.view import View
@@ -120,6 +127,7 @@ class Members:
         self.roster.broadcasts.listen(PlanChanged, self._on_plan)
         self.roster.broadcasts.listen(ExchangeMembers, self._on_all)
         self.roster.broadcasts.listen(MembersChanged, self._on_news)
+        self.roster.broadcasts.listen(Forgetting, self._on_forgetting)
 
     def open(self, wait_s: float) -> None:
         """Allow nodes to join. This node asks its seeds first, and waits up to `wait_s` for an answer.
@@ -814,8 +822,17 @@ class Members:
             then(refusal)
             return
         gone = evolve(self.known[name], status=Status.FORGOTTEN)
+        self._on_forgetting(call := Forgetting(name))
+        self.roster.broadcasts.send_all(call, lambda _: None)
         self.hear([gone])
         self.roster.broadcasts.send_all(MembersChanged([encode_member(gone)]), lambda _: then(None))
+
+    def _on_forgetting(self, call: Forgetting) -> int:
+        running = [
+            peer.name for peer in self.roster.peers.values() if peer.is_up and peer.name != call.member
+        ]
+        self.roster.holdings.give_up(call.member, [self.own.name, *running], self.roster.own.view)
+        return 1
 
     # Seeds
 

@@ -386,7 +386,6 @@ class Roster:
         """Drop all agreements after this node's ring has changed, and report the new ring to all peers."""
         self._warming_s = self.turn.mono_s
         self.holdings.read.clear()
-        self.holdings.found.clear()
         self.holdings.is_behind_on_formers = False
         for peer in self.peers.values():
             self._compare_rings(peer)

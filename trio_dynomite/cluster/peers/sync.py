@@ -25,15 +25,15 @@ from trio_dynomite.data.stamp import cutoff_at, is_partial, unpack
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import Settle
 from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, Slots
-from trio_dynomite.storage.contract import SLOTS_OPEN, hash_of
+from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
 from trio_dynomite.storage.store import OUTDATED
 from trio_dynomite.storage.tombstones import copy_afresh, drop_until
 from trio_dynomite.topology.divided import is_divided
+from trio_dynomite.topology.spans import Spans, common, union
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
-    from trio_dynomite.topology.spans import Spans
     from trio_dynomite.topology.view import View
 
 SLOTS_A_PAGE = 2048
@@ -73,6 +73,8 @@ class Sync:
     """The ring that those routes belong to."""
     withheld: set[int] = field(factory=set)
     """Slots of which the peer has left out keys, because their writes are in doubt."""
+    _held: Spans = ((0, SLOTS - 1),)
+    """The slots that the peer has held completely at every page."""
     _at: int = 0
     _own_view: int = 0
     _served: View | None = None
@@ -116,6 +118,11 @@ class Sync:
         self._own_view = own.view_number
         self._served = own.view if peer.is_serving and peer.has_all_data and peer.has_same_ring else None
         self._next()
+
+    def note_read(self) -> None:
+        """Tell the holdings what this sync has brought, after it has ended."""
+        slots = () if self.roster.own.has_all_data else union([(slot, slot) for slot in self.slots])
+        self.roster.holdings.note_read(self.peer.name, self.withheld, common(self._held, slots))
 
     def void(self) -> None:
         """Let it end as incomplete: what it has read may be gone."""
@@ -180,8 +187,8 @@ class Sync:
         (no_sources.add if page.is_no_source else no_sources.discard)(self.peer.name)
         if self.roster.holdings.ring is None:  # `identity.keep` stores them with its first ring
             self.roster.holdings.former_ranges.update(page.former_ranges)
-        if not self.roster.own.has_all_data:
-            self.roster.holdings.note_filled(self.peer.name, page.filled, self.roster.own.view)
+        if page.held is not None:
+            self._held = common(self._held, page.held)
         if self._parts is not None:
             self._learn_part(page, self._parts.slot)
             return
@@ -514,7 +521,7 @@ class Syncs:
         def done(complete: bool) -> None:
             ended = self.under_way.pop(peer.name)
             if not ended.slots_left and roster.own.view.ring == ring:
-                roster.holdings.note_read(peer.name, ended.withheld)
+                ended.note_read()
                 unlisted = set(ended.primaries) - {"", *roster.own.view.nodes}
                 if unlisted and not roster.members.is_open:
                     roster.holdings.unlisted[peer.name] = unlisted
@@ -570,7 +577,7 @@ class Syncs:
         if not ended.withheld:  # otherwise, the next sync may still have to drop deleted keys
             peer.was_learned = True
             roster.histories.note_read(peer)
-        roster.holdings.note_read(peer.name, ended.withheld)
+        ended.note_read()
         if ended.dropped:
             roster.log("sync.dropped", peer=peer.name, records=ended.dropped, why="collected since")
         agreed = enumerate(ended.primaries) if ended.ring == roster.own.view.ring else ()

@@ -41,13 +41,9 @@ class Unsaved:
     _is_pending: bool = False
     _again_s: float = inf
 
-    def copied(
-        self, has_records: Callable[[], bool] = lambda: True, then: Callable[[], None] | None = None
-    ) -> None:
-        """Bring the records that are here now to the disk, if some were copied. Call `then` after that."""
-        if not has_records():
-            return
-        self._then = then or self._then
+    def copied(self, then: Callable[[], None]) -> None:
+        """Bring the records that are here now to the disk, and call `then` after that."""
+        self._then = then
         if (request := self.save or self.sync) is None:
             self._then()
         else:
@@ -60,7 +56,7 @@ class Unsaved:
         is_unsaved = self._is_pending or has_unstored
         self.own.abilities = self.own.abilities & ~_UNSAVED | (_UNSAVED if is_unsaved else 0)
         if self.turn.mono_s >= self._again_s:
-            self.copied()
+            self.copied(self._then)
 
     def _saved(self, request: int, failure: str | None) -> None:
         if request == self._requests and failure is None:

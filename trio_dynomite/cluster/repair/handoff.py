@@ -19,6 +19,7 @@ from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.tombstones import Sweep, drop_until
+from trio_dynomite.topology.spans import common, without
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -128,10 +129,12 @@ class Handoff:
 
     @property
     def is_done(self) -> bool:
-        """Whether this node has no records of other nodes' slots."""
+        """Whether this node holds no slots of other nodes, and has no records of them."""
         store = self.roster.store
-        left = (slot for slots, _ in self._left() for slot in slots)
-        return not (store.capabilities.can_list and any(len(store.records[slot]) for slot in left))
+        return not store.capabilities.can_list or not any(
+            self._holds(whole) or any(len(store.records[slot]) for slot in slots)
+            for whole, slots, _ in self._left()
+        )
 
     def tick(self) -> None:
         """Do the next step."""
@@ -147,9 +150,9 @@ class Handoff:
         elif self.roster.turn.mono_s >= self._next_s:
             self._begin()
 
-    def _left(self) -> Iterator[tuple[list[int], list[Peer]]]:
-        """Iterate over the ranges of other nodes: their whole slots with records or a cutoff here, and their
-        replicas."""
+    def _left(self) -> Iterator[tuple[range, list[int], list[Peer]]]:
+        """Iterate over the ranges of other nodes of which this one has anything: their whole slots, those
+        with records or a cutoff here, and their replicas."""
         roster, view = self.roster, self.roster.own.view
         records, cutoffs, learned = roster.store.records, roster.store.cutoffs, roster.replica.learned
         size = view.partitioner.ring_size // SLOTS
@@ -159,8 +162,17 @@ class Handoff:
                 slots = [
                     slot for slot in whole if (len(records[slot]) or cutoffs[slot]) and slot not in learned
                 ]
-                if slots:
-                    yield slots, [roster.peers[name] for name in part.placement.all]
+                if slots or self._holds(whole):
+                    yield whole, slots, [roster.peers[name] for name in part.placement.all]
+
+    def _holds(self, slots: range) -> bool:
+        return bool(common(self.roster.holdings.held, ((slots.start, slots.stop - 1),)))
+
+    def _release(self, slots: range) -> None:
+        """Store that these slots are not complete here, before any of their records is removed."""
+        if self._holds(slots):
+            self.roster.holdings.held = without(self.roster.holdings.held, slots[0], slots[-1])
+            self.roster.identity.keep()
 
     def _lagging(self, holders: Iterable[Peer]) -> list[str]:
         """Return the replicas that do not serve all their slots in this ring, or have not saved them."""
@@ -177,7 +189,7 @@ class Handoff:
         is_ready = roster.own.state is NodeState.NORMAL and roster.own.has_all_data
         self._next_s, self._holders, self.obstacle = now_s + (EVERY_S if is_ready else _AGAIN_S), set(), ""
         peer, slots, self._needed = None, list[int](), set()
-        for some, holders in self._left() if is_ready else ():
+        for whole, some, holders in self._left() if is_ready else ():
             self._next_s = now_s + _AGAIN_S
             nearest = min(holders, key=lambda p: (p.node.datacenter != me.datacenter, p.node.rack != me.rack))
             self._needed.update(holders)
@@ -185,7 +197,9 @@ class Handoff:
                 self.obstacle = (
                     f"hands its keys over when their replicas serve and save them ({', '.join(lagging)})"
                 )
-            elif (filled := self._clear_empty(some)) and peer in (None, nearest):
+                continue
+            self._release(whole)
+            if (filled := self._clear_empty(some)) and peer in (None, nearest):
                 peer, slots = nearest, slots + filled
                 self._holders.update(holders)
             if len(slots) >= _SLOTS_MAX:

@@ -200,11 +200,11 @@ def _edges(surveyor: Surveyor, slots: range) -> list[int]:
 
 
 def _is_one_stretch(surveyor: Surveyor, first: int, last: int) -> bool:
-    """Whether the stretch has one route here, too, and this node has a copy. The sender may use another
-    ring."""
-    view = surveyor.table.view
+    """Whether the stretch has one route here, too, and this node has a complete copy. The sender may use
+    another ring, or not know that this node has gone back to a backup."""
+    view, route = surveyor.table.view, surveyor.table.of_position(first)
     at = bisect_left(view.bounds, first)
-    return view.ranges[at].last >= last and surveyor.table.of_position(first).is_replica
+    return view.ranges[at].last >= last and route.is_replica and not route.lacks_keys
 
 
 def _slots(surveyor: Surveyor, first: int, last: int) -> range:

@@ -181,7 +181,6 @@ class Learning:
 
     def _copied(self, slots: set[int]) -> None:
         self._left -= slots
-        self.roster.holdings.may_predate_moves = False  # it takes part in this move
         if self.uncopied and self.roster.turn.mono_s >= self._logged_s + _LOG_S:
             self._logged_s = self.roster.turn.mono_s
             self.roster.log("plan.copying", slots=len(self.slots), slots_left=len(self.uncopied - slots))

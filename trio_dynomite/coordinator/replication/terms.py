@@ -190,9 +190,7 @@ class Terms:
         own, holdings = self.roster.own, self.roster.holdings
         if own.has_all_data or holdings.ring is None:
             return own.has_all_data
-        slot_of = own.view.partitioner.slot_of_position
-        missing = union([(part.slots[0], part.slots[-1]) for part in holdings.missing(own.view)])
-        return not common(missing, union([(slot_of(first), slot_of(last)) for first, last in spans]))
+        return not holdings.lacking(spans, own.view)
 
     def copy_again(self, routes: Iterable[Route], primaries: set[int]) -> None:
         """Copy the records of these routes from one of these primaries, if one is connected."""

@@ -78,6 +78,8 @@ class Route:
     """Whether this node may act as primary: it knows what the reachable replicas know."""
     serves: bool = False
     """Whether this node may answer reads from its copy."""
+    lacks_keys: bool = False
+    """Whether it has new slots that it has read from no complete copy. A write would find its key absent."""
     formers: tuple[Former, ...] = ()
     """The replicas before the ring changed, until all have moved."""
     unsynced: frozenset[str] = frozenset()
@@ -227,7 +229,7 @@ class Route:
         # Otherwise, it can only write at DC_ONE, and needs no doubtful keys.
         agreeing = sum([(one.agrees if may_reach_quorum else one.accepts)(self.number) for one in reachable])
         enough = min(len(reachable), quorum(self.racks[self.local]) - 1) if self.is_primary else 0
-        before, self.is_ready = self.is_ready, self.is_primary and agreeing >= enough
+        before, self.is_ready = self.is_ready, self.is_primary and agreeing >= enough and not self.lacks_keys
         if self.is_ready and not (before or self.has_stamps):
             self.is_ready = not any(
                 [one.needs_sync or one.is_drained_and_unread or one.expected_until_s for one in self.copies]
