@@ -543,7 +543,7 @@ def test_backup_that_serves_before_it_hears_of_a_move_reads_no_moved_key_as_abse
 
     start(simulation, "x", 5.0)
 
-    assert "older than their move" in troubles(simulation, "a")["data_missing"].reason
+    assert "from before their move" in troubles(simulation, "a")["data_missing"].reason
     assert ABSENT not in values(simulation, "a")
     accept_loss(simulation, "a")
     assert values(simulation, "a") == {VALUE, ABSENT}

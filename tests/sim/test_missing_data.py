@@ -119,7 +119,8 @@ def test_copy_of_another_nodes_disk_is_not_taken_for_a_swap() -> None:
     assert values(simulation, A) == {VALUE, ABSENT}
 
 
-def test_range_that_has_moved_between_two_backups_needs_an_accepted_loss() -> None:
+@pytest.mark.parametrize("is_undone", [False, True])
+def test_range_that_has_moved_between_two_backups_needs_an_accepted_loss(is_undone: bool) -> None:
     simulation = filled(2)
     disk = simulation.nodes[A].disk
     backup = disk.back_up()
@@ -133,10 +134,14 @@ def test_range_that_has_moved_between_two_backups_needs_an_accepted_loss() -> No
     start(simulation)
     simulation.run_for(5.0)
 
-    assert reason(simulation, A).endswith(
-        f"older than their move, and their former nodes have given them up ({B})"
-    )
-    accept_loss(simulation, A)
+    assert reason(simulation, A).endswith(f"from before their move ({B})")
+    if is_undone:
+        stop_all(simulation)
+        edit(simulation, simulation.settings.nodes)
+        start(simulation)
+        simulation.run_for(5.0)
+        assert reason(simulation, B).endswith(f"from before their move ({A})")
+    accept_loss(simulation, B if is_undone else A)
     assert values(simulation, A) == {VALUE, ABSENT}
 
 

@@ -9,6 +9,7 @@ import pytest
 from attrs import evolve
 from msgspec.structs import replace
 
+from tests.sim.test_status import document, problems
 from trio_dynomite.cluster.peers.members import FIRST_S
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import HAS_TOKENS, Proposal
@@ -748,7 +749,7 @@ def test_backup_from_the_middle_of_a_copy_does_not_pass_for_the_whole_range(all_
     simulation.run_for(10.0)
 
     assert not node.is_serving
-    assert "older than their move" in node.engine.roster.holdings.waits_for
+    assert "from before their move" in node.engine.roster.holdings.waits_for
 
 
 def test_keys_of_one_former_owner_do_not_vouch_for_the_range_of_another() -> None:
@@ -758,12 +759,10 @@ def test_keys_of_one_former_owner_do_not_vouch_for_the_range_of_another() -> Non
 
     go_back(simulation, backups)
 
-    assert (
-        "former nodes have given them up (d1r1n2)" in simulation.nodes[taker].engine.roster.holdings.waits_for
-    )
+    assert "from before their move (d1r1n2)" in simulation.nodes[taker].engine.roster.holdings.waits_for
 
 
-def go_back(simulation: Simulation, backups: dict[str, bytes]) -> None:
+def go_back(simulation: Simulation, backups: dict[str, bytes | None]) -> None:
     for name, backup in backups.items():
         simulation.crash(name)
         simulation.nodes[name].disk.restore(backup)
@@ -786,7 +785,7 @@ def test_keys_of_a_second_move_do_not_vouch_for_those_of_the_first() -> None:
 
     go_back(simulation, backups)
 
-    assert "older than their move" in simulation.nodes[taker].engine.roster.holdings.waits_for
+    assert "from before their move" in simulation.nodes[taker].engine.roster.holdings.waits_for
 
 
 def test_copy_of_a_stopped_node_from_before_a_move_is_noticed() -> None:
@@ -799,7 +798,7 @@ def test_copy_of_a_stopped_node_from_before_a_move_is_noticed() -> None:
 
     go_back(simulation, {A: copy})
 
-    assert "older than their move" in simulation.nodes[A].engine.roster.holdings.waits_for
+    assert "from before their move" in simulation.nodes[A].engine.roster.holdings.waits_for
 
 
 def test_backup_that_serves_before_it_hears_of_a_removal_waits_for_the_removed_node() -> None:
@@ -828,13 +827,50 @@ def test_backup_that_serves_before_it_hears_of_a_removal_waits_for_the_removed_n
     assert {simulation.ask(A, Level.DC_ONE, b"GET", key) for key in KEYS} == FOUND
 
 
-def test_forgetting_the_last_copy_after_a_power_cut_accepts_its_loss_on_all_nodes() -> None:
+@pytest.mark.parametrize("is_successor_down", [False, True])
+def test_forgetting_the_last_copy_after_a_power_cut_accepts_its_loss_on_all_nodes(
+    is_successor_down: bool,
+) -> None:
     simulation, dead, rest = cluster(3), "d1r1n2", (A, "d1r1n3")
-    weigh(simulation, A, 2)
     simulation.crash(dead)
     go_back(simulation, {name: simulation.nodes[name].disk.back_up() for name in rest})
+    if is_successor_down:
+        simulation.crash(rest[1])
+        simulation.run_for(3.0)
 
     simulation.nodes[A].turn(lambda: simulation.nodes[A].engine.roster.members.forget(dead))
+    if is_successor_down:
+        simulation.run_for(1.0)
+        simulation.restart(rest[1])
     settle(simulation)
 
     assert {simulation.ask(A, Level.DC_ONE, b"GET", key) for key in KEYS} == {*FOUND, b"$-1\r\n"}
+
+
+def test_node_that_lacks_a_moved_range_is_no_source_for_its_removal() -> None:
+    simulation, taker = cluster(2), "d1r1n2"
+    backup = simulation.nodes[taker].disk.back_up()
+    weigh(simulation, taker, 9)
+    simulation.crash(A)
+    go_back(simulation, {taker: backup})
+    simulation.restart(A)
+    simulation.run_for(5.0)
+    assert problems(simulation)["keys_unavailable"] == "Clients get NOREPLICAS"
+    assert not all([part["is_readable"] for part in document(simulation, A)["datacenters"][0]["ranges"]])
+
+    ask(simulation, A, partial(changes.remove, names=[taker]))
+    simulation.run_for(15.0)
+
+    assert f"see `status` about {taker}" in simulation.nodes[A].engine.moves.learning.obstacle
+
+
+def test_wiped_replica_does_not_end_the_wait_of_a_restored_one() -> None:
+    simulation, restored, wiped = cluster(2, 2), "d1r1n2", "d1r2n2"
+    backup = simulation.nodes[restored].disk.back_up()
+    ask(simulation, A, partial(changes.rebalance, weights={restored: 9, wiped: 9}))
+    settle(simulation)
+
+    go_back(simulation, {restored: backup, wiped: None})
+
+    assert not simulation.nodes[restored].is_serving
+    assert f"lack them, too ({restored})" in simulation.nodes[wiped].engine.roster.holdings.waits_for

@@ -190,7 +190,11 @@ def _for_own_clients(engine: Engine, route: Route, reports: Mapping[str, Report]
     now = standing(route, engine.own)
     reader = None if route.is_replica else route.nearest_reader(engine.node.rack)
     report = None if reader is None else reports.get(reader.name)
-    if report is None or report.ring != engine.table.view.ring or route.number not in report.without_formers:
+    if report is None or report.ring != engine.table.view.ring:
+        return now
+    if route.number in report.without_keys:  # it would have copied them from another replica
+        return Standing(now.primary, 0, 0, 0)
+    if route.number not in report.without_formers:
         return now
     return Standing(now.primary, now.serving, now.readable & 1 << Level.DC_ONE, now.writable)
 

@@ -148,7 +148,7 @@ def _unavailable(
         where = f" in {datacenter['name']}" if len(document["datacenters"]) > 1 else ""
         needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
         here = [node for node in nodes.values() if node["datacenter"] == datacenter["name"]]
-        is_whole = {"no_quorum", "writes_in_doubt"}.isdisjoint([one.kind for one in reported])
+        is_whole = {"no_quorum", "writes_in_doubt", "data_missing"}.isdisjoint([one.kind for one in reported])
         may_be_takeover = is_whole and not (settings.is_edited or _is_cut(reported, nodes))
         if where and not any([node["liveness"] == "up" for node in here]):
             text, details = f"No node{where} can be reached", (_UNREACHABLE, *_start(missing))

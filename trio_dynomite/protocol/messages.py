@@ -459,6 +459,8 @@ class Slots(Message):
     """The sender has lost the data of its former ranges, or its data began after them."""
     held: tuple[tuple[int, int], ...] | None = None
     """The slots that the sender has completely, as first and last ones. Older versions do not tell."""
+    held_ms: int = 0
+    """Since when its data has had its ring; 0 without one."""
 
 
 # Forwarded requests

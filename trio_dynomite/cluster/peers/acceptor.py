@@ -289,7 +289,7 @@ class Acceptor:
             page.unknown_until = dict(page.latecomers).get(self.peer.name, b"")
             if not self.peer.has_all_data:  # racks may have joined since the WELCOME, or one after another
                 page.former_ranges = tuple(sorted(self.roster.holdings.former_ranges))
-            page.held = self.roster.holdings.held
+            page.held, page.held_ms = self.roster.holdings.held, self.roster.holdings.held_ms
             page.is_no_source = self.roster.holdings.is_no_source(self.peer.ring)
             self.peer.synced_view = self.roster.own.view_number
             self.roster.coordinator.hold_page(

@@ -37,6 +37,7 @@ class Broadcasts:
     neighbours: Neighbours[Peer]
     """The roster's."""
     _listeners: dict[type[NodeCall], Callable[[Acceptor, Any, Reply], None]] = field(factory=dict)
+    _untold: dict[str, list[NodeCall]] = field(factory=dict)
     _unsent: dict[Peer, list[tuple[NodeCall, Reply, bool]]] = field(factory=dict)
     """The calls that wait for a link."""
 
@@ -67,6 +68,24 @@ class Broadcasts:
                 self.send(peer, call, answer, is_ahead=is_ahead)
             else:
                 self.neighbours.turn.soon(partial(answer, LOST))
+        for call in self._untold.pop(peer.name, ()) if peer.is_open else ():
+            self._tell(peer, call)
+
+    def tell_all(self, call: NodeCall, *, but: str) -> None:
+        """Send a call to all peers but one. Those that miss it get it when they return during this run."""
+        for peer in self.neighbours.peers.values():
+            if peer.name != but:
+                self._tell(peer, call)
+
+    def _tell(self, peer: Peer, call: NodeCall) -> None:
+        def answered(value: Any) -> None:
+            if value is LOST:
+                self._untold.setdefault(peer.name, []).append(call)
+
+        if peer.is_up or peer.is_open:
+            self.send(peer, call, answered)
+        else:
+            answered(LOST)
 
     def send_all(self, call: NodeCall, answer: Callable[[list[Any]], None] = _ignore) -> None:
         """Send a call to all peers that are up. `answer` is called with the list of their answers."""

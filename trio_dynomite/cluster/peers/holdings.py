@@ -158,6 +158,11 @@ class Holdings:
         """The nodes of `former_ring`."""
         return {} if self.former_ring is None else self.former_ring.nodes
 
+    @property
+    def held_ms(self) -> int:
+        """Since when the data has had `ring`; 0 without one."""
+        return 0 if self.ring is None else self.past.held_ms
+
     def recall(self, stored: Mapping[str, Any] | None, store: Store, view: View) -> None:
         """Read the stored holdings. Data without any is of an older version.
 
@@ -313,10 +318,9 @@ class Holdings:
         missing = union([(part.slots[0], part.slots[-1]) for part in self.missing(view)])
         return common(missing, union([(slot_of(first), slot_of(last)) for first, last in spans]))
 
-    def may_have_lost(self, part: Missing) -> bool:
-        """Whether only a later state of this data may have had a missing part."""
-        slots = ((part.slots[0], part.slots[-1]),)
-        return self.may_predate_moves and not are_covered(slots, [self.found, self.given_up])
+    def has_found(self, part: Missing) -> bool:
+        """Whether a missing part was complete here or at a peer that was read, or its loss was accepted."""
+        return are_covered(((part.slots[0], part.slots[-1]),), [self.held, self.found, self.given_up])
 
     def withholding(self, part: Missing) -> set[str]:
         """The peers that have withheld keys of a missing part."""

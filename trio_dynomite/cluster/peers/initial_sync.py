@@ -280,7 +280,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         if not formers:
             return f"this node has the data of {part.guessed}, which has no records of them"
         sources = (formers & read) - roster.holdings.no_sources
-        is_lacking = not sources or roster.holdings.may_have_lost(part)
+        is_lacking = not sources or _must_find(roster, part)
         reason = _why_moved(roster, sorted(formers - read)) if is_lacking else ""
         return reason or _why_unread(roster, part, read) or _why_handed_over(roster, part, formers, sources)
     if roster.store.other_data:
@@ -291,7 +291,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         return f"nodes that may have them must restart with this node in [[nodes]] ({awaited})"
     if not roster.members.is_open and (removed := roster.holdings.elders - roster.own.view.nodes.keys()):
         return f"nodes that may have them are not in [[nodes]] ({', '.join(sorted(removed))})"
-    if reason := _why_unread(roster, part, read):
+    if reason := _why_unread(roster, part, read) or _why_replicas_wait(roster, part, read):
         return reason
     # Lost data shows that this is no cold start: any one replica may have the last copy.
     is_emptied = roster.holdings.is_emptied
@@ -351,18 +351,31 @@ def _why_handed_over(roster: Roster, part: Missing, formers: frozenset[str], sou
     """Why the former owners of a range do not help, of which `sources` were read and have kept their data.
 
     They delete a range, or leave, when its new owners have it. If these return to backups, nobody has it."""
-    if not roster.holdings.may_have_lost(part):
+    if not _must_find(roster, part):
         return ""
+    names, may_be_backup = ", ".join(sorted(sources or formers)), roster.holdings.may_predate_moves
     if sources:
-        names = ", ".join(sorted(sources))
-        return (
-            f"this node's data is older than their move, and their former nodes have given them up ({names})"
-        )
-    if roster.members.is_open and formers.isdisjoint(roster.peers):
-        return (
-            f"this node's data is older than the removal of their former nodes ({', '.join(sorted(formers))})"
-        )
+        return f"their former nodes do not have them, as after a restore from before their move ({names})"
+    if may_be_backup and roster.members.is_open and formers.isdisjoint(roster.peers):
+        return f"this node's data is older than the removal of their former nodes ({names})"
     return ""
+
+
+def _why_replicas_wait(roster: Roster, part: Missing, read: set[str]) -> str:
+    """Why an empty node leaves the decision to replicas with data. If it served, they would trust it."""
+    sources = [roster.peers[name] for name in sorted(part.replicas & read - roster.holdings.no_sources)]
+    waiting = [peer.name for peer in sources if peer.has_same_ring and not peer.has_all_data]
+    return (
+        f"their replicas lack them, too ({', '.join(waiting)})"
+        if waiting and _must_find(roster, part)
+        else ""
+    )
+
+
+def _must_find(roster: Roster, part: Missing) -> bool:
+    """Whether a complete copy is still needed. A node that keeps no data goes on unattended."""
+    is_careful = roster.identity.is_durable or roster.holdings.may_predate_moves
+    return is_careful and not roster.holdings.has_found(part)
 
 
 def _is_often_behind(roster: Roster) -> bool:

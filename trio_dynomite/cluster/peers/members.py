@@ -823,7 +823,7 @@ class Members:
             return
         gone = evolve(self.known[name], status=Status.FORGOTTEN)
         self._on_forgetting(call := Forgetting(name))
-        self.roster.broadcasts.send_all(call, lambda _: None)
+        self.roster.broadcasts.tell_all(call, but=name)
         self.hear([gone])
         self.roster.broadcasts.send_all(MembersChanged([encode_member(gone)]), lambda _: then(None))
 

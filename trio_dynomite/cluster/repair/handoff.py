@@ -3,7 +3,8 @@
 Slots are handed over when all their replicas serve them, and have stored them if they keep data; other
 nodes do not matter. They are compared with one replica, as in anti-entropy. The replica gets the records that
 it lacks as hints. When it has them all, they are removed here without tombstones. So is the slot's cutoff,
-which would tell peers that all older keys were deleted.
+which would tell peers that all older keys were deleted. From the comparison on, the node no longer tells that
+it has the range completely (`Holdings.held`), so that a new owner that goes back to a backup waits.
 """
 
 from __future__ import annotations

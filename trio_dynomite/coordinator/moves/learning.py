@@ -144,9 +144,9 @@ class Learning:
         self._next_s = self.roster.turn.mono_s + GATHER_S / 4
 
     def _source(self, route: Route) -> Peer | None:
-        """Choose the nearest owner that serves."""
+        """Choose the nearest owner that serves. One that lacks data may have gone back to a backup."""
         me = self.roster.node
-        able = [peer for peer in route.everywhere() if route.knows(peer)]
+        able = [peer for peer in route.everywhere() if route.knows(peer) and peer.has_all_data]
         return min(
             able,
             key=lambda peer: (peer.node.datacenter != me.datacenter, peer.node.rack != me.rack),

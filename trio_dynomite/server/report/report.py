@@ -131,6 +131,8 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     """The mean time that these took; None without any."""
     without_formers: list[int] = []
     """The routes on which its quorums wait for former replicas."""
+    without_keys: list[int] = []
+    """Those whose keys it lacks, and waits for. After a restore, its peers cannot tell that from the ring."""
 
     @property
     def hides_full_storage(self) -> bool:
@@ -216,6 +218,7 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         spanning_per_s=spanning,
         spanning_s=rates["spanning_usec"] / spanning / 1e6 if spanning else None,
         without_formers=[route.number for route in lasting if not route.has_left],
+        without_keys=[one.number for one in lasting if one.lacks_keys and engine.roster.holdings.waits_for],
     )
 
 
