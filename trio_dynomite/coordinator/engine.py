@@ -561,10 +561,10 @@ class Engine:
         self.on_routes()
 
     def _lacks_keys(self, route: Route) -> bool:
-        is_growing = self.roster.has_served and not self.own.has_all_data
+        holdings = self.roster.holdings
+        is_growing = self.roster.has_served and holdings.ring is not None and not self.own.has_all_data
         if not (is_growing and route.is_replica and self.store.capabilities.can_list):
             return False
-        holdings = self.roster.holdings
         return not are_covered(holdings.lacking(route.spans, self.own.view), [holdings.found])
 
     def _retry_all(self) -> None:

@@ -38,6 +38,7 @@ class Broadcasts:
     """The roster's."""
     _listeners: dict[type[NodeCall], Callable[[Acceptor, Any, Reply], None]] = field(factory=dict)
     _untold: dict[str, list[NodeCall]] = field(factory=dict)
+    """The calls of `tell_all` that each peer has missed."""
     _unsent: dict[Peer, list[tuple[NodeCall, Reply, bool]]] = field(factory=dict)
     """The calls that wait for a link."""
 

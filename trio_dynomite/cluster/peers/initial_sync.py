@@ -73,7 +73,7 @@ def _finish(roster: Roster) -> None:
     records = roster.store.records
     # After a kill, the former `[[nodes]]` would count the slots that it has given away as complete.
     is_edited = not roster.members.is_open and before is not None and before.ring != roster.own.view.ring
-    has_grown = before is not None and bool(missing)
+    has_grown = before is not None and bool(missing)  # former owners give up empty slots, too
     if is_edited or has_grown or any(len(records[slot]) for part in missing for slot in part.slots):
         roster.unsaved.copied(partial(_note_saved, roster, roster.holdings.syncs))
     if roster.own.state is not NodeState.NORMAL:
@@ -363,13 +363,11 @@ def _why_handed_over(roster: Roster, part: Missing, formers: frozenset[str], sou
 
 def _why_replicas_wait(roster: Roster, part: Missing, read: set[str]) -> str:
     """Why an empty node leaves the decision to replicas with data. If it served, they would trust it."""
-    sources = [roster.peers[name] for name in sorted(part.replicas & read - roster.holdings.no_sources)]
+    sources = [roster.peers[name] for name in sorted((part.replicas & read) - roster.holdings.no_sources)]
     waiting = [peer.name for peer in sources if peer.has_same_ring and not peer.has_all_data]
-    return (
-        f"their replicas lack them, too ({', '.join(waiting)})"
-        if waiting and _must_find(roster, part)
-        else ""
-    )
+    if waiting and _must_find(roster, part):
+        return f"their replicas lack them, too ({', '.join(waiting)})"
+    return ""
 
 
 def _must_find(roster: Roster, part: Missing) -> bool:
