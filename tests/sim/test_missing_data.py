@@ -2358,3 +2358,38 @@ def test_copy_under_another_name_serves_only_with_all_its_ranges(racks: list[int
 
     roster = simulation.nodes[A].engine.roster
     assert (roster.has_served, "not in [[nodes]]" in roster.holdings.waits_for) == (serves, not serves)
+
+
+def test_empty_cluster_serves_after_one_wrong_file_was_corrected() -> None:
+    simulation = Simulation(layout([2]), seed=1)
+    simulation.give_disks()
+    simulation.nodes[A].settings = evolve(simulation.settings, nodes=simulation.settings.nodes[::-1])
+    for name in (B, A):
+        start(simulation, name)
+        simulation.run_for(5.0)
+
+    simulation.crash(A)
+    edit(simulation, simulation.settings.nodes)
+    start(simulation, A)
+
+    assert values(simulation, A) == {ABSENT}
+
+
+def test_added_node_waits_for_a_range_that_the_backup_of_its_former_owner_lacks() -> None:
+    simulation = filled(2)
+    (a, b), backup = simulation.settings.nodes, simulation.nodes[A].disk.back_up()
+    stop_all(simulation)
+    edit(simulation, (b, a))
+    start(simulation)
+    simulation.run_for(10.0)
+    stop_all(simulation)
+    simulation.nodes[A].disk.restore(backup)
+    added = evolve(b, name=C, host=C)
+    simulation.add(added, []).settings = simulation.settings
+    simulation.give_disks()
+
+    edit(simulation, (b, a, added))
+    start(simulation)
+    simulation.run_for(10.0)
+
+    assert "from before their move" in reason(simulation, C)

@@ -287,6 +287,14 @@ class Holdings:
         """Whether a node with this ring must not rely on this one for the ranges of a former ring."""
         return self.ring is None or ring == self.first_ring != 0
 
+    def note_source(self, name: str, held_ms: int, *, is_no_source: bool) -> None:
+        """Note whether a peer should have its former ranges.
+
+        After an undone edit, a backup has the same first ring as data that has just begun. But it is older
+        than the edit."""
+        predates_edit = not self.first_ring and 0 < held_ms < self.held_ms
+        (self.no_sources.add if is_no_source and not predates_edit else self.no_sources.discard)(name)
+
     def note_keys(self, name: str, *, has_keys: bool, knows_lost_run: bool) -> bool:
         """Note what a peer shows of an earlier life of the cluster. Return whether that must be stored."""
         before = len(self.seen_with_keys), self.is_wiped

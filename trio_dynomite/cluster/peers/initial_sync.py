@@ -291,7 +291,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         return f"nodes that may have them must restart with this node in [[nodes]] ({awaited})"
     if not roster.members.is_open and (removed := roster.holdings.elders - roster.own.view.nodes.keys()):
         return f"nodes that may have them are not in [[nodes]] ({', '.join(sorted(removed))})"
-    if reason := _why_unread(roster, part, read) or _why_replicas_wait(roster, part, read):
+    if reason := _why_unread(roster, part, read) or _why_others_lack(roster, part, read):
         return reason
     # Lost data shows that this is no cold start: any one replica may have the last copy.
     is_emptied = roster.holdings.is_emptied
@@ -361,12 +361,20 @@ def _why_handed_over(roster: Roster, part: Missing, formers: frozenset[str], sou
     return ""
 
 
-def _why_replicas_wait(roster: Roster, part: Missing, read: set[str]) -> str:
-    """Why an empty node leaves the decision to replicas with data. If it served, they would trust it."""
-    sources = [roster.peers[name] for name in sorted((part.replicas & read) - roster.holdings.no_sources)]
-    waiting = [peer.name for peer in sources if peer.has_same_ring and not peer.has_all_data]
-    if waiting and _must_find(roster, part):
+def _why_others_lack(roster: Roster, part: Missing, read: set[str]) -> str:
+    """Why an empty node must not serve a range that nodes with data lack. They would trust it."""
+    holdings, sources = roster.holdings, read - roster.holdings.no_sources
+    if not _must_find(roster, part):
+        return ""
+    replicas = [roster.peers[name] for name in sorted(part.replicas & sources)]
+    if waiting := [peer.name for peer in replicas if peer.has_same_ring and not peer.has_all_data]:
         return f"their replicas lack them, too ({', '.join(waiting)})"
+    groups = holdings.formers_of(part)
+    formers = frozenset[str]().union(*groups)
+    # If it or a former owner was wiped, no backup is needed to explain the loss.
+    is_added = holdings.seen_with_keys and not (holdings.is_behind or holdings.is_emptied)
+    if is_added and groups and all([names & sources for names in groups]):
+        return _why_handed_over(roster, part, formers, formers & sources)
     return ""
 
 

@@ -183,10 +183,7 @@ class Sync:
         self.roster.latecomers.hear([(self.roster.node.name, page.unknown_until), *page.latecomers])
         if page.withheld:  # during a change of the ring, the peer names those of all its routes
             self.withheld |= set(page.withheld).intersection(self.slots)
-        no_sources = self.roster.holdings.no_sources
-        # After an undone edit, a backup has the same first ring as data that has just begun.
-        is_older = 0 < page.held_ms < self.roster.holdings.held_ms
-        (no_sources.add if page.is_no_source and not is_older else no_sources.discard)(self.peer.name)
+        self.roster.holdings.note_source(self.peer.name, page.held_ms, is_no_source=page.is_no_source)
         if self.roster.holdings.ring is None:  # `identity.keep` stores them with its first ring
             self.roster.holdings.former_ranges.update(page.former_ranges)
         if page.held is not None:
