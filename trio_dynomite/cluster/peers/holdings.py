@@ -194,6 +194,7 @@ class Holdings:
             used = {slot for slot, records in enumerate(store.records) if len(records)}
             if used <= own:
                 self._hold(view)
+                self.first_ring = view.ring  # it cannot tell which empty ranges it had before
             else:
                 me = view.nodes[self.me]
                 mates = [n for n in view.nodes.values() if (n.datacenter, n.rack) == (me.datacenter, me.rack)]
