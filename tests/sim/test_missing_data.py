@@ -2375,7 +2375,8 @@ def test_empty_cluster_serves_after_one_wrong_file_was_corrected() -> None:
     assert values(simulation, A) == {ABSENT}
 
 
-def test_added_node_waits_for_a_range_that_the_backup_of_its_former_owner_lacks() -> None:
+@pytest.mark.parametrize("restarted", [(), (C,), (A, B, C)])
+def test_added_node_waits_for_a_range_that_its_restored_former_owner_lacks(restarted: tuple) -> None:
     simulation = filled(2)
     (a, b), backup = simulation.settings.nodes, simulation.nodes[A].disk.back_up()
     stop_all(simulation)
@@ -2391,5 +2392,11 @@ def test_added_node_waits_for_a_range_that_the_backup_of_its_former_owner_lacks(
     edit(simulation, (b, a, added))
     start(simulation)
     simulation.run_for(10.0)
+    if restarted:
+        for name in restarted:
+            simulation.crash(name)
+        simulation.nodes[C].disk.restore(None)  # a node that waits saves no snapshot
+        start(simulation, *restarted)
+        simulation.run_for(10.0)
 
     assert "from before their move" in reason(simulation, C)

@@ -163,6 +163,11 @@ class Holdings:
         """Since when the data has had `ring`; 0 without one."""
         return 0 if self.ring is None else self.past.held_ms
 
+    @property
+    def is_being_added(self) -> bool:
+        """Whether peers still wait for the end of the edit that has added this node."""
+        return is_left_out(self.me, self.past.ranges())
+
     def recall(self, stored: Mapping[str, Any] | None, store: Store, view: View) -> None:
         """Read the stored holdings. Data without any is of an older version.
 

@@ -369,10 +369,11 @@ def _why_others_lack(roster: Roster, part: Missing, read: set[str]) -> str:
     replicas = [roster.peers[name] for name in sorted(part.replicas & sources)]
     if waiting := [peer.name for peer in replicas if peer.has_same_ring and not peer.has_all_data]:
         return f"their replicas lack them, too ({', '.join(waiting)})"
-    groups = holdings.formers_of(part)
+    groups = holdings.formers_of(part) or (holdings.earlier_holders(part) if holdings.is_being_added else [])
     formers = frozenset[str]().union(*groups)
     # If it or a former owner was wiped, no backup is needed to explain the loss.
-    is_added = holdings.seen_with_keys and not (holdings.is_behind or holdings.is_emptied)
+    was_wiped = holdings.is_emptied or (holdings.is_behind and not holdings.is_being_added)
+    is_added = holdings.seen_with_keys and not was_wiped
     if is_added and groups and all([names & sources for names in groups]):
         return _why_handed_over(roster, part, formers, formers & sources)
     return ""
