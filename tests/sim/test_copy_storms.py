@@ -221,6 +221,7 @@ class Story:
         if not is_mere_kill:
             self.returned_ms |= dict.fromkeys(self.returned, self.tick())
         self.check(data)
+        self.note_returns()
         self.note_losses(data)
         if wiped := [name for name, copy in given.items() if copy.content is None]:
             self.back_up(wiped)
@@ -259,6 +260,13 @@ class Story:
                         del self.returned[name]
                     if not ((is_shown and not left_ms) or copy.newest_ms > newest_ms):
                         copy.given_up.add(key)
+
+    def note_returns(self) -> None:
+        """A copy that has only increments beyond one that was put back passes for that one."""
+        for name, copy in self.copies:
+            returned = self.returned.get(name)
+            if returned and returned.newest_ms == copy.newest_ms:
+                copy.given_up.update([key for key in KEYS if copy.of(key) != returned.of(key)])
 
     def is_binding(self, key: bytes, copy: Copy, data: dict[str, Copy]) -> bool:
         """Whether a copy's value or deletion must win over older ones in the replicas' `data`."""

@@ -64,6 +64,7 @@ class Story:
     """The nodes whose directory tells nothing of the cluster."""
     unaware: set[str] = field(factory=set)
     """The new nodes that have met no older one, so that they cannot tell their start from a cold one."""
+    cut_off: set[str] = field(factory=set)
     clusters: set[int] = field(factory=set)
     """The ids that the nodes have had."""
 
@@ -148,7 +149,8 @@ class Story:
         nodes = self.simulation.nodes
         for name in self.unaware.intersection(self.up):
             met = {peer.name for peer in nodes[name].engine.roster.peers.values() if peer.is_open}
-            if met - self.unaware:
+            # A link stays open for a moment after a cut, but brings no news.
+            if name not in self.cut_off and met - self.unaware - self.cut_off:
                 self.unaware.remove(name)
         serving = [name for name in self.up if nodes[name].is_serving and name not in self.unaware]
         for name in self.rng.sample(serving, min(2, len(serving))):
@@ -163,6 +165,7 @@ class Story:
         elif chance > 0.9:
             self.simulation.network.heal()
             self.simulation.isolate(names := rng.sample(self.listed, rng.choice([0, 1, 1])))
+            self.cut_off = set(names)
             self.simulation.note("all")("CUT", names=names)
         elif self.up:
             self.stop(*(names := rng.sample(self.up, rng.choice([1, rng.randint(1, len(self.up))]))))
