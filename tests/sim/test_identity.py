@@ -481,3 +481,14 @@ def test_a_timestamp_that_no_node_has_given_is_no_sign_of_another_node(stamp: in
     engine.store.set(0, b"k", written(stamp, b"v"))
 
     assert not has_other_authors(engine.store, engine.node.id)
+
+
+def test_gossip_of_two_clusters_without_ids_stays_apart() -> None:
+    simulation = on_disks(seeds="abcd")
+    assert clusters(simulation) == {0}
+    simulation.crash("b")
+
+    start(simulation, add_other_cluster(simulation, {"a": "b", "b": "y"}, "byz"), 6.0)
+
+    assert simulation.nodes["c"].engine.roster.peers["b"].node.host == "b"
+    assert not [note for note in simulation.notes if "gossip.refused" in note or "gossip.conflict" in note]

@@ -85,6 +85,8 @@ class Gossip:
     """Addresses to compare with when no other member is known, and periodically."""
     on_busy: Callable[[str], None] = lambda name: None
     """Called with a member that says that it is busy."""
+    is_admitted: Callable[[str, int], bool] = lambda name, run: True
+    """Whether a name and a run are those of a member, by other evidence than gossip."""
     counters: Counters = field(factory=Counters)
     now_s: float = 0.0
     """The time of the last call."""
@@ -286,10 +288,16 @@ class Gossip:
         except ProtocolError:
             self.counters.malformed += 1
         else:
-            if message.cluster not in (0, self.outbox.cluster()):
+            if not self._is_ours(message):
                 self.counters.foreign += 1
             elif not self.names.is_refused:
                 self._handle(message, address, now_s)
+
+    def _is_ours(self, message: AnyMessage) -> bool:
+        """Another cluster without an id may still send to this address. Its rumours would move our peers."""
+        if message.cluster:
+            return message.cluster == self.outbox.cluster()
+        return not message.run or self.is_admitted(message.sender, message.run)
 
     def _handle(self, message: AnyMessage, address: Address, now_s: float) -> None:
         self.updates.apply(message, now_s)

@@ -66,7 +66,9 @@ _Number = Annotated[int, msgspec.Meta(ge=0, lt=1 << 32)]
 _Hash = Annotated[bytes, msgspec.Meta(min_length=8, max_length=8)]
 _Age = Annotated[float, msgspec.Meta(ge=0)]
 _Cluster = Annotated[int, msgspec.Meta(ge=0)]
-"""The number of the sender's cluster, the last field of every message; 0 if it has none yet."""
+"""The number of the sender's cluster, at the end of every message; 0 if it has none yet."""
+_Run = Annotated[int, msgspec.Meta(ge=0)]
+"""The id of the sender's run, if its cluster has no number. Older versions send none."""
 
 
 class Message(msgspec.Struct, array_like=True, frozen=True):
@@ -85,6 +87,7 @@ class Ping(Message, array_like=True, frozen=True, tag=int(Kind.PING)):
     name: Annotated[str, msgspec.Meta(max_length=255)]
     """The member that should answer; empty for any."""
     cluster: _Cluster = 0
+    run: _Run = 0
 
 
 class Ack(Message, array_like=True, frozen=True, tag=int(Kind.ACK)):
@@ -92,6 +95,7 @@ class Ack(Message, array_like=True, frozen=True, tag=int(Kind.ACK)):
 
     number: _Number
     cluster: _Cluster = 0
+    run: _Run = 0
 
 
 class Nack(Message, array_like=True, frozen=True, tag=int(Kind.NACK)):
@@ -99,6 +103,7 @@ class Nack(Message, array_like=True, frozen=True, tag=int(Kind.NACK)):
 
     number: _Number
     cluster: _Cluster = 0
+    run: _Run = 0
 
 
 class PingRequest(Message, array_like=True, frozen=True, tag=int(Kind.PING_REQUEST)):
@@ -107,12 +112,14 @@ class PingRequest(Message, array_like=True, frozen=True, tag=int(Kind.PING_REQUE
     number: _Number
     name: Text
     cluster: _Cluster = 0
+    run: _Run = 0
 
 
 class RumoursOnly(Message, array_like=True, frozen=True, tag=int(Kind.RUMOURS)):
     """Contains only rumours."""
 
     cluster: _Cluster = 0
+    run: _Run = 0
 
 
 class Compare(Message, array_like=True, frozen=True, tag=int(Kind.COMPARE)):
@@ -120,6 +127,7 @@ class Compare(Message, array_like=True, frozen=True, tag=int(Kind.COMPARE)):
 
     digests: Annotated[bytes, msgspec.Meta(min_length=DIGEST_BYTES, max_length=DIGEST_BYTES * 4096)]
     cluster: _Cluster = 0
+    run: _Run = 0
 
 
 class Page(Message, array_like=True, frozen=True, tag=int(Kind.PAGE)):
@@ -131,12 +139,14 @@ class Page(Message, array_like=True, frozen=True, tag=int(Kind.PAGE)):
     entries: tuple[tuple[WireMember, _Age], ...]
     is_answer: bool
     cluster: _Cluster = 0
+    run: _Run = 0
 
 
 class Busy(Message, array_like=True, frozen=True, tag=int(Kind.BUSY)):
     """Says that the sender is alive, although it answers nothing."""
 
     cluster: _Cluster = 0
+    run: _Run = 0
 
 
 AnyMessage = Ping | Ack | Nack | PingRequest | RumoursOnly | Compare | Page | Busy

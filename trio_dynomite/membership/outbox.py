@@ -19,6 +19,8 @@ class Outbox:
     table: Table
     cluster: Callable[[], int] = lambda: 0
     """Returns the number of this node's cluster (`peers/identity.py`); 0 before it has one."""
+    run: Callable[[], int] = lambda: 0
+    """Returns the id of its run."""
     datagrams: list[tuple[Address, bytes]] = field(factory=list)
 
     def send(self, address: Address, kind: Kind, *fields: Any, to: str = "") -> None:
@@ -27,7 +29,7 @@ class Outbox:
         Pages contain no rumours: all pages of a comparison go to the same member, and rumours are sent only a
         few times."""
         me = self.table.my
-        fields += self._cluster_field()
+        fields += self._sender_fields()
         data = encode(self.head, kind, me, [], [], fields)
         first = self._status_rumour(to)
         if first is not None or (self.table.rumours and kind is not Kind.PAGE):
@@ -40,12 +42,14 @@ class Outbox:
     def send_status(self, address: Address, member: Member) -> None:
         """Notify a member of its reported status, so that it can refute it."""
         statuses = [encode_status(member, ())]
-        data = encode(self.head, Kind.RUMOURS, self.table.my, [], statuses, self._cluster_field())
+        data = encode(self.head, Kind.RUMOURS, self.table.my, [], statuses, self._sender_fields())
         self.datagrams.append((address, data))
 
-    def _cluster_field(self) -> tuple[int, ...]:
+    def _sender_fields(self) -> tuple[int, ...]:
         cluster = self.cluster()
-        return (cluster,) if cluster else ()
+        if cluster:
+            return (cluster,)
+        return (0, run) if (run := self.run()) else ()
 
     def _rumours(self, size: int, first: Rumour | None, to: str) -> list[Rumour]:
         room = self.table.settings.datagram_bytes - size

@@ -76,7 +76,17 @@ class GossipView(NoGossip):
         self.gossip.prober.is_heard = self._is_heard
         self.gossip.prober.is_busy = self._is_busy
         self.gossip.on_busy = self._on_busy
+        self.gossip.is_admitted = self._is_admitted
         self.gossip.outbox.cluster = lambda: self.roster.identity.cluster
+        self.gossip.outbox.run = lambda: self.roster.identity.run
+
+    def _is_admitted(self, name: str, run: int) -> bool:
+        """Whether a handshake has accepted this run of a peer. One that sleeps may never have had any."""
+        if (peer := self.roster.peers.get(name)) is None:
+            return False
+        if peer.run == run or (peer.is_asleep and not peer.run):
+            return True
+        return any([acceptor.peer is peer and acceptor.run == run for acceptor in self.roster.acceptors])
 
     def _on_busy(self, name: str) -> None:
         """Wait for a peer that runs a long script, and takes no connection or first ping meanwhile."""
