@@ -39,3 +39,15 @@ def test_lack_of_replicas_is_an_error(level: Level, is_waiting: bool) -> None:
     simulation.run_for(5.0)
     expected = "NOREPLICAS" if level else "None"
     assert [str(reply).split()[0] for reply in replies] == [expected] * len(COMMANDS)
+
+
+@pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
+def test_keys_whose_only_node_is_down_do_not_count_as_empty(level: Level) -> None:
+    simulation = Simulation(layout([2]), 1)
+    simulation.start()
+    table = simulation.nodes[A].engine.table
+    key = next(key for key in (b"a", b"b", b"c", b"d") if not table.of_key(key).is_replica)
+    simulation.crash("d1r1n2")
+    simulation.run_for(3.0)
+
+    assert simulation.ask(A, level, b"BLPOP", key, b"0.1").startswith(b"-NOREPLICAS")

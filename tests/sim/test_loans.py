@@ -181,8 +181,8 @@ def test_blocking_commands_pass_keys_that_stay_on_loan() -> None:
     by_primary = {cluster.primary(key): key.decode() for key in [b"k%d" % at for at in range(60)]}
     (name, own), (_, x), (_, y) = [pair for pair in by_primary.items() if pair[0] not in journal]
     expected = {
-        f"BRPOP {x} {y} 0.1": None,
-        f"XREAD BLOCK 100 STREAMS {x} {y} 0 0": None,
+        f"BRPOP {x} {y} 0.1": "NOREPLICAS no primary became ready in time; nothing was written",
+        f"XREAD BLOCK 100 STREAMS {x} {y} 0 0": "NOREPLICAS no primary became ready in time",
         f"BRPOP {x} {y} {own} 0": [own.encode(), b"job"],
     }
     clients = [cluster.client(name, QUORUM) for _ in expected]
@@ -202,7 +202,7 @@ def test_blocking_command_does_not_wait_for_each_lent_key_in_turn() -> None:
     cluster.simulation.run_for(3.0)
     replies = client.send("BRPOP $a $b $c 0.1")
     cluster.run_until(lambda: replies, 2.5)
-    assert replies == [None]
+    assert replies[0].startswith("NOREPLICAS")
 
 
 def test_pipeline_keeps_its_order_around_a_script_that_strays() -> None:

@@ -847,7 +847,7 @@ def test_forgetting_the_last_copy_after_a_power_cut_accepts_its_loss_on_all_node
     assert {simulation.ask(A, Level.DC_ONE, b"GET", key) for key in KEYS} == {*FOUND, b"$-1\r\n"}
 
 
-def test_node_that_lacks_a_moved_range_is_no_source_for_its_removal() -> None:
+def lacking_a_moved_range() -> tuple[Simulation, str]:
     simulation, taker = cluster(2), "d1r1n2"
     backup = simulation.nodes[taker].disk.back_up()
     weigh(simulation, taker, 9)
@@ -855,6 +855,11 @@ def test_node_that_lacks_a_moved_range_is_no_source_for_its_removal() -> None:
     go_back(simulation, {taker: backup})
     simulation.restart(A)
     simulation.run_for(5.0)
+    return simulation, taker
+
+
+def test_node_that_lacks_a_moved_range_is_no_source_for_its_removal() -> None:
+    simulation, taker = lacking_a_moved_range()
     assert problems(simulation)["keys_unavailable"] == "Clients get NOREPLICAS"
     assert not all([part["is_readable"] for part in document(simulation, A)["datacenters"][0]["ranges"]])
 
@@ -874,3 +879,15 @@ def test_wiped_replica_does_not_end_the_wait_of_a_restored_one() -> None:
 
     assert not simulation.nodes[restored].is_serving
     assert f"lack them, too ({restored})" in simulation.nodes[wiped].engine.roster.holdings.waits_for
+
+
+def test_node_lists_no_keys_of_a_slot_that_it_lacks() -> None:
+    simulation, taker = lacking_a_moved_range()
+    engine, replies = simulation.nodes[taker].engine, []
+    slot = b"%d" % engine.roster.holdings.missing(engine.own.view)[0].slots[0]
+
+    requests = [[b"CLUSTER", b"COUNTKEYSINSLOT", slot], [b"CLUSTER", b"GETKEYSINSLOT", slot, b"9"]]
+    Connection.open(simulation.nodes[taker], Level.DC_ONE).send(requests, [replies.append] * 2)
+    simulation.run_for(0.1)
+
+    assert [str(reply).split()[:2] for reply in replies] == [["NOREPLICAS", "slots"]] * 2

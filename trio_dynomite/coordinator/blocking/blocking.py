@@ -88,12 +88,15 @@ class Stake:
     renewed_until_s: float = 0.0
     """The same after a long script has used up that time. It also holds after the command's timeout."""
     may_renew: bool = True
+    was_tried: bool = False
+    """Whether any primary has found its keys empty."""
     reply: bytes | None = None
     """What it has read from its streams."""
 
     def note_tried(self) -> None:
         """Note that its primary has tried it. If it is parked again, it has all its time."""
         self.awaited_until_s, self.renewed_until_s, self.may_renew = 0.0, 0.0, True
+        self.was_tried = True
 
     def renews(self, deadlines: Deadlines, now_s: float) -> bool:
         """Whether it has more time, because its primary or this node has run a long script.
@@ -237,14 +240,20 @@ class Blocked(Request):
                 return
 
     def _at_end(self) -> bytes:
-        """Return null; an error if a queue has lost its quorum, so its keys may be written elsewhere."""
+        """Return null; an error if some keys may not be empty."""
         for stake in self.stakes if self.is_expired else ():
-            route, level = stake.route, self.write_level if self.row.write else self.read_level
-            reason = (route.write_shortfall if self.row.write else route.read_shortfall)[level]
-            if level and reason and (stake.entry or stake.peer) and not route.may_recover:
+            if reason := self._why_unsure(stake):
                 self.blocking.groups.counters.refused += 1
                 return nothing_done(reason) if self.row.write else error(f"NOREPLICAS {reason}")
         return self.null
+
+    def _why_unsure(self, stake: Stake) -> str | None:
+        """Nobody may have looked at its keys. If its queue has no quorum, they may be written elsewhere."""
+        route, level = stake.route, self.write_level if self.row.write else self.read_level
+        reason = (route.write_shortfall if self.row.write else route.read_shortfall)[level]
+        if not (stake.was_tried or any([one.reply for one in self.stakes])):
+            return reason or "no primary became ready in time"
+        return reason if level and (stake.entry or stake.peer) and not route.may_recover else None
 
     def _next_due(self) -> Stake | None:
         """Return the first stake that must be tried, or waited for."""
@@ -429,20 +438,21 @@ class Blocked(Request):
         old, self.stakes, self._passed, self._routes = self.stakes, [], 0, set()
         for stake in old:
             if stake.reply is None:
-                self.stake(stake.args)
+                self.stake(stake.args, was_tried=stake.was_tried)
             else:
                 self.stakes.append(stake)
         if len(self.stakes) > 1 and self.row.name in MOVES:
             self.finish(CROSS_SLOT)
 
-    def stake(self, args: list[bytes]) -> None:
+    def stake(self, args: list[bytes], *, was_tried: bool = False) -> None:
         """Wait for the keys of `args`, each at its route."""
         if self.row.name in MOVES and self.blocking.is_for_borrower(self.row, args, self):
             self.move, self.row = Move(self.row, args), AWAIT
             self.args = args = [AWAIT.name.encode(), args[1]]
         parts = split(self.blocking.router, self.row, args)
-        self.stakes += [Stake(route, part, self.blocking.next_token()) for route, part in parts]
-        self._routes.update([route for route, _ in parts])
+        for route, part in parts:
+            self.stakes.append(Stake(route, part, self.blocking.next_token(), was_tried=was_tried))
+            self._routes.add(route)
 
     def reroute(self) -> None:
         """Move to the queue of the current primary."""

@@ -246,11 +246,19 @@ def key_slot(session: Session, args: list[bytes]) -> bytes:
     return integer(redis_slot(name_of(0, args[2])))
 
 
+def _refuse_missing(session: Session, slot: int) -> None:
+    engine = session.server.engine
+    if engine.table.of_slot(slot).lacks_keys:
+        reason = engine.roster.holdings.waits_for or f"this node is still copying slot {slot}"
+        raise CommandError(f"NOREPLICAS {reason}")
+
+
 def count_keys(session: Session, args: list[bytes]) -> bytes | None:
     """CLUSTER COUNTKEYSINSLOT slot: in this node's copy."""
     slot = integer_argument(args[2])
     if not 0 <= slot < SLOT_COUNT:
         raise CommandError("ERR Invalid slot")
+    _refuse_missing(session, slot)
     engine = session.server.engine
 
     def count(again: Callable[[], None]) -> bytes | None:
@@ -266,6 +274,7 @@ def get_keys(session: Session, args: list[bytes]) -> bytes | None:
     slot, count = integer_argument(args[2]), integer_argument(args[3])
     if not 0 <= slot < SLOT_COUNT or count < 0:
         raise CommandError("ERR Invalid slot or number of keys")
+    _refuse_missing(session, slot)
     engine = session.server.engine
 
     def keys(again: Callable[[], None]) -> bytes | None:
