@@ -1,31 +1,32 @@
 """A simulated storage server. It survives the node's process, answers with a delay, and can lose keys.
 
 It represents all kinds of servers, with its own protocol: reads return a key's version, and writes may
-require one.
+require one. Its requests are wrapped in Redis commands, so that the real `Room` can force them, and add its
+own. The policy is always noeviction.
 """
 
 from __future__ import annotations
 
 import random
 import sys
-from collections import deque
 from collections.abc import Callable
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
+import hiredis
 import msgspec
 from attrs import define, field, frozen
 
 from trio_dynomite.data.effect import pack_record, unpack_record
-from trio_dynomite.data.record import ABSENT, Record, has_body, is_live, text
+from trio_dynomite.data.record import ABSENT, VALUE, Record, has_body, is_live, text
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import NULL, bulk, error
+from trio_dynomite.protocol.replies import NULL, bulk, bulk_array, error
+from trio_dynomite.storage.redis.room import Room
 from trio_dynomite.storage.redis.writes import is_simple
 from trio_dynomite.storage.remote.cache import Entry
-from trio_dynomite.storage.remote.driver import WITNESS, Change, FullError, Head, Outcome, head_of
+from trio_dynomite.storage.remote.driver import Change, FullError, Head, Outcome, head_of
 from trio_dynomite.storage.remote.in_core import SplitCache, listed_store_class
 from trio_dynomite.storage.remote.store import RemoteStore
-from trio_dynomite.storage.servers.pipe import LOST
 from trio_dynomite.testing.space import Space
 from trio_dynomite.topology.partitioner import Partitioner
 
@@ -42,6 +43,17 @@ _CACHE_BYTES = 40_000
 """So small that the cache evicts records all the time."""
 
 
+def _request(words: list[Any], *, adds_data: bool = False) -> bytes:
+    """Wrap a request in a command, whose name matters only to `forcing.adds_data`."""
+    return bulk_array((b"SET" if adds_data else b"DEL", _encode(words)))
+
+
+def _commands_in(data: bytes) -> list[list[bytes]]:
+    reader = hiredis.Reader()
+    reader.feed(data)
+    return list(iter(reader.gets, False))
+
+
 class SimDriver:
     """Implements `remote.driver.Driver` for a simulated server."""
 
@@ -54,7 +66,7 @@ class SimDriver:
 
     def read(self, key: bytes, most: int = 0) -> bytes:
         """A request for a record and its version, of any size."""
-        return _encode([b"read", key])
+        return _request([b"read", key])
 
     def found(self, key: bytes, reply: Any) -> Entry:
         """The record in a reply."""
@@ -63,7 +75,7 @@ class SimDriver:
 
     def flush(self) -> bytes:
         """A request that deletes everything."""
-        return _encode([b"flush"])
+        return _request([b"flush"])
 
     def done(self, reply: Any) -> None:
         """Raise FullError if the write was refused."""
@@ -95,7 +107,8 @@ class SimBundle:
 
     def add_note(self, request: bytes) -> None:
         """Add a note."""
-        self.notes.append(_decode(request)[1:])
+        [(_, note)] = _commands_in(request)
+        self.notes.append(_decode(note)[1:])
 
     def add(self, key: bytes, entry: Entry) -> None:
         """Add a key."""
@@ -108,7 +121,8 @@ class SimBundle:
     def request(self) -> tuple[bytes, int]:
         """The request that writes all keys."""
         writes = [(key, token, _packed(entry)) for key, entry, token in self.keys]
-        return _encode([b"bundle", writes, self.notes]), 1
+        adds_data = any((entry.record or ABSENT)[VALUE] is not None for _, entry, _ in self.keys)
+        return _request([b"bundle", writes, self.notes], adds_data=adds_data), 1
 
     def done(self, replies: Any) -> Outcome:
         """The result of the writes, with the new versions."""
@@ -141,7 +155,7 @@ class SimListingDriver(SimDriver):
 
     def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:
         """A request for several records."""
-        return _encode([b"records", *keys]), 1
+        return _request([b"records", *keys]), 1
 
     def size_in(self, reply: Any) -> int:
         """The length of a reply that counts as large, so that its key is read again."""
@@ -159,7 +173,7 @@ class SimListingDriver(SimDriver):
 
     def heads(self, slot: int) -> bytes:
         """A request for the records of a slot, which contain the heads."""
-        return _encode([b"slot", slot])
+        return _request([b"slot", slot])
 
     def listed(self, reply: Any) -> dict[bytes, Head]:
         """The heads in a reply."""
@@ -171,19 +185,19 @@ class SimListingDriver(SimDriver):
 
     def command(self, args: list[bytes]) -> bytes:
         """A client's command, unchanged."""
-        return _encode([b"command", *args])
+        return _request([b"command", *args])
 
     def wipe(self, slot: int) -> bytes:
         """A request that deletes a slot."""
-        return _encode([b"wipe", slot])
+        return _request([b"wipe", slot])
 
     def note(self, name: bytes, value: bytes) -> bytes:
         """A request that stores a value outside the records."""
-        return _encode([b"note", name, value])
+        return _request([b"note", name, value])
 
     def notes(self) -> bytes:
         """A request for all these values."""
-        return _encode([b"notes"])
+        return _request([b"notes"])
 
     def noted(self, reply: Any) -> dict[bytes, bytes]:
         """The values in a reply."""
@@ -191,15 +205,15 @@ class SimListingDriver(SimDriver):
 
     def clear_calendar(self) -> bytes:
         """A request that empties the calendar."""
-        return _encode([b"calendar", b"clear"])
+        return _request([b"calendar", b"clear"])
 
     def plan(self, times: dict[bytes, int]) -> bytes:
         """A request that adds keys to it."""
-        return _encode([b"calendar", b"add", times])
+        return _request([b"calendar", b"add", times])
 
     def unplan(self, keys: list[bytes]) -> bytes:
         """A request that removes keys from it."""
-        return _encode([b"calendar", b"remove", keys])
+        return _request([b"calendar", b"remove", keys])
 
     def changed(self, reply: Any) -> int:
         """The number in a reply."""
@@ -208,7 +222,7 @@ class SimListingDriver(SimDriver):
 
     def earliest(self, most: int, until_ms: int | None) -> bytes:
         """A request for its first keys."""
-        return _encode([b"calendar", b"read", most, until_ms])
+        return _request([b"calendar", b"read", most, until_ms])
 
     def times_in(self, reply: Any) -> dict[bytes, int]:
         """The keys in a reply, with their times."""
@@ -224,11 +238,16 @@ class SimServer:
     turn: Callable[[Callable[[], None]], None] = field(init=False)
     """Runs a function in a turn of the node, until that run of the node ends."""
     now_ms: Callable[[], int] = field(init=False)
+    on_closed: Callable[[], None] = field(init=False)
+    """Called after the turn in which the node has closed the connection."""
     held: dict[bytes, tuple[bytes, Any]] = field(factory=dict)
     """Key → (version, packed record)."""
     notes: dict[bytes, bytes] = field(factory=dict)
     calendar: dict[bytes, int] = field(factory=dict)
     space: Space = field(factory=Space)
+    """Without it, even forced writes are refused, and INFO gives no warning."""
+    max_memory: int = 0
+    """Above so many bytes, records and notes must be forced; 0: no limit."""
     is_lost_with_node: bool = False
     """The server ends with the node's process, and has no disk."""
     conflicts: int = 0
@@ -237,7 +256,11 @@ class SimServer:
     """Slot → keys that the server has, or had."""
     _version: int = 0
     _run_number: int = 0
-    _waiting: deque[tuple[bytes, Callable[[Any], None]]] = field(factory=deque)
+    _restarts: int = 0
+    _is_replaced: bool = False
+    """Whether it got other data during this run of the node."""
+    _is_forced: bool = False
+    """Whether the current request is."""
     _free_s: float = 0.0
     _has_requests: bool = False
 
@@ -245,27 +268,41 @@ class SimServer:
         """Start a new run of the node."""
         self._run_number += 1
         if self.is_lost_with_node:
-            self.restore(None)
-        self._waiting.clear()
+            self.restart(None)
+        self._is_replaced = False
         self._slot_of = partitioner.slot
         driver = SimListingDriver(partitioner.slot)
         store = listed_store_class(has_core=has_core)(
-            partitioner.slot, driver=driver, cache_bytes=_CACHE_BYTES, now_ms=lambda: self.now_ms()
+            partitioner.slot,
+            driver=driver,
+            cache_bytes=_CACHE_BYTES,
+            now_ms=lambda: self.now_ms(),
+            room=Room(),
         )
-        store.connection = self
+        store.connection, store.server_run = self, b"%d" % self._restarts
         return store
 
     @property
-    def witness(self) -> int:
-        """The note that rises with the writes. Here the server advances it, not the node."""
-        return int(self.notes.get(WITNESS, 0))
+    def used_memory(self) -> int:
+        """The bytes of its data."""
+        return len(self.back_up())
+
+    @property
+    def _has_memory(self) -> bool:
+        return not self.max_memory or self._is_forced or self.used_memory <= self.max_memory
 
     def back_up(self) -> bytes:
         """Return a dump of the data."""
         return _encode([self.held, self.notes])
 
+    def restart(self, dump: bytes | None) -> None:
+        """Start again from a dump, or empty. Requests in transit are lost, so the node needs a new run."""
+        self._restarts += 1
+        self.restore(dump)
+
     def restore(self, dump: bytes | None) -> None:
-        """Replace the data by a dump, or by nothing."""
+        """Replace the data by a dump, or by nothing, as another program could. The connection stays open."""
+        self._is_replaced = True
         held, self.notes = ({}, {}) if dump is None else _decode(dump)
         self.held = {key: tuple(pair) for key, pair in held.items()}
         self.calendar.clear()
@@ -275,33 +312,59 @@ class SimServer:
 
     def send(self, data: bytes, on_reply: Callable[[Any], None]) -> None:
         """Send a request. Request and reply are delayed, and stay in order."""
-        run_number, self._has_requests = self._run_number, True
-        self._free_s = max(self._free_s, self.timeline.now_s + self.rng.uniform(0.0001, 0.002))
-        self.timeline.at(self._free_s, lambda: self._arrived(run_number, data, on_reply))
+        self.send_all(data, 1, lambda replies: on_reply(replies[0]))
 
     def pause(self, seconds: float) -> None:
         """Answer nothing for so long."""
         self._free_s = max(self._free_s, self.timeline.now_s + seconds)
 
     def send_all(self, data: bytes, count: int, on_replies: Callable[[Any], None]) -> None:
-        """As `send`, for a request with a list of replies."""
-        assert count == 1
-        self.send(data, lambda reply: on_replies(reply if reply is LOST else [reply]))
+        """As `send`, for `count` requests with a list of replies."""
+        run_number, restarts, self._has_requests = self._run_number, self._restarts, True
+
+        def arrive() -> None:
+            if restarts == self._restarts:
+                replies = self.replies_to(data)
+                assert len(replies) == count
+                self._delay(0.001, lambda: self.turn(lambda: deliver(replies)))
+
+        def deliver(replies: list[Any]) -> None:
+            if run_number == self._run_number:
+                on_replies(replies)
+
+        self._delay(0.002, arrive)
 
     def flush(self) -> bool:
         """Return whether the node has sent requests since the last call."""
         has_requests, self._has_requests = self._has_requests, False
         return has_requests
 
-    def _arrived(self, run_number: int, data: bytes, on_reply: Callable[[Any], None]) -> None:
-        reply = self._answer(data)
-        delay_s = self.rng.uniform(0.0001, 0.001)
-        self._free_s = max(self._free_s, self.timeline.now_s + delay_s)
-        self.timeline.at(self._free_s, lambda: self._answered(run_number, reply, on_reply))
+    def _delay(self, most_s: float, then: Callable[[], None]) -> None:
+        self._free_s = max(self._free_s, self.timeline.now_s + self.rng.uniform(0.0001, most_s))
+        self.timeline.at(self._free_s, then)
 
-    def _answered(self, run_number: int, reply: Any, on_reply: Callable[[Any], None]) -> None:
-        if run_number == self._run_number:
-            self.turn(lambda: on_reply(reply))
+    def replies_to(self, data: bytes) -> list[Any]:
+        """Run these requests now."""
+        return [self._run(*command) for command in _commands_in(data)]
+
+    def _run(self, name: bytes, *words: bytes) -> Any:
+        self._is_forced = name == b"EVAL"
+        match name, *words:
+            case (b"SET" | b"DEL", request) | (b"EVAL", _, b"0", b"2", _, request):
+                return self._answer(request)
+            case b"EVAL", _, b"0":
+                return b"*0\r\n"
+            case b"INFO", *_:
+                used = self.used_memory if self.max_memory else 0  # measuring takes time
+                return bulk(b"used_memory:%d\r\nmaxmemory:%d\r\n" % (used, self.max_memory))
+            case b"HGET", _, note:
+                return bulk(self.notes[note]) if note in self.notes else NULL[2]
+            case b"HINCRBY", _, note, step:
+                if self.space.is_full or not self._has_memory:
+                    return error("OOM the server is full")
+                self.notes[note] = b"%d" % (int(self.notes.get(note, 0)) + int(step))
+                return b":%b\r\n" % self.notes[note]
+        raise AssertionError(f"{name!r} is not simulated")
 
     def _answer(self, data: bytes) -> Any:
         what, *words = _decode(data)
@@ -317,7 +380,7 @@ class SimServer:
             most, until_ms = words
             due = [pair for pair in calendar.items() if until_ms is None or pair[1] <= until_ms]
             return _encode(sorted(due, key=itemgetter(1))[:most])
-        if not self.space.take():
+        if (what == b"add" and not self._has_memory) or not self.space.take():
             return _REFUSED
         if what == b"add":
             calendar.update({key: min(ms, calendar.get(key, ms)) for key, ms in words[0].items()})
@@ -344,14 +407,14 @@ class SimServer:
         if what == b"command":
             assert words[0].upper() == b"GET", "only GET is supported"
             return self._own_reply(words[1])
-        if what in (b"bundle", b"note", b"wipe"):
-            self.notes[WITNESS] = b"%d" % (self.witness + 1)
         if what == b"bundle":
-            fits = self.space.take()
+            fits = self._has_memory and self.space.take()
             self.notes.update(words[1] if fits else ())
             results = [self._put(key, version, packed, fits) for key, version, packed in words[0]]
             return _encode([fits, results])
-        if what in (b"note", b"wipe") and not self.space.take():
+        if (what == b"note" and not self._has_memory) or (
+            what in (b"note", b"wipe") and not self.space.take()
+        ):
             return _REFUSED
         if what == b"note":
             self.notes[words[0]] = words[1]
@@ -387,8 +450,10 @@ class SimServer:
         self.held.pop(key, None)
 
     def close(self, reason: str = "") -> None:
-        """Fail: the node has no reason to close a simulated connection."""
-        raise AssertionError(f"the store closed its connection: {reason}")
+        """End the connection. Fail unless the data was replaced: the node has no other reason."""
+        assert self._is_replaced, f"the store closed its connection: {reason}"
+        self._run_number += 1
+        self.timeline.after(0.0, self.on_closed)
 
 
 def is_simulated(store: RemoteStore) -> bool:

@@ -195,6 +195,7 @@ class SimNode:
         self.engine.disk.on_unstored = self._withhold
         if self.server is not None:
             self.server.turn, self.server.now_ms = self.run_turn(), self.wall_ms
+            self.server.on_closed = self._begin_next_run
         if self.disk is not None:
             raw.keeper = self.disk.attach(self.engine, simulation.note(self.name))
         self.engine.roster.on_down, self.engine.roster.on_called = self._on_down, self._on_called
@@ -250,7 +251,7 @@ class SimNode:
 
     @property
     def _witness(self) -> int:
-        return 0 if self.server is None else self.server.witness
+        return 0 if self.server is None else self.engine.store.witness
 
     def _note_run(self) -> None:
         """Note the run in the directory, and keep its witness recent."""
@@ -267,14 +268,17 @@ class SimNode:
         self.crash()
 
     def replace_server(self, dump: bytes | None) -> None:
-        """Give the server of a running node other data. The node begins a new run in the same process."""
+        """Restart the server of a running node with other data."""
         assert self.server is not None
-        old, witness = self.engine.store, self._witness if self.is_open else 0
-        has_caught_up = self.engine.roster.holdings.has_caught_up
+        self.server.restart(dump)
+        self._begin_next_run()
+
+    def _begin_next_run(self) -> None:
+        """Begin a new run in the same process, since the connection to the server has ended."""
+        old, has_caught_up = self.engine.store, self.engine.roster.holdings.has_caught_up
         self.crash()
-        self.server.restore(dump)
         self.start()
-        self.engine.store.start = old.start.next_run(witness, old.members, has_caught_up=has_caught_up)
+        self.engine.store.start = old.start.next_run(old.witness, old.members, has_caught_up=has_caught_up)
 
     def crash(self, *, power: bool = False) -> None:
         """Stop immediately. Memory is lost, and peers see their connections end when the network allows it.

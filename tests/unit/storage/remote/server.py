@@ -42,7 +42,7 @@ class Server:
         answered = 0
         while self.asked and answered < count:
             data, on_reply = self.asked.popleft()
-            on_reply(self.held._answer(data))
+            on_reply(*self.held.replies_to(data))
             answered += 1
         return answered
 

@@ -186,7 +186,7 @@ def test_unconfirmed_record_stays_in_the_cache() -> None:
     for number in range(60):
         store.fetch([b"other:%d" % number], lambda: None)
         data, on_reply = server.asked.pop()
-        on_reply(server.held._answer(data))
+        on_reply(*server.held.replies_to(data))
         store.commit()
     assert store.get(SLOT, KEY) == (STAMP, b"1", 0, 0, None)
 
