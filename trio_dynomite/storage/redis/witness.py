@@ -15,6 +15,8 @@ class Witness:
 
     on_missed: Callable[[], None]
     value: int = 0
+    _advances: int = 0
+    """The increments that have no reply yet."""
 
     def request(self) -> bytes | None:
         """Return the request for the note, if there is one."""
@@ -23,17 +25,24 @@ class Witness:
     def check(self, reply: bytes) -> None:
         """Take the reply."""
         if not failed(reply) and not reply.endswith(b"\n%d\r\n" % self.value):
-            self.on_missed()
+            self._miss(self._advances)
 
     def advance_request(self) -> bytes:
         """Return the request that increments the note."""
+        self._advances += 1
         return packed("HINCRBY", NOTES, WITNESS, 1)
 
     def note_advance(self, reply: bytes) -> None:
         """Take the new value, which must follow the last one."""
+        self._advances -= 1
         if failed(reply):
             return
         if self.value and int(reply[1:]) != self.value + 1:
-            self.on_missed()
+            self._miss(self._advances + 1)
         else:
             self.value = int(reply[1:])
+
+    def _miss(self, advances: int) -> None:
+        """Count the increments that reach the older data, or the next session could take that for current."""
+        self.value += advances
+        self.on_missed()
