@@ -11,6 +11,8 @@ from msgspec.structs import replace
 
 from tests.sim.test_status import document, problems
 from trio_dynomite.cluster.peers.members import FIRST_S
+from trio_dynomite.cluster.peers.own_state import OwnState
+from trio_dynomite.cluster.peers.sync import Sync
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import HAS_TOKENS, Proposal
 from trio_dynomite.membership.seeds import ListedSeeds
@@ -891,3 +893,41 @@ def test_node_lists_no_keys_of_a_slot_that_it_lacks() -> None:
     simulation.run_for(0.1)
 
     assert [str(reply).split()[:2] for reply in replies] == [["NOREPLICAS", "slots"]] * 2
+
+
+@pytest.mark.parametrize("racks", [(2, 1), (2, 1, 1)])
+def test_heir_of_a_forgotten_node_is_no_primary_while_it_copies(racks, monkeypatch) -> None:
+    simulation, dead = cluster(*racks), "d1r1n2"
+    simulation.crash(dead)
+    simulation.run_for(3.0)
+    heir, start = simulation.nodes[A], Sync.start
+
+    def slowly(sync: Sync) -> None:
+        if sync.roster.own.has_all_data or sync.roster is not heir.engine.roster:
+            start(sync)
+        else:
+            simulation.timeline.after(4.0, partial(heir.turn, partial(start, sync)))
+
+    monkeypatch.setattr(Sync, "start", slowly)
+    heir.turn(lambda: heir.engine.roster.members.forget(dead))
+    simulation.run_for(0.3)
+
+    for name, key in zip(cycle([A, B]), KEYS[:20]):
+        assert simulation.ask(name, Level.DC_QUORUM, b"APPEND", key, b"v") == b":101\r\n"
+    assert not heir.engine.own.has_all_data
+    until(simulation, lambda: any([route.is_ready for route in heir.engine.table.routes]))
+    assert {simulation.ask(A, Level.DC_ONE, b"STRLEN", key) for key in KEYS[:20]} == {b":101\r\n"}
+
+
+def test_learner_is_not_passed_over_at_its_switch(monkeypatch) -> None:
+    simulation, seen, report = cluster(), set(), OwnState.report
+    monkeypatch.setattr(
+        OwnState, "report", lambda own, turn: seen.add(own.has_unlearned) or report(own, turn)
+    )
+
+    add(simulation, "new")
+    settle(simulation)
+    ask(simulation, A, partial(changes.remove, names=["new"]))
+    settle(simulation)
+
+    assert seen == {False}

@@ -2,7 +2,6 @@
 
 import pytest
 
-from trio_dynomite.coordinator.pulse import REST_S
 from trio_dynomite.model import Level
 from trio_dynomite.storage.remote.listed import _IDENTITY, ListedStore
 from trio_dynomite.testing.disk import SimDirectory
@@ -34,7 +33,7 @@ def test_a_full_server_takes_only_deletes_until_it_has_room(fullness: float) -> 
     assert write(simulation, b"v" * 5000) == {OK}
 
     server.max_memory = int(server.used_memory / fullness)
-    simulation.run_for(2 * REST_S)  # one tick measures, and the next one acts
+    simulation.run_for(0.6)  # one tick measures, and the next one acts
     [refusal] = write(simulation, b"refused")
     assert b"the last sixteenth is for deletes" in refusal
 

@@ -168,11 +168,9 @@ def availability_of(
 
 
 def _passed_over(engine: Engine) -> Iterator[str]:
-    if engine.own.state is not NodeState.NORMAL or engine.own.handicap:
+    if engine.own.state is not NodeState.NORMAL or engine.own.rank:
         yield engine.node.name
-    yield from [
-        name for name, peer in engine.roster.peers.items() if peer.handicap or not peer.may_be_primary
-    ]
+    yield from [name for name, peer in engine.roster.peers.items() if peer.rank or not peer.may_be_primary]
 
 
 def _is_in(engine: Engine, name: str, datacenter: str) -> bool:

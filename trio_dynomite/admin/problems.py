@@ -44,6 +44,7 @@ _NAMES_MAX = 5
 _UNREACHABLE = "The nodes are down, or the network to them is. In that case they still serve their clients."
 _NO_ROOM = "Replicas cannot store them, so clients get MISCONF, OOM or NOREPLICAS. Most reads continue."
 _TAKEOVER = "Another node is becoming primary for these keys. That takes about two seconds; reads continue."
+_COPYING = "Their new primary first copies what it lacks. Writes fail if that exceeds timeouts.request."
 _EDITED = (
     "Nodes run with different [[nodes]]. Restart those with the old list, one at a time, and start only"
     " nodes that the new list has."
@@ -158,7 +159,7 @@ def _unavailable(
         elif all([part["is_readable"] and part["serving"] >= needed for part in lost]) and (
             may_be_takeover and document["time"] - since < _TAKEOVER_S
         ):
-            text, details = f"Some writes wait{where}", (_TAKEOVER, "", "")
+            text, details = f"Some writes wait{where}", (_TAKEOVER if missing else _COPYING, "", "")
         else:
             text = f"Clients{where} get NOREPLICAS"
             way_out = _way_out(datacenter, [nodes[name] for name in missing], lost, refusing, is_whole)

@@ -286,7 +286,7 @@ class Engine:
         """Return the monotonic time at which a tick next has work to do."""
         if self._is_busy():
             return 0.0
-        return min(self.blocking.due_s, self._expiry_s(), self.deadlines.due_s)
+        return min(self.blocking.due_s, self._expiry_s(), self.deadlines.due_s, self.store.due_s)
 
     def _is_busy(self) -> bool:
         """Whether a tick may advance anything that is under way."""
@@ -296,6 +296,7 @@ class Engine:
             or self.parking.is_used
             or self.read_your_writes.is_awaited
             or self.disk.is_troubled
+            or self.own.has_unlearned
             or self.doubts.is_busy
             or self.unconfirmed.open
             or self.eviction.is_due
@@ -596,6 +597,8 @@ class Engine:
             if own != held or any([route.is_replica and route.formers for route in table.routes]):
                 self.own.has_all_data = False
             self.replica.regained |= own - held
+            if self.roster.has_served and self.store.capabilities.can_list:
+                self.own.has_unlearned |= bool(own - held - self.replica.learned)
             self.read_your_writes.forget()
             self.repair.ring_changed()
             self.own.primaries = []

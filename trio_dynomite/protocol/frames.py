@@ -65,6 +65,7 @@ class Ability(enum.IntEnum):
     NO_QUORUM = 8  # the node may lack acknowledged writes, and must not count for quorums
     CATCHING_UP = 16  # beside NO_QUORUM: it will count soon, so requests wait for it
     PASSES_OVER = 64  # in choosing primaries, the node passes over replicas with the following flags
+    COPIES = 32  # the node has got slots that it has yet to copy: as a primary, it would let writes wait
     LOW_MEMORY = 128  # the node's storage server has room for deletes only
     NO_WRITES = 256  # the node's storage is full or failing: as a primary, it refuses writes
     NO_ACKS = 512  # the node cannot store the writes of others either, and acknowledges none

@@ -24,6 +24,7 @@ These hold after every call, and `tests/conformance/test_contract.py` checks the
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from math import inf
 from typing import Any, ClassVar, TypeVar
 
 from attrs import define, field
@@ -251,6 +252,11 @@ class Store(Listing):
     def new_usage(self, clock: HybridClock, rng: Chance) -> Usage:
         """Make an object for `usage`."""
         return Usage(clock, rng)
+
+    @property
+    def due_s(self) -> float:
+        """When `recover` must be called, even if the node rests."""
+        return inf
 
     def recover(self, now_s: float) -> None:
         """Check whether storage accepts writes again. Called a few times a second."""

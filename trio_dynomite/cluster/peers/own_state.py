@@ -26,6 +26,10 @@ class OwnState:
     """Why this node does not count for quorums, and refuses these levels for its ranges."""
     handicap: int = 0
     """The `HANDICAPS` that this node reports, so that another replica is primary."""
+    has_unlearned: bool = False
+    """Since it last had all data, it has got slots without copying them first."""
+    is_copying: bool = False
+    """It reports that, so that another replica is primary."""
     is_catching_up: bool = False
     """It will count when it has read the peers that are connected now."""
     view_number: int = 1
@@ -44,11 +48,16 @@ class OwnState:
     )
     """The protocol features that this node announces."""
 
+    @property
+    def rank(self) -> int:
+        """As in `Peer`."""
+        return self.handicap | Ability.COPIES * self.is_copying
+
     def report(self, turn: Turn) -> Report:
         """Return what every heartbeat has."""
         report = Report(self.state, turn.now_ms, self.view_number, self.view.ring, self.has_all_data)
         if self.abilities:
-            report.abilities, report.steady_ms = self.abilities | self.handicap, int(turn.steady_ms)
+            report.abilities, report.steady_ms = self.abilities | self.rank, int(turn.steady_ms)
             if self.no_quorum:
                 report.abilities |= int(Ability.NO_QUORUM)
             if self.is_catching_up:

@@ -188,6 +188,11 @@ class Peer(Contact):
         return self.abilities & HANDICAPS
 
     @property
+    def rank(self) -> int:
+        """The first replica with the lowest rank is primary."""
+        return self.abilities & (HANDICAPS | Ability.COPIES)
+
+    @property
     def passes_over(self) -> bool:
         """Whether it chooses no primary that cannot write. One that is down chooses none at all."""
         return self.liveness is Liveness.DOWN or bool(self.abilities & Ability.PASSES_OVER)

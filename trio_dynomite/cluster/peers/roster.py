@@ -345,7 +345,7 @@ class Roster:
         if not peer.is_asleep:
             self.clocks.add_reading(self.clocks.of(peer.name), now_ms, self.turn.mono_s, is_prompt=is_prompt)
         peer.drift_ms = now_ms - self.turn.now_ms
-        counted, handicap, abilities = peer.counts_for_quorums, peer.handicap, peer.abilities
+        counted, rank, abilities = peer.counts_for_quorums, peer.rank, peer.abilities
         peer.abilities = report.abilities
         peer.lacks_since_s = (
             min(peer.lacks_since_s, self.turn.mono_s) if report.abilities & _LACKS_WRITES else inf
@@ -357,7 +357,7 @@ class Roster:
             self.clocks.add_reading(peer.clock, report.steady_ms, self.turn.mono_s, is_prompt=is_prompt)
         if peer.synced and peer.token != report.view_number:
             self.disagree(peer)
-        has_moved = peer.ring != ring or peer.handicap != handicap
+        has_moved = peer.ring != ring or peer.rank != rank
         if peer.ring != ring:
             self.coordinator.send_batches()  # under the agreement that they were made under
             peer.ring = ring
@@ -415,7 +415,7 @@ class Roster:
         own, sharing = self.own, list(sharing)
         is_settled = own.has_all_data and own.state in (NodeState.NORMAL, NodeState.STANDBY)
         follows_all = any([peer.ring and not peer.abilities & _STAMPS for peer in sharing])
-        needs_all = not is_settled or own.handicap or own.no_quorum or follows_all
+        needs_all = not is_settled or own.rank or own.no_quorum or follows_all
         self.neighbours.choose(self.peers.values() if needs_all else sharing)
 
     def _woken(self, peer: Peer) -> None:
@@ -617,13 +617,15 @@ class Roster:
             self.keyspace.clock.observe(cutoff_at(stamp_ms))
 
     def set_handicap(self, handicap: int) -> None:
-        """Report how far this node cannot write, so that another replica becomes primary.
+        """Report how far this node cannot write, and whether it copies, so that another one is primary.
 
         An older node would still send its writes here. While there is one, this node stays primary."""
-        if handicap and not all(peer.passes_over for peer in self.peers.values()):
-            handicap = 0
-        if handicap != self.own.handicap:
-            self.own.handicap = handicap
+        own = self.own
+        is_copying = own.has_unlearned = own.has_unlearned and not own.has_all_data
+        if (handicap or is_copying) and not all(peer.passes_over for peer in self.peers.values()):
+            handicap, is_copying = 0, False
+        if (handicap, is_copying) != (own.handicap, own.is_copying):
+            own.handicap, own.is_copying = handicap, is_copying
             self.coordinator.routes_changed()
             self.report_state()
 

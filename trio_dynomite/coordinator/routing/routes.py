@@ -371,7 +371,7 @@ class Route:
         """Choose the first replica that can write. If none can, one is still primary, and says why."""
         is_normal = own.state is NodeState.NORMAL
         able = [one for one in self.order if (is_normal if one is None else one.may_be_primary)]
-        self.primary = min(able, key=lambda one: (own if one is None else one).handicap, default=None)
+        self.primary = min(able, key=lambda one: (own if one is None else one).rank, default=None)
         self.is_primary = bool(able) and self.primary is None
 
     def _by_datacenter(self) -> dict[str, list[Peer]]:

@@ -168,9 +168,14 @@ class Room:
         self._written += size
         return self.request_now() if self._written > self.step and not self._is_asked else None
 
+    @property
+    def due_s(self) -> float:
+        """When `request` next returns one."""
+        return inf if self._is_asked else self._next_s
+
     def request(self, now_s: float) -> bytes | None:
         """Return the request for the server's memory if it is time, and check the disk."""
-        if now_s < self._next_s or self._is_asked:
+        if now_s < self.due_s:
             return None
         self._next_s = now_s + _LOOK_EVERY_S
         free = self.reserve if self.free is None else self.free()

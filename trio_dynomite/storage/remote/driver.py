@@ -201,6 +201,10 @@ class Room(Protocol):
     def claim(self, key: bytes) -> bool:
         """Whether the calendar has room for another key, which is then counted."""
 
+    @property
+    def due_s(self) -> float:
+        """When `request` next returns one."""
+
     def request(self, now_s: float) -> bytes | None:
         """Return the request that asks for it, if it is time."""
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Container, Iterable, Sequence
 from functools import partial
+from math import inf
 from typing import Any, TypeVar
 
 from attrs import define, field
@@ -326,6 +327,11 @@ class RemoteStore(Store):
     def figures(self) -> dict[str, object]:
         """As in `Store`."""
         return {} if self.room is None else self.room.figures()
+
+    @property
+    def due_s(self) -> float:
+        """As in `Store`."""
+        return inf if self.room is None else self.room.due_s
 
     def recover(self, now_s: float) -> None:
         """Check now and then how much room the server has."""
