@@ -17,7 +17,7 @@ from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.server.report.troubles import Trouble, Troubles
-from trio_dynomite.storage.start import COMPLETE, NOTE_S
+from trio_dynomite.storage.start import BEHIND, COMPLETE, NOTE_S
 from trio_dynomite.testing.disk import SimDirectory, SimDisk
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -1129,3 +1129,23 @@ def test_primary_that_stops_right_after_a_write_does_not_doubt_it() -> None:
     node.start()
 
     assert not node.engine.doubts.open
+
+
+@pytest.mark.parametrize("was_killed", [False, True])
+def test_stop_during_the_start_leaves_the_files_as_complete_as_they_were(was_killed: bool) -> None:
+    simulation = on_servers("abc", seeds="ab", started="abc")
+    node = simulation.nodes["a"]
+    node.directory.state = BEHIND
+    simulation.run_for(2 * NOTE_S)
+    (node.crash if was_killed else node.stop)()
+    for name in "bc":
+        simulation.nodes[name].stop()
+    node.start()
+    while not node.is_open:
+        simulation.run_for(0.0001)
+    assert not node.engine.roster.has_served
+
+    node.stop()
+    start(simulation, "ab", 8.0)
+
+    assert simulation.ask("a", Level.DC_QUORUM, b"GET", b"key").startswith(b"-NOREPLICAS") == was_killed

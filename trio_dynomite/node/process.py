@@ -120,6 +120,7 @@ class NodeProcess:
     _has_plan: trio.Event = field(factory=trio.Event, init=False)
     """Set by the next change of the plan."""
     is_normal: trio.Event = field(factory=trio.Event)
+    _has_noted_start: bool = field(default=False, init=False)
     _left_behind: list[str] = field(factory=list, init=False)
     """The peers that lack data which ends with this process."""
 
@@ -273,7 +274,8 @@ class NodeProcess:
         store = self.engine.store
         if store.members and not uses_files(self.settings):  # their file may have been refused or deleted
             store.on_members(store.members)
-        if self.engine.roster.has_served and not store.has_unstored:
+        was_whole = self._has_noted_start and store.start.is_whole
+        if (self.engine.roster.has_served or was_whole) and not store.has_unstored:
             await self._note_run(has_stopped=True)
 
     async def _start_services(self) -> None:
@@ -351,6 +353,7 @@ class NodeProcess:
             task_status = trio.TASK_STATUS_IGNORED
             await self.is_normal.wait()
         able, witness = self.engine.store.capabilities, self.engine.store.witness
+        self._has_noted_start = True
         await self._note_run(has_stopped=False)
         if witness or (able.is_remote and able.can_list and uses_files(self.settings)):
             self.services.start_soon("witness notes", partial(self._note_witness, witness))

@@ -51,6 +51,11 @@ class Start:
     lost_files: str = ""
     """What the files in the node's directory have lost; "" if nothing."""
 
+    @property
+    def is_whole(self) -> bool:
+        """Whether nothing shows a loss. Otherwise, a stop before the node serves must keep the signs."""
+        return not (self.may_lack_writes or self.has_lost_data)
+
     def behind_if(self, is_behind: bool) -> Start:
         """Add a sign that the storage lacks writes."""
         return evolve(self, may_lack_writes=self.may_lack_writes or is_behind)

@@ -263,7 +263,8 @@ class SimNode:
 
     def stop(self) -> None:
         """End the process with the note of an orderly stop. It does not drain."""
-        if self.directory is not None and self.engine.roster.has_served:
+        was_whole = self.is_open and self.engine.store.start.is_whole
+        if self.directory is not None and (self.engine.roster.has_served or was_whole):
             self.directory.note_run(self._witness, has_stopped=True)
         self.crash()
 
