@@ -2395,7 +2395,7 @@ def test_added_node_waits_for_a_range_that_its_restored_former_owner_lacks(resta
     if restarted:
         for name in restarted:
             simulation.crash(name)
-        simulation.nodes[C].disk.restore(None)  # a node that waits saves no snapshot
+        simulation.nodes[C].disk.restore(None)  # killed before its first snapshot
         start(simulation, *restarted)
         simulation.run_for(10.0)
 

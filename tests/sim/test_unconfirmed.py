@@ -194,7 +194,7 @@ def test_three_replicas_decide_about_the_writes_of_two_lost_primaries(text: str)
     replies = cluster.send(third, text)
     while not replies:
         simulation.run_for(0.001)
-    simulation.crash(third)
+    simulation.crash(third, power=True)  # or the confirmation of its write may still arrive
     simulation.run_for(1.0)
     assert all(
         simulation.nodes[name].engine.doubts.open for name in cluster.names if name not in (first, third)

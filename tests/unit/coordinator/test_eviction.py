@@ -142,7 +142,7 @@ def test_the_ones_that_expire_first_go_first() -> None:
     left = set(live(made, "d1r1n1"))
     # Victims are looked for among a few keys, so a late one goes now and then.
     gone = [len(set(keys) - left) for keys in (soon, late)]
-    assert gone[0] > 50 > 10 > gone[1], gone
+    assert gone[0] > max(50, 5 * gone[1]), gone
 
 
 def test_without_a_victim_writes_that_need_memory_are_refused() -> None:

@@ -536,6 +536,8 @@ class Syncs:
 
         def done(complete: bool) -> None:
             ended = self.under_way.pop(peer.name)
+            if ended.dropped:
+                roster.log("sync.dropped", peer=peer.name, records=ended.dropped, why="collected since")
             if complete and peer.link is link:
                 self._learned(peer, ended)
 
@@ -577,8 +579,6 @@ class Syncs:
             peer.was_learned = True
             roster.histories.note_read(peer)
         ended.note_read()
-        if ended.dropped:
-            roster.log("sync.dropped", peer=peer.name, records=ended.dropped, why="collected since")
         agreed = enumerate(ended.primaries) if ended.ring == roster.own.view.ring else ()
         peer.agreed = frozenset(number for number, primary in agreed if primary == roster.node.name)
         if ended.records:
