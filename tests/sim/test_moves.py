@@ -931,3 +931,17 @@ def test_learner_is_not_passed_over_at_its_switch(monkeypatch) -> None:
     settle(simulation)
 
     assert seen == {False}
+
+
+def test_heir_stays_primary_if_quorums_need_it() -> None:
+    simulation, dead = cluster(2, 1), "d1r1n2"
+    simulation.crash(dead)
+    simulation.run_for(3.0)
+    heir = simulation.nodes[A]
+    roster = heir.engine.roster
+    roster.settings = evolve(roster.settings, writes_quorums=True)
+
+    heir.turn(lambda: roster.members.forget(dead))
+    heir.turn(heir.engine.tick)
+
+    assert (roster.own.has_unlearned, roster.own.is_copying) == (True, False)

@@ -269,7 +269,7 @@ class Engine:
         self.eviction.tick()
         self.roster.tick()
         # After the roster's tick, so that the former primary hears of it before the sync for a takeover.
-        self.roster.set_handicap(self.disk.handicap)
+        self.roster.set_handicap(self.disk.handicap, is_copying=self._lets_others_write())
         self.unsettled.tick()
         self.repair.tick()
         self.moves.tick()
@@ -297,6 +297,7 @@ class Engine:
             or self.read_your_writes.is_awaited
             or self.disk.is_troubled
             or self.own.has_unlearned
+            or self.own.is_copying
             or self.doubts.is_busy
             or self.unconfirmed.open
             or self.eviction.is_due
@@ -560,6 +561,12 @@ class Engine:
                 route.check_ready()
         self._retry_all()
         self.on_routes()
+
+    def _lets_others_write(self) -> bool:
+        """Whether others should be primary while it copies. If their quorums need it, writes better wait."""
+        if not (self.own.has_unlearned and self.roster.settings.writes_quorums):
+            return self.own.has_unlearned
+        return all([route.has_quorum_of_others for route in self.table.routes if route.is_replica])
 
     def _lacks_keys(self, route: Route) -> bool:
         holdings = self.roster.holdings

@@ -50,7 +50,7 @@ def warm_up(roster: Roster, waited_s: float) -> None:
 
 
 def _finish(roster: Roster) -> None:
-    roster.own.has_all_data = True
+    roster.own.has_all_data, roster.own.has_unlearned = True, False
     roster.replica.regained.clear()
     roster.holdings.waits_for = ""
     missing, before = roster.holdings.missing(roster.own.view), roster.holdings.ring

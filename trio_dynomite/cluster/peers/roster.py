@@ -616,12 +616,11 @@ class Roster:
         if stamp_ms - self.turn.now_ms <= self.settings.clock_drift_max_ms:
             self.keyspace.clock.observe(cutoff_at(stamp_ms))
 
-    def set_handicap(self, handicap: int) -> None:
+    def set_handicap(self, handicap: int, *, is_copying: bool = False) -> None:
         """Report how far this node cannot write, and whether it copies, so that another one is primary.
 
         An older node would still send its writes here. While there is one, this node stays primary."""
         own = self.own
-        is_copying = own.has_unlearned = own.has_unlearned and not own.has_all_data
         if (handicap or is_copying) and not all(peer.passes_over for peer in self.peers.values()):
             handicap, is_copying = 0, False
         if (handicap, is_copying) != (own.handicap, own.is_copying):

@@ -253,6 +253,11 @@ class Route:
         serving = sum([peer.counts_for_quorums and peer.is_serving for peer in self.copies])
         return serving < quorum(self.racks[self.local]) - 1
 
+    @property
+    def has_quorum_of_others(self) -> bool:
+        """Whether the other replicas in this datacenter that count are a majority."""
+        return sum([peer.counts_for_quorums for peer in self.copies]) > self.others_needed
+
     def note(self) -> None:
         """Update what is read by code that runs many requests together."""
         primary = self.primary
