@@ -566,7 +566,7 @@ def test_two_primaries_in_doubt_do_not_wait_for_each_other(attempts: int, kept: 
         simulation.network.heal()
         while simulation.nodes[first].is_up:
             simulation.run_for(0.01)
-    simulation.run_for(0.2)  # until the end of the connection has arrived
+    simulation.run_for(0.2)  # until the others have noticed the crash
     cluster.write(second, "SET {t}b 2")
     simulation.isolate([second])
     cluster.send(second, "SET {t}a 3")

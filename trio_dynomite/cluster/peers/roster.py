@@ -616,7 +616,7 @@ class Roster:
         if stamp_ms - self.turn.now_ms <= self.settings.clock_drift_max_ms:
             self.keyspace.clock.observe(cutoff_at(stamp_ms))
 
-    def set_handicap(self, handicap: int, *, is_copying: bool = False) -> None:
+    def set_handicap(self, handicap: int, *, is_copying: bool) -> None:
         """Report how far this node cannot write, and whether it copies, so that another one is primary.
 
         An older node would still send its writes here. While there is one, this node stays primary."""

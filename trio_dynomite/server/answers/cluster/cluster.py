@@ -83,23 +83,14 @@ _HELP = (
 
 def slots(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER SLOTS: for each range of slots, the primary and then the other live replicas."""
-    engine, roster = session.server.engine, session.server.engine.roster
+    engine = session.server.engine
     encoded = cache(lambda endpoint: _slots_node(endpoint, session))
     return array(
         [
-            array([integer(first), integer(last), *map(encoded, endpoints(_shown(nodes, session), roster))])
-            for first, last, nodes in slot_map(engine.table, roster)
+            array([integer(first), integer(last), *map(encoded, endpoints(nodes, engine.roster))])
+            for first, last, nodes in slot_map(engine.table, engine.roster)
         ]
     )
-
-
-def _shown(nodes: list[Node], session: Session) -> list[Node]:
-    """Hide other datacenters from libraries that write quorums, while this one has a replica.
-
-    They ask any node for the next map, and would take their locks and counters to its datacenter."""
-    if not session.write_level or session.library in (b"", b"trio-dynomite"):
-        return nodes
-    return [node for node in nodes if node.datacenter == session.server.engine.node.datacenter] or nodes
 
 
 def _slots_node(endpoint: Endpoint, session: Session) -> bytes:
