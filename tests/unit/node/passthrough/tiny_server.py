@@ -34,6 +34,7 @@ class TinyServer:
     databases: int = 1
     """With keys, this one among them."""
     is_marked: bool = False
+    on_closed: object = field(init=False)
     turn: Callable[[Callable[[], None]], None] = lambda act: act()
     now_ms: Callable[[], int] = lambda: 0
     _life: int = 0
