@@ -62,6 +62,32 @@ def test_other_replicas_take_over_until_the_node_has_room(state: str) -> None:
     assert (primaries(simulation), outcomes(simulation)) == ({A, B, C}, {b"+OK"})
 
 
+def limit_memory(simulation: Simulation, names: Iterable[str], limit: int, policy: str) -> None:
+    for name in names:
+        simulation.nodes[name].engine.eviction.configure(limit=limit, policy=policy)
+    outcomes(simulation)  # only a write shows that nothing can be evicted
+    simulation.run_for(1.5)
+
+
+@pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
+def test_other_replicas_take_over_while_a_node_is_above_its_memory_limit(policy: str) -> None:
+    simulation = started()
+    limit_memory(simulation, [A], 1, policy)
+    assert (primaries(simulation), outcomes(simulation)) == ({B, C}, {b"+OK"})
+    limit_memory(simulation, [A], 1 << 20, policy)
+    assert (primaries(simulation), outcomes(simulation)) == ({A, B, C}, {b"+OK"})
+
+
+@pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
+@pytest.mark.parametrize("full", [NAMES, (A, B)])
+def test_primaries_stay_if_most_replicas_are_above_their_limits(policy: str, full: tuple[str, ...]) -> None:
+    simulation = started()
+    views = [node.engine.own.view_number for node in simulation.nodes.values()]
+    limit_memory(simulation, full, 1, policy)
+    assert b"-OOM" in outcomes(simulation)
+    assert [node.engine.own.view_number for node in simulation.nodes.values()] == views
+
+
 def test_primary_says_why_if_no_replica_can_write() -> None:
     simulation = started()
     become(simulation, "full", NAMES)

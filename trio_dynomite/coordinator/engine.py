@@ -39,6 +39,7 @@ from trio_dynomite.coordinator.limits.deadlines import Deadlines
 from trio_dynomite.coordinator.limits.eviction import Eviction
 from trio_dynomite.coordinator.limits.expiry import Expiry
 from trio_dynomite.coordinator.limits.full_disk import FullDisk
+from trio_dynomite.coordinator.limits.full_memory import FullMemory
 from trio_dynomite.coordinator.limits.garbage import EarlyCollection
 from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.loans.borrower import Borrower
@@ -146,6 +147,7 @@ class Engine:
     repair: AntiEntropy = field(init=False)
     moves: Moves = field(init=False)
     disk: FullDisk = field(init=False)
+    memory: FullMemory = field(init=False)
     recalls: Recalls = field(init=False)
     lender: Lender = field(init=False)
     borrower: Borrower = field(init=False)
@@ -199,6 +201,7 @@ class Engine:
         )
         self.expiry = Expiry(self.keyspace, self.turn)
         self.disk = FullDisk(roster, self.sender, self.eviction, self.counters)
+        self.memory = FullMemory(roster, self.eviction)
         self._make_loans()
         windows = Windows(self.written_keys, self.turn)
         surveyor = Surveyor(
@@ -267,9 +270,11 @@ class Engine:
             self.expiry.tick()
         self.disk.tick()
         self.eviction.tick()
+        self.memory.tick()
         self.roster.tick()
         # After the roster's tick, so that the former primary hears of it before the sync for a takeover.
-        self.roster.set_handicap(self.disk.handicap, is_copying=self._lets_others_write())
+        handicap = self.disk.handicap or self.memory.handicap
+        self.roster.set_handicap(handicap, is_copying=self._lets_others_write())
         self.unsettled.tick()
         self.repair.tick()
         self.moves.tick()
@@ -296,6 +301,7 @@ class Engine:
             or self.parking.is_used
             or self.read_your_writes.is_awaited
             or self.disk.is_troubled
+            or self.memory.is_busy
             or self.own.has_unlearned
             or self.own.is_copying
             or self.doubts.is_busy

@@ -66,7 +66,7 @@ class Ability(enum.IntEnum):
     CATCHING_UP = 16  # beside NO_QUORUM: it will count soon, so requests wait for it
     PASSES_OVER = 64  # in choosing primaries, the node passes over replicas with the following flags
     COPIES = 32  # the node has got slots that it has yet to copy: as a primary, it would let writes wait
-    LOW_MEMORY = 128  # the node's storage server has room for deletes only
+    LOW_MEMORY = 128  # the node or its storage server has room for deletes only
     NO_WRITES = 256  # the node's storage is full or failing: as a primary, it refuses writes
     NO_ACKS = 512  # the node cannot store the writes of others either, and acknowledges none
     DIGESTS = 1024  # mixed digests (`data/digests.py`)
@@ -88,6 +88,7 @@ class Ability(enum.IntEnum):
     KEEPS_TOMBSTONES = 1 << 27  # former or deleted replicas may have writes that the node lacks
     WHOLE_SLOTS = 1 << 29  # the node compares a slot with those that hold other parts of it
     LACKS_WRITES = 1 << 16  # the node is copying writes that it has missed from the receiver of this report
+    ABOVE_LIMIT = 1 << 18  # the node's keys exceed its `maxmemory`, and it may not evict all of them
     WAS_ALONE = 1 << 30  # the node may have taken writes without most of their local replicas
 
 

@@ -124,6 +124,11 @@ class Eviction:
             return self.lenders_are_full
         return self._stuck_at == self.evicted and self._excess > 0
 
+    @property
+    def refuses_writes(self) -> bool:
+        """Whether a write that needs memory would be refused, as far as that is known."""
+        return 0 < self.limit < self.used and (self.policy == NO_EVICTION or self.is_full)
+
     def found_room(self) -> None:
         """Note that a write of the native core was not refused."""
         self._stuck_at = -1

@@ -130,12 +130,7 @@ def incident_totals(server: Server) -> dict[str, int]:
 
 def refuses_writes(engine: Engine) -> bool:
     """Whether this node, as a primary, refuses writes for lack of disk or memory."""
-    return bool(engine.store.failure or engine.store.shortage) or _is_out_of_memory(engine)
-
-
-def _is_out_of_memory(engine: Engine) -> bool:
-    eviction = engine.eviction
-    return 0 < eviction.limit < eviction.used and (eviction.policy == NO_EVICTION or eviction.is_full)
+    return bool(engine.store.failure or engine.store.shortage) or engine.eviction.refuses_writes
 
 
 def _of_node(server: Server) -> Iterator[Trouble]:
@@ -187,7 +182,7 @@ def _of_storage(engine: Engine) -> Iterator[Trouble]:
         yield Trouble("members_unstored", reason=store.members_failure)
     if store.shortage is not None:
         yield Trouble("memory_full", reason=store.shortage)
-    elif _is_out_of_memory(engine):
+    elif eviction.refuses_writes:
         yield Trouble("memory_full", reason="its keys exceed limits.max_memory, and none can be evicted")
     elif eviction.policy == NO_EVICTION and 0 < FULL_RATIO * eviction.limit <= eviction.used:
         yield Trouble("memory_nearly_full", figure=eviction.used / eviction.limit)
