@@ -15,6 +15,7 @@ from tests.sim.test_full_storage import NAMES, A, B, C, become, started
 from tests.sim.test_shared_data import edit, restart, say, with_file
 from trio_dynomite.admin.availability import Levels, availability_of
 from trio_dynomite.admin.observer import Observer
+from trio_dynomite.admin.problems import Settings, find_problems
 from trio_dynomite.cli import repair
 from trio_dynomite.cli.drain import needed_for
 from trio_dynomite.cli.repair import unequal
@@ -152,13 +153,17 @@ def test_quorums_have_no_spare_while_a_replica_stores_nothing(asked: str) -> Non
     assert availability_of(simulation.nodes[asked].engine, "dc1", levels, {}).all()["spare_replicas"] == 0
 
 
-def test_full_memory_makes_keys_unwritable() -> None:
+def test_full_memory_makes_keys_unwritable_until_other_replicas_take_over() -> None:
     simulation = started()
     say(simulation, B, "CONFIG", "SET", "maxmemory", "1000")
     simulation.ask(A, Level.DC_QUORUM, b"SET", b"k", b"v" * 2000)
     found = problems(simulation)
     assert found == {"keys_unavailable": "Writes fail", "memory_full": f"The memory of {B} is full"}
     assert 0 < metric(simulation, B, "writable_ratio") < 1
+
+    simulation.run_for(2.0)
+    assert list(problems(simulation)) == ["memory_full"]
+    assert metric(simulation, B, "writable_ratio") == 1
 
 
 @pytest.mark.parametrize(
@@ -574,6 +579,22 @@ def test_nodes_with_other_users_are_a_warning() -> None:
     assert problems(simulation) == {}
 
 
+def test_metrics_show_that_users_differ() -> None:
+    def warning() -> list[str]:
+        observers = {name: observer(simulation, name) for name in (A, B, C)}
+        for one in observers.values():
+            one.metrics()
+        simulation.run_for(3.0)
+        return [name for name, one in observers.items() if b'kind="users_differ"' in one.metrics()]
+
+    simulation = with_file("first")
+    assert warning() == []
+    edit(simulation, "third")
+    restart(simulation, [A])
+    simulation.run_for(0.5)
+    assert warning() == [A, C]
+
+
 def test_empty_node_that_waits_for_a_replica_does_not_count_for_quorums() -> None:
     simulation = started()
     simulation.ask(A, Level.DC_QUORUM, b"SET", b"k", b"v")
@@ -582,6 +603,16 @@ def test_empty_node_that_waits_for_a_replica_does_not_count_for_quorums() -> Non
     simulation.restart(B)
     simulation.run_for(6.0)
     assert problems(simulation)["no_quorum"] == f"{B} does not count for quorums"
+
+
+def test_outage_without_a_missing_node_is_as_old_as_its_cause() -> None:
+    told = document(started())
+    told["datacenters"][0]["ranges"][0]["is_writable"] = False
+    troubles = {B: [Trouble("data_missing", told["time"] - 60)]}
+
+    found = find_problems(told, troubles, Settings(3600.0))
+
+    assert [one["since"] for one in found if one["kind"] == "keys_unavailable"] == [told["time"] - 60]
 
 
 def test_empty_node_whose_replicas_hang_waits_for_its_data() -> None:

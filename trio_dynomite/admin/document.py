@@ -74,13 +74,6 @@ def lag_of(nodes: Sequence[Mapping[str, Any]], datacenter: str) -> float:
     return max([float(node["lag_seconds"]) for node in up or there], default=0.0)
 
 
-def with_other_users(own: str, reports: Mapping[str, Report]) -> list[str]:
-    """The nodes that know the same changes of users as the node `own`, and still have other users."""
-    mine = reports[own].users
-    known = {name: report.users for name, report in reports.items() if report.users is not None}
-    return [name for name, users in sorted(known.items()) if mine and users[0] == mine[0] and users != mine]
-
-
 def primary_ratios(datacenters: list[dict[str, Any]], ring_size: int) -> dict[str, float]:
     """The share of its datacenter's keys for which each node is primary."""
     shares: dict[str, float] = {}

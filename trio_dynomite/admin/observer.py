@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 import trio
@@ -12,7 +12,7 @@ from trio_dynomite.admin import document
 from trio_dynomite.admin.availability import Availability, Levels, availability_of
 from trio_dynomite.admin.events import merged
 from trio_dynomite.admin.problems import Settings, find_problems, status_of
-from trio_dynomite.admin.reports import Reports
+from trio_dynomite.admin.reports import Reports, with_other_users
 from trio_dynomite.config import kinds
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.server.report.troubles import Trouble
@@ -45,16 +45,18 @@ class Observer:
         for name in self._datacenters:
             datacenters.append(self._availability(name).all())
             await trio.lowlevel.checkpoint()  # with many tokens it takes time: clients come first
-        result = self._seen(self.reports.fresh, datacenters, self.reports.missing)
+        fresh = self.reports.fresh
+        others = with_other_users(self.server.engine.node.name, fresh)
+        result = self._seen(fresh, datacenters, users_differ=others, reports_missing=self.reports.missing)
         heard = self.reports.heard
         result["slow_commands"] = document.slow_commands_of(heard)
         result["events"] = merged({name: one.report.events for name, one in heard.items()})
         return result
 
     def _seen(
-        self, reports: Mapping[str, Report], datacenters: list[dict[str, Any]], missing: Sequence[str] = ()
+        self, reports: Mapping[str, Report], datacenters: list[dict[str, Any]], **seen_here: list[str]
     ) -> dict[str, Any]:
-        """Build the document from these reports. `missing` names the nodes that owe one."""
+        """Build the document from these reports. `seen_here` has the nodes for further kinds of problems."""
         server, engine = self.server, self.server.engine
         result: dict[str, Any] = {
             "format": document.FORMAT,
@@ -74,7 +76,6 @@ class Observer:
             datacenter["lag_seconds"] = document.lag_of(result["nodes"], datacenter["name"])
         troubles = {name: report.troubles for name, report in reports.items()}
         own = engine.node.name
-        seen_here = {"users_differ": document.with_other_users(own, reports), "reports_missing": [*missing]}
         found = [Trouble(kind, result["time"], nodes) for kind, nodes in seen_here.items() if nodes]
         troubles[own] = [*troubles[own], *found]
         listed = frozenset([node.name for node in server.settings.nodes if node.may_be_first])
@@ -104,12 +105,14 @@ class Observer:
         from trio_dynomite.admin.metrics import text_of  # few nodes are asked, and it takes time to load
 
         self.turn(self.reports.look)
+        self.turn(self.reports.compare_users)
         node, peers = self.server.engine.node, self.server.engine.roster.peers.values()
         # Each node tells of its own datacenter, and of those in which no node may be left to tell.
         telling = {node.datacenter} | {peer.node.datacenter for peer in peers if peer.is_up}
         names = [node.datacenter, *[name for name in self._datacenters if name not in telling]]
         datacenters = [self._availability(name).all() for name in names]
-        seen = self._seen({node.name: self.reports.heard[node.name].report}, datacenters)
+        reports = {node.name: self.reports.heard[node.name].report}
+        seen = self._seen(reports, datacenters, users_differ=self.reports.with_other_users)
         return text_of(self.server, seen | {"datacenters": datacenters[:1]})
 
     def _owned_ratios(self) -> dict[str, float]:

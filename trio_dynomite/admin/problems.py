@@ -34,6 +34,7 @@ _OF_OTHERS = frozenset(
     {"reports_missing", "hints_lost", "tombstones_held", "peers_behind", "slots_moving", "move_stuck"}
 )
 """These are not about the node that reports them."""
+_INCOMPLETE = frozenset({"no_quorum", "writes_in_doubt", "data_missing"})
 _STORAGE = frozenset({"disk_full", "storage_fails", "memory_full"})
 _JOINING_S = 60.0
 """A node that has found no other to copy from after this time needs an operator."""
@@ -144,12 +145,13 @@ def _unavailable(
         full = {name: one.since for name in names for one in troubles.get(name, ()) if one.kind in _STORAGE}
         reported = [one for name in names for one in troubles.get(name, ())]
         splits = ("rings_differ", "link_down") if _is_cut(reported, nodes) else ("rings_differ",)
-        split = min([one.since for one in reported if one.kind in splits], default=document["time"])
-        since = max([*(nodes[name]["since"] for name in missing), *full.values()], default=split)
+        begun = [one.since for one in reported if one.kind in splits or one.kind in _INCOMPLETE]
+        first = min(begun, default=document["time"])
+        since = max([*(nodes[name]["since"] for name in missing), *full.values()], default=first)
         where = f" in {datacenter['name']}" if len(document["datacenters"]) > 1 else ""
         needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
         here = [node for node in nodes.values() if node["datacenter"] == datacenter["name"]]
-        is_whole = {"no_quorum", "writes_in_doubt", "data_missing"}.isdisjoint([one.kind for one in reported])
+        is_whole = _INCOMPLETE.isdisjoint([one.kind for one in reported])
         may_be_takeover = is_whole and not (settings.is_edited or _is_cut(reported, nodes))
         if where and not any([node["liveness"] == "up" for node in here]):
             text, details = f"No node{where} can be reached", (_UNREACHABLE, *_start(missing))

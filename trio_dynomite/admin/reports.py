@@ -53,6 +53,9 @@ class Reports:
     """By name, this node's own report, too."""
     older: set[str] = field(factory=set)
     """Peers whose last answer has shown that they do not know the question."""
+    with_other_users: list[str] = field(factory=list)
+    """The last result of `compare_users`."""
+    _compares_s: float = 0.0
     _asked_s: float | None = None
     _waiting: set[str] = field(factory=set)
     """Peers that have not answered yet."""
@@ -78,6 +81,24 @@ class Reports:
         """Update this node's own report."""
         engine = self.server.engine
         self.heard[engine.node.name] = Received(report_of(self.server), engine.turn.mono_s)
+
+    def compare_users(self) -> None:
+        """Ask the next node by name for its users. If all nodes do so, one finds any difference.
+
+        A digest of the users among the metrics would need no call, but would help to guess passwords."""
+        engine, own = self.server.engine, self.server.engine.node.name
+        peers = [peer for peer in engine.roster.peers.values() if peer.is_up]
+        peer = min(peers, key=lambda one: (one.name < own, one.name), default=None)
+        if peer is None:
+            self.with_other_users = []
+        elif engine.turn.mono_s >= self._compares_s:
+            self._compares_s = engine.turn.mono_s + EVERY_S
+            engine.broadcasts.send(peer, AskReport(False), partial(self._compared, peer.name))
+
+    def _compared(self, name: str, answer: Any) -> None:
+        own, report = self.server.engine.node.name, _report_in(answer)
+        both = {own: self.heard[own].report} | ({name: report} if report else {})
+        self.with_other_users = with_other_users(own, both)
 
     @property
     def fresh(self) -> Mapping[str, Report]:
@@ -129,7 +150,7 @@ class Reports:
 
     def _answered(self, name: str, answer: Any) -> None:
         """Older nodes do not know the question, and answer with nothing."""
-        report = None if answer is LOST or answer is None else read_report(answer)
+        report = _report_in(answer)
         if report is not None:
             self.heard[name] = Received(report, self.server.engine.turn.mono_s)
         (self.older.add if answer is None else self.older.discard)(name)
@@ -138,3 +159,14 @@ class Reports:
             self._awaited.remove(name)
             if not self._awaited:
                 self._have.set()
+
+
+def _report_in(answer: Any) -> Report | None:
+    return None if answer is LOST or answer is None else read_report(answer)
+
+
+def with_other_users(own: str, reports: Mapping[str, Report]) -> list[str]:
+    """The nodes that know the same changes of users as the node `own`, and still have other users."""
+    mine = reports[own].users
+    known = {name: report.users for name, report in reports.items() if report.users is not None}
+    return [name for name, users in sorted(known.items()) if mine and users[0] == mine[0] and users != mine]
