@@ -65,27 +65,58 @@ def test_other_replicas_take_over_until_the_node_has_room(state: str) -> None:
 def limit_memory(simulation: Simulation, names: Iterable[str], limit: int, policy: str) -> None:
     for name in names:
         simulation.nodes[name].engine.eviction.configure(limit=limit, policy=policy)
-    outcomes(simulation)  # only a write shows that nothing can be evicted
-    simulation.run_for(1.5)
+    for _ in range(2):
+        outcomes(simulation)  # only a write shows that nothing can be evicted
+        simulation.run_for(1.0)
 
 
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
-def test_other_replicas_take_over_while_a_node_is_above_its_memory_limit(policy: str) -> None:
+@pytest.mark.parametrize("full", [[A], [A, B]])
+def test_replicas_with_room_take_over_from_those_above_their_limits(policy: str, full: list[str]) -> None:
     simulation = started()
-    limit_memory(simulation, [A], 1, policy)
-    assert (primaries(simulation), outcomes(simulation)) == ({B, C}, {b"+OK"})
-    limit_memory(simulation, [A], 1 << 20, policy)
+    limit_memory(simulation, full, 1, policy)
+    assert (primaries(simulation), outcomes(simulation)) == (set(NAMES) - set(full), {b"+OK"})
+    assert not simulation.nodes[A].front.scripts.is_full()
+    limit_memory(simulation, full, 1 << 20, policy)
     assert (primaries(simulation), outcomes(simulation)) == ({A, B, C}, {b"+OK"})
 
 
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
-@pytest.mark.parametrize("full", [NAMES, (A, B)])
-def test_primaries_stay_if_most_replicas_are_above_their_limits(policy: str, full: tuple[str, ...]) -> None:
+def test_primaries_stay_if_all_replicas_are_above_their_limits(policy: str) -> None:
     simulation = started()
     views = [node.engine.own.view_number for node in simulation.nodes.values()]
-    limit_memory(simulation, full, 1, policy)
-    assert b"-OOM" in outcomes(simulation)
+    limit_memory(simulation, NAMES, 1, policy)
+    assert outcomes(simulation) == {b"-OOM"}
     assert [node.engine.own.view_number for node in simulation.nodes.values()] == views
+
+
+def test_primary_gives_way_although_pops_keep_it_just_below_its_limit() -> None:
+    simulation, refused = started(), []
+    (engine,) = [one.engine for one in simulation.nodes.values() if one.engine.table.of_key(b"q").is_primary]
+    engine.eviction.configure(limit=50_000)
+
+    for _ in range(200):
+        replies = [simulation.ask(A, Level.DC_QUORUM, b"RPUSH", b"q", b"x" * 1000) for _ in range(2)]
+        refused.append(replies[1].startswith(b"-OOM"))
+        simulation.ask(A, Level.DC_QUORUM, b"LPOP", b"q")
+        simulation.run_for(0.03)
+
+    assert any(refused)
+    assert not any(refused[100:])
+
+
+def test_node_that_has_given_way_returns_with_a_policy_that_lets_it_evict() -> None:
+    simulation = started()
+    limit_memory(simulation, [A], 20_000, "noeviction")
+    for at in range(300):
+        simulation.ask(A, Level.DC_QUORUM, b"SET", b"e%d" % at, b"v" * 100, b"EX", b"100")
+    simulation.run_for(2.0)
+    assert primaries(simulation) == {B, C}
+
+    simulation.nodes[A].engine.eviction.configure(policy="volatile-lru")
+    simulation.run_for(2.0)
+
+    assert simulation.nodes[A].engine.eviction.evicted > 0
 
 
 def test_primary_says_why_if_no_replica_can_write() -> None:

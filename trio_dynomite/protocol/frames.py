@@ -88,7 +88,7 @@ class Ability(enum.IntEnum):
     KEEPS_TOMBSTONES = 1 << 27  # former or deleted replicas may have writes that the node lacks
     WHOLE_SLOTS = 1 << 29  # the node compares a slot with those that hold other parts of it
     LACKS_WRITES = 1 << 16  # the node is copying writes that it has missed from the receiver of this report
-    ABOVE_LIMIT = 1 << 18  # the node's keys exceed its `maxmemory`, and it may not evict all of them
+    NEAR_LIMIT = 1 << 18  # the node's keys nearly fill its `maxmemory`, and it may not evict all of them
     WAS_ALONE = 1 << 30  # the node may have taken writes without most of their local replicas
 
 

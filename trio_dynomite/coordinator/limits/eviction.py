@@ -87,6 +87,8 @@ class Eviction:
     """The part of its keys that this node is primary for, as of the last tick."""
     lenders_are_full: bool | None = None
     """Set while the borrower runs a request, whose keys take the memory of other nodes."""
+    was_full: bool = False
+    """A write has found no room under the present settings. `FullMemory` clears it."""
     remote_reads: RemoteReads = field(init=False)
     _to_free: int = 0
     """Bytes that this node still has to free."""
@@ -119,10 +121,10 @@ class Eviction:
 
     @property
     def is_full(self) -> bool:
-        """Whether the last write found nothing to evict, above the limit."""
+        """Whether the last write found nothing to evict, above the limit, and this node is still primary."""
         if self.lenders_are_full is not None:
             return self.lenders_are_full
-        return self._stuck_at == self.evicted and self._excess > 0
+        return self._stuck_at == self.evicted and self._excess > 0 and self.share > 0
 
     @property
     def refuses_writes(self) -> bool:
@@ -141,7 +143,7 @@ class Eviction:
         limit = self.limit if store.capabilities.is_in_memory else 0
         tracks = store.capabilities.is_in_memory and self.policy.endswith(("lru", "lfu"))
         self.is_limited = limit > 0 or store.failure is not None or store.shortage is not None
-        self._stuck_at = -1
+        self._stuck_at, self.was_full = -1, False
         self.garbage.configure(limit, self.policy)
         if not (limit or tracks):
             if store.usage is not None:
@@ -247,7 +249,7 @@ class Eviction:
         self._look_at_routes()
         if self._expects_room:
             return None
-        self._stuck_at = self.evicted
+        self._stuck_at, self.was_full = self.evicted, True
         return refusal_when_full(row, args)
 
     @property

@@ -1,8 +1,9 @@
-"""Decide when a node whose keys exceed `maxmemory` lets other replicas be primary.
+"""Decide when a node that has reached `maxmemory` lets other replicas be primary.
 
 Replicas with equal limits become full together, and another primary would refuse the same writes. So nodes
-report that they are above their limits, and one gives way only to replicas that stay below theirs. It still
-stores their writes, as a replica of Redis does.
+report that they are near their limits, and one gives way only if a replica is not. It still stores that one's
+writes, as a replica of Redis does. It returns when it is not near its limit either: just below, it would
+refuse the next write again.
 """
 
 from __future__ import annotations
@@ -17,9 +18,10 @@ from trio_dynomite.protocol.frames import Ability
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.limits.eviction import Eviction
-    from trio_dynomite.coordinator.routing.routes import Route
 
-_ABOVE_LIMIT = int(Ability.ABOVE_LIMIT)
+FULL_RATIO = 0.9
+"""Memory is nearly full from this part of its limit on."""
+_NEAR_LIMIT = int(Ability.NEAR_LIMIT)
 _HEARTBEATS = 3
 """After that many, replicas that became full together with this node have said so."""
 
@@ -31,36 +33,40 @@ class FullMemory:
     roster: Roster
     eviction: Eviction
     handicap: int = 0
-    """The flag with which this node gives way until it has room; else 0."""
+    """The flag with which this node gives way; else 0."""
     _due_s: float = inf
 
     @property
     def is_busy(self) -> bool:
         """Whether there is something to report or to decide."""
-        was_above = bool(self.roster.own.abilities & _ABOVE_LIMIT)
-        return self._due_s < inf or was_above != self._is_above_limit
+        was_near = bool(self.roster.own.abilities & _NEAR_LIMIT)
+        return self._due_s < inf or was_near != self._is_near_limit
 
     @property
-    def _is_above_limit(self) -> bool:
+    def _is_near_limit(self) -> bool:
         eviction = self.eviction
-        return 0 < eviction.limit < eviction.used and not eviction.policy.startswith("allkeys")
+        return 0 < FULL_RATIO * eviction.limit <= eviction.used and not eviction.policy.startswith("allkeys")
 
     def tick(self) -> None:
         """Compare this node with the other replicas."""
-        own, now_s = self.roster.own, self.roster.turn.mono_s
-        own.abilities = own.abilities & ~_ABOVE_LIMIT | _ABOVE_LIMIT * self._is_above_limit
-        if not self.eviction.refuses_writes:
+        own, eviction, now_s = self.roster.own, self.eviction, self.roster.turn.mono_s
+        is_near = self._is_near_limit
+        own.abilities = own.abilities & ~_NEAR_LIMIT | _NEAR_LIMIT * is_near
+        has_successor = is_near and self._has_successor()
+        if eviction.refuses_writes:
+            eviction.was_full = True
+        elif not is_near or (eviction.share and not has_successor):
+            eviction.was_full = False
+        if not eviction.was_full:
             self.handicap, self._due_s = 0, inf
-        elif self.handicap or not any(map(_has_room_elsewhere, self.eviction.table.routes)):
+        elif self.handicap or not has_successor:
             self._due_s = inf
         elif now_s >= self._due_s:
             self.handicap = int(Ability.LOW_MEMORY)
         else:
             self._due_s = min(self._due_s, now_s + _HEARTBEATS * self.roster.settings.heartbeat_s)
 
-
-def _has_room_elsewhere(route: Route) -> bool:
-    """Whether this node is primary, and half of the replicas have room. The limits of a majority hold."""
-    able = [peer for peer in route.copies if peer.is_serving and not peer.handicap]
-    with_room = sum([not peer.abilities & _ABOVE_LIMIT for peer in able])
-    return route.is_primary and 2 * with_room >= len(route.order)
+    def _has_successor(self) -> bool:
+        """Whether a replica with room could take over keys of this primary."""
+        peers = [peer for route in self.eviction.table.routes if route.is_primary for peer in route.copies]
+        return any([one.is_serving and not (one.handicap or one.abilities & _NEAR_LIMIT) for one in peers])

@@ -13,6 +13,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.config.security import CERTIFICATE_DAYS
+from trio_dynomite.coordinator.limits.full_memory import FULL_RATIO
 from trio_dynomite.coordinator.routing.edits import awaited_formers
 from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
@@ -25,8 +26,6 @@ if TYPE_CHECKING:
 
 FAILING_RATIO = 0.001
 """A larger fraction of failed requests is reported."""
-FULL_RATIO = 0.9
-"""A larger fraction of the memory limit is reported."""
 LAG_S = 5.0
 """A serving peer that lacks older writes is reported."""
 RECENT_S = 300.0
@@ -182,6 +181,8 @@ def _of_storage(engine: Engine) -> Iterator[Trouble]:
         yield Trouble("members_unstored", reason=store.members_failure)
     if store.shortage is not None:
         yield Trouble("memory_full", reason=store.shortage)
+    elif engine.memory.handicap and not eviction.share:
+        yield Trouble("memory_full", reason="it has reached limits.max_memory, so other replicas are primary")
     elif eviction.refuses_writes:
         yield Trouble("memory_full", reason="its keys exceed limits.max_memory, and none can be evicted")
     elif eviction.policy == NO_EVICTION and 0 < FULL_RATIO * eviction.limit <= eviction.used:
