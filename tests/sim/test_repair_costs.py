@@ -9,7 +9,7 @@ from trio_dynomite.cluster.peers import deltas, joint_frames, sync_pages
 from trio_dynomite.data import cells, ranges
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Kind
-from trio_dynomite.storage import patches, sizes
+from trio_dynomite.storage import patches, rewinds, sizes
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.network import SimPipe
 from trio_dynomite.testing.simulation import Simulation
@@ -192,6 +192,51 @@ def test_a_primary_that_was_killed_after_a_write_fetches_only_the_later_ones(
     assert any(" doubt.kept " in note for note in simulation.notes)
 
 
+WITHDRAWN = {
+    "list": [b"RPUSH k a", b"LPOP k 2", b"LSET k 7 a", b"LTRIM k 1 -3", b"LREM k 1 " + NAMES[20]],
+    "stream": [
+        b"XADD k MAXLEN 95 * f a",
+        b"XREADGROUP GROUP g d COUNT 2 STREAMS k >",
+        b"XGROUP DELCONSUMER k g c",
+    ],
+    "hash": [b"HSET k a 1 new 5", b"HDEL k " + NAMES[4], b"HINCRBY k n 7"],
+    "set": [b"SADD k a", b"SREM k " + NAMES[4]],
+    "zset": [b"ZADD k 5 a", b"ZPOPMIN k", b"ZINCRBY k 3 new"],
+}
+
+
+@pytest.mark.parametrize("is_killed", [False, True], ids=["cut off", "killed"])
+@pytest.mark.parametrize(("kind", "later"), [*NEXT.items(), *[(kind, b"SET {k}other 1") for kind in FILL]])
+def test_a_withdrawal_costs_what_differs(kind: str, later: bytes, is_killed: bool, monkeypatch) -> None:
+    cluster = Cluster(monkeypatch, has_servers=is_killed)
+    cluster.write(*FILL[kind], *CHANGE[kind])
+    simulation, name, away = cluster.simulation, cluster.primary.name, cluster.away.name
+    simulation.isolate([name])
+    commands = [request.split() for request in [*WITHDRAWN[kind], b"EXPIRE k 50", b"INCR {k}n"]]
+    simulation.transact(name, Level.DC_QUORUM, commands, lambda reply: None)
+    simulation.run_for(0.05)
+    if is_killed:
+        simulation.crash(name)
+    simulation.run_for(3.0)
+    assert simulation.ask(away, Level.DC_QUORUM, *later.split())[:1] != b"-"
+
+    def seen(node: str) -> list[bytes]:
+        reads = [b"DUMP k", b"PEXPIRETIME k", b"GET {k}n"]
+        return [simulation.ask(node, Level.DC_ONE, *read.split()) for read in reads]
+
+    def come_back() -> None:
+        simulation.network.heal()
+        if is_killed:
+            simulation.restart(name)
+        simulation.run_for(3.0)
+
+    expected = seen(away)
+    assert cluster.cost_of(come_back) < LITTLE
+    assert any(" doubt.withdrawn " in note for note in simulation.notes)
+    assert seen(away) == expected
+    assert not simulation.nodes[name].engine.store.rewinds.steps
+
+
 def test_a_primary_that_was_cut_off_waits_for_the_replica_with_its_write(monkeypatch) -> None:
     cluster = Cluster(monkeypatch)
     cluster.write(*FILL["list"])
@@ -302,6 +347,7 @@ def test_storms_find_nothing_if_every_collection_and_slot_is_large(
     for module, limits in {
         sizes: {"LARGE_BYTES": 0},
         patches: {"LARGE_BYTES": 0, "_ELEMENTS_MIN": 0, "_TRAIL_BYTES": 0},
+        rewinds: {"_LONG": 0},
         sync_pages: {"_TINY": 0, "_GROUPS_FROM": 1, "_KEYS_A_GROUP": 1},
         deltas: {"CELLS_A_STEP": 40, "PATCHES_A_STEP": 2},
         cells: {"PARTS_FROM": 2 + seed % 2 * 100},

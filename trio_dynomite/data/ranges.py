@@ -32,6 +32,13 @@ def branches_of(range_: Range) -> list[Range]:
     return [(bits + _BRANCH_BITS, prefix << _BRANCH_BITS | at) for at in range(_BRANCHES)]
 
 
+def elements_in(body: Cells, range_: Range) -> list[bytes]:
+    """Return the elements of a range, with those that are removed."""
+    shift, prefix = PLACE_BITS - range_[0], range_[1]
+    terms = body.terms(prefix << shift, prefix + 1 << shift)
+    return [element for element, place, _ in terms if place >> shift == prefix]
+
+
 @define(eq=False)
 class RangeReader:
     """Reads ranges of one body, and counts the work."""
@@ -43,6 +50,8 @@ class RangeReader:
     """The elements of the small branches that differ."""
     deeper: list[Range] = field(factory=list)
     """The branches to compare next."""
+    leaves: list[Range] = field(factory=list)
+    """The other branches that differ."""
 
     def digests(self, range_: Range) -> bytes | None:
         """Return the digests of a range's branches; None if it has too many cells to read in one step."""
@@ -58,9 +67,12 @@ class RangeReader:
         sums, elements = found
         for at, branch in enumerate(branches_of(range_)):
             there = theirs[at * DIGEST_BYTES : (at + 1) * DIGEST_BYTES]
-            if not sums[at] or packed_digest(sums[at]) == there:
+            if packed_digest(sums[at]) == there:
                 continue
-            if elements and (len(elements[at]) <= _FEW or there == _EMPTY or branch[0] == PLACE_BITS):
+            if not sums[at]:
+                self.leaves.append(branch)
+            elif elements and (len(elements[at]) <= _FEW or there == _EMPTY or branch[0] == PLACE_BITS):
+                self.leaves.append(branch)
                 self.elements += elements[at]
             else:
                 self.deeper.append(branch)

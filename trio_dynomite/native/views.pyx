@@ -327,7 +327,10 @@ cdef class View:
             raise RuntimeError("a view was used after its key had been replaced")
         if not is_none(access.replaced):
             read(access.replaced)[self.key].before_operation(self.body, operation)
-        result = access.merger.patch(site, self.key, access.take_stamp(), operation, not is_none(access.effects))
+        stamp, rewinds = access.take_stamp(), access.merger.store.rewinds
+        if rewinds.is_on:
+            rewinds.note(self.key, old, stamp, operation)
+        result = access.merger.patch(site, self.key, stamp, operation, not is_none(access.effects))
         if not is_none(access.effects):
             access.add_effect(PATCH, self.slot, self.key, [packed_stamp(stamp_from_int(old[0])), *operation], old[3])
         return result

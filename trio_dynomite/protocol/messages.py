@@ -316,6 +316,9 @@ class Lack(Fields):
     """Of a hash, set or sorted set: ranges with the digests of their branches (`data/ranges.py`)."""
     is_urgent: bool = False
     """A client may wait, and the nodes are far apart. So fewer steps are worth more bytes."""
+    base: bytes = b""
+    """An earlier version of its list or stream, to which it can go back."""
+    wants_leaves: bool = False
 
 
 class Delta(Fields):
@@ -330,6 +333,8 @@ class Delta(Fields):
     """How many of the ranges were compared. `record` has only the cells that may differ there."""
     deeper: list[tuple[int, int]] = []
     """The branches to compare next."""
+    leaves: list[tuple[int, int]] = []
+    """If they are wanted, the other branches that differ. `record` has all of their cells."""
 
 
 class Gap(Message):

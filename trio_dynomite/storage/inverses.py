@@ -1,4 +1,4 @@
-"""Inverses: functions that take back one change of a body (`undo.py`).
+"""Inverses: what takes back one change of a body (`undo.py`, `rewinds.py`).
 
 An inverse is made before its change, and keeps only what the change replaces. It must be called when the body
 is again as the change has left it.
@@ -6,18 +6,24 @@ is again as the change has left it.
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
+from itertools import islice
 from typing import Any
 
 from attrs import define, field
 
 from trio_dynomite.data.buckets import Buckets
 from trio_dynomite.data.cells import Cells
-from trio_dynomite.data.entry_id import decode
+from trio_dynomite.data.entry_id import decode, encode
 from trio_dynomite.data.record import COUNTS, Record
 from trio_dynomite.data.sequence import ListBody, are_removed_singly
 from trio_dynomite.data.stream import StreamBody
+from trio_dynomite.data.stream_groups import Group, Pending
 
 Inverse = Callable[[], object]
+Operations = list[list[Any]]
+"""The inverse of an operation on a list or stream, as values that can be stored."""
+_ENTRIES, _PENDING = b"entries", b"pending"
+"""Operations on streams that only inverses have."""
 
 
 @define(eq=False)
@@ -44,8 +50,10 @@ class Replaced:
 
     def before_operation(self, body: Any, operation: Sequence[Any]) -> None:
         """Note what the next operation on a list or stream replaces."""
-        if self._has(body):
-            self.inverses.append(_of_operation(body, operation))
+        if self._has(body) and operation[0] == b"drop":
+            self.inverses.append(partial(_restore_group, body, operation[1], body.groups[operation[1]]))
+        elif self._has(body):
+            self.inverses.append(partial(take_back, body, inverse_of(body, operation)))
 
     def add(self, later: "Replaced") -> None:
         """Take over the inverses of later changes, if these are of the same body."""
@@ -70,20 +78,36 @@ def _restore_cells(body: Cells, made: int, elements: list[bytes], cells: list[Re
     body.made = made
 
 
-def _of_operation(body: ListBody | StreamBody, operation: Sequence[Any]) -> Inverse:
-    """Return the inverse of an operation on a list or a stream."""
+def removes_more_than(body: Any, operation: Sequence[Any], most: int) -> bool:
+    """Whether the inverse of an operation would have to read more than `most` elements, or a whole group."""
+    match operation:
+        case [b"keep", start, stop]:
+            return bool(start + len(body) - stop > most)
+        case [b"pop", _, count]:
+            return bool(count > most)
+        case [b"forget", name, consumer]:
+            return len(body.groups[name].consumers[consumer].pending) > most
+        case [b"remove", indexes]:
+            return not are_removed_singly(indexes, len(body))
+        case [b"add" | b"trim", *_, bytes(last)]:
+            return any(islice(body.entries.irange(None, decode(last)), most, None))
+    return bool(operation[0] == b"drop")
+
+
+def inverse_of(body: ListBody | StreamBody, operation: Sequence[Any]) -> Operations:
+    """Return the inverse of an operation on a list or a stream, except for the removal of a group."""
     if isinstance(body, ListBody):
-        return partial(_apply_all, body, _list_operations(body, operation))
+        return _list_operations(body, operation)
     match operation:
         case [b"add", entry_id, _, last]:
-            return _of_entries(body, [decode(entry_id), *_trimmed(body, last)])
+            return [[_ENTRIES, [(entry_id, None)]], *_of_entries(body, _trimmed(body, last))]
         case [b"trim", last]:
             return _of_entries(body, _trimmed(body, last))
         case [b"delete", ids]:
             return _of_entries(body, map(decode, ids))
         case [b"setid", *_]:
             return _of_entries(body, ())
-        case [b"group" | b"drop", name, *_]:
+        case [b"group", name, *_]:
             return _of_group(body, name, None, ())
         case [b"see", name, consumer, *_]:
             return _of_group(body, name, consumer, ())
@@ -96,12 +120,18 @@ def _of_operation(body: ListBody | StreamBody, operation: Sequence[Any]) -> Inve
     raise AssertionError(f"the operation {operation[0]!r} on streams has no inverse")
 
 
-def _apply_all(body: ListBody, operations: list[list[Any]]) -> None:
-    for operation in operations:
-        body.apply(operation)
+def take_back(body: Any, inverse: Operations) -> None:
+    """Apply the result of `inverse_of`."""
+    for operation in inverse:
+        if operation[0] == _ENTRIES:
+            _restore_entries(body, operation[1])
+        elif operation[0] == _PENDING:
+            _restore_pending(body.groups[operation[1]], *operation[2:])
+        else:
+            body.apply(operation)
 
 
-def _list_operations(body: ListBody, operation: Sequence[Any]) -> list[list[Any]]:
+def _list_operations(body: ListBody, operation: Sequence[Any]) -> Operations:
     """Return the operations that take back `operation`."""
     size = len(body)
     match operation:
@@ -122,7 +152,7 @@ def _list_operations(body: ListBody, operation: Sequence[Any]) -> list[list[Any]
     raise AssertionError(f"the operation {operation[0]!r} on lists has no inverse")
 
 
-def _put_back(body: ListBody, start: int, stop: int) -> list[list[Any]]:
+def _put_back(body: ListBody, start: int, stop: int) -> Operations:
     """Return the operations that add the elements before `start`, and from `stop` on."""
     ends = [(1, body.slice(0, start)[::-1]), (0, body.slice(stop, len(body)))]
     return [[b"push", left, values] for left, values in ends if values]
@@ -132,43 +162,47 @@ def _trimmed(body: StreamBody, last: bytes | None) -> Iterable[int]:
     return () if last is None else list(body.entries.irange(None, decode(last)))
 
 
-def _of_entries(body: StreamBody, ids: Iterable[int]) -> Inverse:
+def _of_entries(body: StreamBody, ids: Iterable[int]) -> Operations:
     """Return the inverse of any change to these entries, and to the counters."""
-    counters = body.last_id, body.added, body.max_deleted_id
-    entries = [(entry_id, body.entries.get(entry_id)) for entry_id in ids]
-
-    def restore() -> None:
-        for entry_id, fields in entries:
-            if fields is not None:
-                body.entries[entry_id] = fields
-            elif entry_id in body.entries:
-                del body.entries[entry_id]
-        body.last_id, body.added, body.max_deleted_id = counters
-
-    return restore
+    entries = [(encode(entry_id), body.entries.get(entry_id)) for entry_id in ids]
+    return [[_ENTRIES, entries], [b"setid", encode(body.last_id), body.added, encode(body.max_deleted_id)]]
 
 
-def _of_group(body: StreamBody, name: bytes, consumer: bytes | None, ids: Iterable[int]) -> Inverse:
+def _restore_entries(body: StreamBody, entries: list[tuple[bytes, Sequence[bytes] | None]]) -> None:
+    for entry_id, fields in entries:
+        if fields is not None:
+            body.entries[decode(entry_id)] = tuple(fields)
+        elif decode(entry_id) in body.entries:
+            del body.entries[decode(entry_id)]
+
+
+def _of_group(body: StreamBody, name: bytes, consumer: bytes | None, ids: Iterable[int]) -> Operations:
     """Return the inverse of any change to a group's position, one of its consumers and some pending
     entries."""
     group = body.groups.get(name)
     if group is None:
-        return partial(body.apply, [b"drop", name])
-    head, pending = group.head, {entry_id: group.pending.get(entry_id) for entry_id in ids}
+        return [[b"drop", name]]
+    pending = [(encode(entry_id), group.pending.get(entry_id)) for entry_id in ids]
     known = None if consumer is None else group.consumers.get(consumer)
     times = None if known is None else (known.seen_ms, known.active_ms)
+    head = [b"group", name, encode(group.last_id), group.entries_read]
+    return [head, [_PENDING, name, consumer, times, pending]]
 
-    def restore() -> None:
-        body.before_group_change(name)
-        body.groups[name] = group
-        group.last_id, group.entries_read = head
-        group.acknowledge(pending)
-        if consumer is not None and times is not None:
-            group.see(consumer, *times).active_ms = times[1]
-        elif consumer is not None and consumer in group.consumers:
-            group.forget(consumer)
-        for entry_id, state in pending.items():
-            if state is not None:
-                group.assign(group.consumers[state[0]], [entry_id], state[1], [state[2]])
 
-    return restore
+def _restore_pending(
+    group: Group,
+    consumer: bytes | None,
+    times: tuple[int, int | None] | None,
+    pending: list[tuple[bytes, Pending | None]],
+) -> None:
+    group.acknowledge([decode(entry_id) for entry_id, _ in pending])
+    if consumer is not None and times is not None:
+        group.see(consumer, *times).active_ms = times[1]
+    elif consumer is not None and consumer in group.consumers:
+        group.forget(consumer)
+    group.unpack_pending([[entry_id, *state] for entry_id, state in pending if state is not None])
+
+
+def _restore_group(body: StreamBody, name: bytes, group: Group) -> None:
+    body.before_group_change(name)
+    body.groups[name] = group

@@ -50,6 +50,9 @@ class Patches:
     _trails: OrderedDict[bytes, Trail] = field(factory=OrderedDict)
     """By key; that with the oldest write first."""
 
+    def __contains__(self, key: bytes) -> bool:
+        return key in self._trails
+
     def add(self, key: bytes, parent: int, record: Record, operation: Sequence[Any]) -> None:
         """Keep the operation that has made `record` from the version `parent`, if the value is large."""
         trail = self._trails.get(key)
@@ -97,6 +100,11 @@ class Patches:
         if trail is None or trail.last != last:
             return []
         return list(islice(dropwhile(lambda patch: not patch.startswith(start), trail.patches), count_max))
+
+
+def stamp_of(patch: bytes) -> int:
+    """Return the timestamp of the version that a patch makes."""
+    return unpack(decode_body(patch[STAMP_BYTES:])[0])
 
 
 def effects_of(slot: int, key: bytes, patches: Sequence[bytes]) -> Iterator[tuple[int, Flat]]:

@@ -38,9 +38,11 @@ def _patch(ks: StoreKeyspace, slot: int, key: bytes, body: Any, operation: Seque
     record = ks.store.records[slot][key]
     if ks.replaced is not None:
         ks.replaced[key].before_operation(body, operation)
-    result = body.apply(operation)
     clock, expires_ms = ks.clock, record[EXPIRES]
     clock.last = stamp = clock.last + TICK
+    if ks.store.rewinds.is_on:
+        ks.store.rewinds.note(key, record, stamp, operation)
+    result = body.apply(operation)
     new = (stamp, record[VALUE], stamp if expires_ms else 0, expires_ms, body)  # hot: LPUSH
     ks.store.set(slot, key, new)
     if ks.effects is not None:

@@ -27,7 +27,7 @@ from contextlib import contextmanager
 from math import inf
 from typing import Any, ClassVar, TypeVar
 
-from attrs import define, field
+from attrs import Factory, define, field
 
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.data import effect, elements
@@ -73,6 +73,7 @@ from trio_dynomite.storage.expiry_index import Calendar, ExpiryIndex
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.listing import Listing
 from trio_dynomite.storage.patches import Patches
+from trio_dynomite.storage.rewinds import Rewinds
 from trio_dynomite.storage.start import Start
 from trio_dynomite.storage.usage import Usage
 from trio_dynomite.storage.watched import Recounting, Watched
@@ -106,6 +107,7 @@ class Store(Listing):
     with_dead_cells: set[int] = field(factory=set)
     """Slots with collections that may have tombstones for elements."""
     patches: Patches = field(factory=Patches)
+    rewinds: Rewinds = field(init=False, default=Factory(lambda self: Rewinds(self.patches), takes_self=True))
     expiry_index: Calendar = field(factory=ExpiryIndex)
     revived: dict[bytes, int] = field(factory=dict)
     """Collections that have expired here, and got their elements back from a replica where they had not yet;
@@ -542,7 +544,7 @@ class Store(Listing):
         """Delete the bodies that were replaced since `keep_bodies`, and not restored."""
 
     def restore(self, slot: int, key: bytes, record: Record, before: int) -> None:
-        """Like `set`, with a record that was at `key` earlier in this turn."""
+        """Like `set`, with a record that was at `key` earlier in this turn, or whose body was rewound."""
         self.set(slot, key, record, before)
 
     def lend(self, slot: int, key: bytes, record: Record) -> Record | None:

@@ -2,7 +2,8 @@
 
 The replica describes what it has (`Lack`), and the other one answers (`Delta`):
 
-* Of a list or a stream, it names its timestamp, and gets the patches since (`storage/patches.py`).
+* Of a list or a stream, it names its timestamp, and gets the patches since (`storage/patches.py`). A former
+  primary also names the version before its unsettled writes, to which it can go back (`storage/rewinds.py`).
 * Of a hash, a set or a sorted set, it sends digests of ranges, in several steps (`data/ranges.py`).
 * If neither works, it gets the whole record.
 
@@ -22,11 +23,13 @@ from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.effect import pack_record, unpack_record
 from trio_dynomite.data.merge import merge
 from trio_dynomite.data.ranges import ROOT, Range, RangeReader, branches_of
-from trio_dynomite.data.record import ABSENT, COUNTS, STAMP, VALUE, Record, has_body, newest, shell
+from trio_dynomite.data.record import ABSENT, COUNTS, STAMP, VALUE, Record, has_body, made, newest, shell
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.frames import PAGE_BYTES
 from trio_dynomite.protocol.messages import Delta, Lack
-from trio_dynomite.storage.patches import effects_of
+from trio_dynomite.storage.inverses import take_back
+from trio_dynomite.storage.patches import effects_of, stamp_of
+from trio_dynomite.storage.rewinds import Step
 from trio_dynomite.storage.sizes import is_divisible, weight_of_any
 
 if TYPE_CHECKING:
@@ -61,6 +64,8 @@ def _delta_for(store: Store, lack: Lack, record: Record) -> tuple[Delta, int]:
         if isinstance(body, Cells):
             return _cells_for(lack, record)
         patches = store.patches.between(key, theirs, record[STAMP], PATCHES_A_STEP)
+        if lack.base and not patches and theirs < record[STAMP]:
+            patches = store.patches.between(key, unpack(lack.base), record[STAMP], PATCHES_A_STEP)
         if patches or theirs >= record[STAMP]:
             return Delta(key, pack_record(shell(record)), patches=patches), sum(map(len, patches))
     return Delta(key, pack_record(record)), weight_of_any(key, record)
@@ -78,7 +83,8 @@ def _cells_for(lack: Lack, record: Record) -> tuple[Delta, int]:
         cost = reader.work * CELL_BYTES + len(reader.elements) * element_bytes
         if reader.work > CELLS_A_STEP or cost > PAGE_BYTES:
             break
-    return Delta(lack.key, pack_record(record, reader.elements), None, compared, reader.deeper), cost
+    leaves = reader.leaves if lack.wants_leaves else []
+    return Delta(lack.key, pack_record(record, reader.elements), None, compared, reader.deeper, leaves), cost
 
 
 @define(eq=False)
@@ -101,6 +107,7 @@ class CatchUp:
     _cells: Record | None = None
     """The peer's cells so far. They are merged together, so that no reader sees a part of a write."""
     _wants_whole: bool = False
+    _way_back: list[Step] = field(factory=list)
 
     def __attrs_post_init__(self) -> None:
         self._ranges = branches_of(ROOT) if self.is_urgent else [ROOT]
@@ -121,7 +128,8 @@ class CatchUp:
         if self._wants_whole or not is_divisible(self.key, record):
             return Lack(self.key, stamp)
         if not isinstance(body, Cells):
-            return Lack(self.key, stamp, body.kind)
+            way = self._way_back = self.keyspace.store.rewinds.way_back(self.key, record[STAMP])
+            return Lack(self.key, stamp, body.kind, base=way[-1][1] if way else b"")
         reader, ranges = RangeReader(body), []
         while self._ranges and reader.work < CELLS_A_STEP:
             range_ = self._ranges.pop()
@@ -143,7 +151,7 @@ class CatchUp:
         """Whether this node lacks nothing after an answer that changes its record."""
         if delta.compared:
             return isinstance(own := self._own()[COUNTS], Cells) and own.kind == delta.record[VALUE]
-        return len(delta.patches or ()) < PATCHES_A_STEP
+        return not delta.patches or (len(delta.patches) < PATCHES_A_STEP and self._may_apply(delta.patches))
 
     def take(self, delta: Delta) -> bool:
         """Process the answer to the last question. Return whether this node lacks nothing more."""
@@ -162,6 +170,9 @@ class CatchUp:
 
     def _take_patches(self, head: Record, patches: list[bytes]) -> bool:
         store, before = self.keyspace.store, self._own()[STAMP]
+        if self._must_rewind(patches):
+            store.on_record(self.key, self._own(), head)
+            self._rewind(self._own())
         for origin, effects in effects_of(store.slot_of(self.key), self.key, patches):
             store.apply(origin, effects)
         self.cost += sum(map(len, patches))
@@ -172,6 +183,29 @@ class CatchUp:
             return True
         self._wants_whole = not patches or own[STAMP] <= before
         return False
+
+    def _may_apply(self, patches: list[bytes]) -> bool:
+        """Whether the store would take all of these after a rewind. It ignores those up to its cutoff."""
+        store = self.keyspace.store
+        return not self._way_back or stamp_of(patches[0]) > store.absent_at[store.slot_of(self.key)]
+
+    def _must_rewind(self, patches: list[bytes]) -> bool:
+        """Whether the patches lead from the earlier version to one that would replace this node's."""
+        way, own = self._way_back, self._own()
+        if not (way and patches and has_body(own) and not made(own) and pack(own[STAMP]) == way[0][0]):
+            return False
+        is_newer = stamp_of(patches[-1]) > own[STAMP]
+        return is_newer and patches[0].startswith(way[-1][1]) and self._may_apply(patches)
+
+    def _rewind(self, record: Record) -> None:
+        """Store `record` as it was before the steps, but with its expiry time."""
+        store, stamp = self.keyspace.store, record[STAMP]
+        slot = store.slot_of(self.key)
+        before = store.digest_here(slot, self.key)
+        for _, parent, inverse in self._way_back:
+            take_back(record[COUNTS], inverse)
+            stamp = unpack(parent)
+        store.restore(slot, self.key, (stamp, *record[1:]), before)
 
     def _take_cells(self, theirs: Record) -> bool:
         self._cells = theirs if self._cells is None else merge(self._cells, theirs)

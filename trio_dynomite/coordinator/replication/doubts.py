@@ -46,11 +46,13 @@ from attrs import define, evolve, field
 from trio_dynomite.cluster.peers.link import LOST
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
+from trio_dynomite.coordinator.replication.withdrawal import Withdrawal
 from trio_dynomite.data.effect import FLUSH, Flat, selected, unpack_record
 from trio_dynomite.data.record import STAMP, VALUE, tombstone
 from trio_dynomite.data.stamp import is_cutoff
 from trio_dynomite.protocol.calls import AskVerdict, Confirm, KeepWrites, NodeCall, Verdict
 from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.messages import Lack
 from trio_dynomite.storage.sizes import is_divisible
 
 if TYPE_CHECKING:
@@ -398,16 +400,37 @@ class Doubts:
             self._end(doubt, "doubt.kept")
 
     def _fetch(self, doubt: Doubt, peers: list[Peer]) -> None:
-        def send(peer: Peer, answer: Reply) -> None:
-            assert peer.link is not None
-            peer.link.fetch(list(doubt.keys), answer)
+        """Withdraw the writes with the records of these peers, as long as their present links last."""
+        withdrawal, links = Withdrawal(doubt), {peer: peer.link for peer in peers}
+
+        def ask_for_parts() -> None:
+            withdrawal.revert_large(self.roster.keyspace)
+            ask()
+
+        def ask() -> None:
+            self._ask(doubt, peers, partial(send, *withdrawal.question()), fetched)
+
+        def send(keys: list[bytes], lacks: tuple[Lack, ...], peer: Peer, answer: Reply) -> None:
+            if peer.link is not None and peer.link is links[peer]:
+                peer.link.fetch(keys, answer, lacks)
+            else:
+                answer(LOST)
 
         def fetched(doubt: Doubt, answers: Answers) -> None:
-            if len(answers) == len(peers) and self._has_records(doubt, partial(fetched, doubt, answers)):
-                self._withdraw(doubt, doubt.keys, [answer.effects for answer in answers.values()])
-                self._end(doubt, "doubt.withdrawn")
+            if len(answers) < len(peers) or not self._has_records(doubt, partial(fetched, doubt, answers)):
+                return
+            if not withdrawal.ends_with(answers.values()):
+                ask()
+                return
+            for revert in withdrawal.reverts.values():
+                revert.finish()
+            self._withdraw(doubt, withdrawal.wholes, [answer.effects for answer in answers.values()])
+            self._end(doubt, "doubt.withdrawn")
 
-        self._ask(doubt, peers, send, fetched)
+        if len(peers) > 1 or doubt.is_copy or doubt.rivals:
+            ask()
+        elif self._has_records(doubt, ask_for_parts):
+            ask_for_parts()
 
     def _has_records(self, doubt: Doubt, again: Callable[[], None]) -> bool:
         """Whether the records are in memory. If not, this attempt goes on with `again` when they are.

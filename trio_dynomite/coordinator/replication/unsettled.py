@@ -138,6 +138,7 @@ class Unsettled:
             if route.is_in_doubt:
                 self.doubts.spare(self.doubts.on([route]), batch.effects[2::FIELDS])
             return False
+        self.roster.store.rewinds.is_on = True
         body = encode_effects(batch.origin or self.roster.node.id, batch.effects)
         pending = Pending(self, route, batch, batch.effects, body, self._since(route), spread)
         if len(route.local_names) > RACKS:
@@ -370,6 +371,7 @@ class Unsettled:
             doubts, terms, *more = decode_body(stored)
             if more and more[0]:
                 self.roster.own.abilities &= _NOT_ONLY_QUORUMS
+            store.rewinds.steps = dict(more[1]) if more[1:] else {}
             self.doubts.terms.load(terms)
             for packed in doubts:
                 self.doubts.add(Doubt.read(packed))
@@ -400,6 +402,17 @@ class Unsettled:
         self.doubts.tick()
         self.unconfirmed.ask()
         self.doubts.has_changed |= self._has_stored_keys and not self._has_keys
+        rewinds = self.roster.store.rewinds
+        for key in list(rewinds.steps):
+            rewinds.keep_after(key, self._unsettled_since(key))
+
+    def _unsettled_since(self, key: bytes) -> int | None:
+        """Return a clock before the unsettled and doubtful writes that a key may have."""
+        route = self.table.of_key(key)
+        clocks = [doubt.since for doubt in self.doubts.open if key in doubt.keys]
+        if self.is_writing(route):
+            clocks.append(queue[0].since if (queue := self._pending.get(route)) else self._since(route))
+        return min(clocks, default=None)
 
     @property
     def _has_keys(self) -> bool:
@@ -416,8 +429,15 @@ class Unsettled:
                 doubt = Doubt.on(route, _doubtful(queue, unsent), since, max(map(newest_clock, last)))
                 doubt.is_one_queue = len(unsent) == 1 or not (unsent or queue[-1].batch.origin)
                 doubts.append(doubt)
-        packed = [doubt.packed() for doubt in doubts]
-        return encode_body([packed, self.doubts.terms.packed(), self._has_written_alone])
+        packed, rewinds = [doubt.packed() for doubt in doubts], self.roster.store.rewinds
+        # Those of an open doubt include later ones, and so come last.
+        steps = [
+            one
+            for doubt in doubts[::-1]
+            if rewinds.steps
+            for one in rewinds.after(doubt.keys, doubt.since).items()
+        ]
+        return encode_body([packed, self.doubts.terms.packed(), self._has_written_alone, steps])
 
 
 def _may_hold(peer: Peer, route: Route) -> bool:
