@@ -10,6 +10,7 @@ from trio_dynomite.data import cells, ranges
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Kind
 from trio_dynomite.storage import patches, rewinds, sizes
+from trio_dynomite.testing.contents import contents, record_on
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.network import SimPipe
 from trio_dynomite.testing.simulation import Simulation
@@ -220,9 +221,10 @@ def test_a_withdrawal_costs_what_differs(kind: str, later: bytes, is_killed: boo
     simulation.run_for(3.0)
     assert simulation.ask(away, Level.DC_QUORUM, *later.split())[:1] != b"-"
 
-    def seen(node: str) -> list[bytes]:
-        reads = [b"DUMP k", b"PEXPIRETIME k", b"GET {k}n"]
-        return [simulation.ask(node, Level.DC_ONE, *read.split()) for read in reads]
+    def seen(node: str) -> object:
+        look = record_on(simulation.nodes[node].engine)
+        *head, body = record = look(b"k")
+        return head, contents(record, 0), getattr(body, "groups", None), contents(look(b"{k}n"), 0)
 
     def come_back() -> None:
         simulation.network.heal()
@@ -233,7 +235,7 @@ def test_a_withdrawal_costs_what_differs(kind: str, later: bytes, is_killed: boo
     expected = seen(away)
     assert cluster.cost_of(come_back) < LITTLE
     assert any(" doubt.withdrawn " in note for note in simulation.notes)
-    assert seen(away) == expected
+    assert seen(name) == seen(away) == expected
     assert not simulation.nodes[name].engine.store.rewinds.steps
 
 
@@ -339,7 +341,9 @@ def test_a_sync_sends_the_keys_that_differ(
     assert cluster.cost_of(cluster.write_apart) < 2 * LITTLE
 
 
-@pytest.mark.parametrize("kind", STORMS if SEEDS > 2 else ["storm", "parted", "collecting", "served"])
+@pytest.mark.parametrize(
+    "kind", STORMS if SEEDS > 2 else ["storm", "parted", "collecting", "served", "transacting"]
+)
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_storms_find_nothing_if_every_collection_and_slot_is_large(
     kind: str, seed: int, monkeypatch: pytest.MonkeyPatch
