@@ -11,6 +11,7 @@ import pytest
 
 from tests.clusters import SUSPICIOUS
 from tests.integration import forking
+from tests.integration.admin_port import has_problem
 from tests.integration.cluster import HASTY, QUORUM, Writers, client, stat, wait_missed
 from tests.integration.conftest import MakeCluster
 from tests.integration.released_data import READS, WRITES
@@ -155,3 +156,12 @@ def test_an_impossible_backup_is_reported(make_cluster: MakeCluster, tmp_path: P
         connected.save()
     assert node.info("persistence")["rdb_last_bgsave_status"] == "err"
     assert node.command("SET", "key", "v") == b"OK"
+    wait_until(lambda: has_problem(node, "backup_fails"), "the status shows it")
+
+
+def test_an_old_backup_is_reported_until_the_next(make_cluster: MakeCluster, tmp_path: Path) -> None:
+    (tmp_path / "backups" / "node1" / "20200101T000000.000Z").mkdir(parents=True)
+    (node,) = make_cluster({"dc1": [1]}, sections(tmp_path))
+    wait_until(lambda: has_problem(node, "backup_old"), "the status shows it")
+    assert node.command("SAVE") == b"OK"
+    wait_until(lambda: not has_problem(node, "backup_old"), "the problem ends")
