@@ -3,20 +3,24 @@
 import gc
 import socket
 from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
+from math import inf
 from pathlib import Path
 from typing import Any
 
 import hiredis
 import pytest
 import trio
+import trustme
 
-from tests.servers import KINDS, started
+from tests.servers import KINDS, HoldPorts, started
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.config import Settings, load
+from trio_dynomite.network.calling import Caller, Connect, Line
 from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.node.storage_session import managed_server
-from trio_dynomite.testing.local import HOST, held_ports
+from trio_dynomite.storage.snapshotter import Snapshotter
+from trio_dynomite.testing.local import HOST, PATIENCE_S, held_ports
 
 Cluster = Callable[..., Settings]
 
@@ -254,3 +258,70 @@ async def test_a_stop_during_the_load_leaves_a_backup_as_it_is(cluster: Cluster,
     await NodeProcess(settings, "a").run(stop, trio.TASK_STATUS_IGNORED)
 
     assert (tmp_path / "a" / "snapshot").read_bytes() == backup
+
+
+async def test_last_snapshot_has_no_deadline(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    settings = cluster("a", f'[storage]\nsnapshot_every = "1h"\npath = "{tmp_path}"')
+    make, deadlines, stop = Snapshotter.make, [], trio.Event()
+
+    async def noting(saver: Snapshotter, time_ms: int) -> dict[str, Any]:
+        deadlines.append(trio.current_effective_deadline())
+        return await make(saver, time_ms)
+
+    async with trio.open_nursery() as nursery:
+        await nursery.start(NodeProcess(settings, "a").run, stop)
+        monkeypatch.setattr(Snapshotter, "make", noting)
+        stop.set()
+
+    assert set(deadlines) == {inf}
+
+
+def delay_calls(nursery: trio.Nursery, monkeypatch: pytest.MonkeyPatch, round_trip_s: float) -> None:
+    """Give all connections between nodes at least this round trip."""
+    call = Caller.call
+
+    async def copy(source: trio.SocketStream, target: trio.SocketStream) -> None:
+        with target.socket, suppress(trio.BrokenResourceError, trio.ClosedResourceError):
+            async for data in source:
+                await trio.sleep(round_trip_s / 2)
+                await target.send_all(data)
+
+    async def call_far(caller: Caller, connect_near: Connect, *rest: Any) -> Line:
+        async def connect_far(timeout_s: float) -> socket.socket:
+            await trio.sleep(round_trip_s)
+            far, (near, middle) = await connect_near(timeout_s), socket.socketpair()
+            ends = [trio.SocketStream(trio.socket.from_stdlib_socket(one)) for one in (middle, far)]
+            nursery.start_soon(copy, *ends)
+            nursery.start_soon(copy, *reversed(ends))
+            near.setblocking(False)
+            return near
+
+        return await call(caller, connect_far, *rest)
+
+    monkeypatch.setattr(Caller, "call", call_far)
+
+
+async def test_far_datacenters_meet_with_tls_and_default_timeouts(
+    tmp_path: Path, hold_ports: HoldPorts, nursery: trio.Nursery, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    authority, certs, ports, nodes = trustme.CA(), tmp_path / "certs", hold_ports(4), []
+    certs.mkdir()
+    authority.cert_pem.write_to_path(certs / "ca.pem")
+    delay_calls(nursery, monkeypatch, 0.3)
+    for name, (peer_port, client_port) in {"a": ports[:2], "b": ports[2:]}.items():
+        made, file = authority.issue_cert(name, HOST), tmp_path / f"{name}.toml"
+        made.cert_chain_pems[0].write_to_path(certs / f"{name}.pem")
+        made.private_key_pem.write_to_path(certs / f"{name}.key")
+        file.write_text(
+            f'[cluster]\nseeds = ["{HOST}:{ports[0]}"]\n'
+            '[tls]\n[peers]\nsecret = "a secret of these nodes"\ntls = "all"\n'
+            f'[[nodes]]\nname = "{name}"\ndatacenter = "{name}"\nrack = "r"\n'
+            f"peer_port = {peer_port}\nclient_port = {client_port}\n"
+        )
+        nodes.append(NodeProcess(load(file, env={}), name))
+        nursery.start_soon(nodes[-1].run, trio.Event(), trio.TASK_STATUS_IGNORED)
+
+    with trio.fail_after(PATIENCE_S):
+        await until(lambda: any(peer.is_open for peer in nodes[1].engine.roster.peers.values()))
