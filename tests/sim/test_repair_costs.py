@@ -4,6 +4,7 @@ import os
 from collections.abc import Callable
 
 import pytest
+from attrs import evolve
 
 from trio_dynomite.cluster.peers import deltas, joint_frames, sync_pages
 from trio_dynomite.data import cells, ranges
@@ -194,7 +195,14 @@ def test_a_primary_that_was_killed_after_a_write_fetches_only_the_later_ones(
 
 
 WITHDRAWN = {
-    "list": [b"RPUSH k a", b"LPOP k 2", b"LSET k 7 a", b"LTRIM k 1 -3", b"LREM k 1 " + NAMES[20]],
+    "list": [
+        b"RPUSH k a",
+        b"LPOP k 2",
+        b"RPOP k 3",
+        b"LSET k 7 a",
+        b"LTRIM k 1 -3",
+        b"LREM k 1 " + NAMES[20],
+    ],
     "stream": [
         b"XADD k MAXLEN 95 * f a",
         b"XREADGROUP GROUP g d COUNT 2 STREAMS k >",
@@ -237,6 +245,16 @@ def test_a_withdrawal_costs_what_differs(kind: str, later: bytes, is_killed: boo
     assert any(" doubt.withdrawn " in note for note in simulation.notes)
     assert seen(name) == seen(away) == expected
     assert not simulation.nodes[name].engine.store.rewinds.steps
+
+
+@pytest.mark.parametrize("racks", [2, 3])
+def test_inverses_are_kept_from_the_start_if_writes_can_be_withdrawn(racks: int) -> None:
+    settings = layout([1] * racks)
+    simulation = Simulation(
+        evolve(settings, consistency=evolve(settings.consistency, write=Level.DC_QUORUM)), 1
+    )
+    simulation.start()
+    assert {node.engine.store.rewinds.is_on for node in simulation.nodes.values()} == {racks == 3}
 
 
 def test_a_primary_that_was_cut_off_waits_for_the_replica_with_its_write(monkeypatch) -> None:

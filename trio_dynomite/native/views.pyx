@@ -328,9 +328,10 @@ cdef class View:
         if not is_none(access.replaced):
             read(access.replaced)[self.key].before_operation(self.body, operation)
         stamp, rewinds = access.take_stamp(), access.merger.store.rewinds
-        if rewinds.is_on:
-            rewinds.note(self.key, old, stamp, operation)
+        inverse = rewinds.before(self.key, self.body, operation) if rewinds.is_on else None
         result = access.merger.patch(site, self.key, stamp, operation, not is_none(access.effects))
+        if inverse is not None:
+            rewinds.after(self.key, old[0], stamp, inverse, operation, result)
         if not is_none(access.effects):
             access.add_effect(PATCH, self.slot, self.key, [packed_stamp(stamp_from_int(old[0])), *operation], old[3])
         return result

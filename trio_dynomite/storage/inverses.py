@@ -79,12 +79,10 @@ def _restore_cells(body: Cells, made: int, elements: list[bytes], cells: list[Re
 
 
 def removes_more_than(body: Any, operation: Sequence[Any], most: int) -> bool:
-    """Whether the inverse of an operation would have to read more than `most` elements, or a whole group."""
+    """Whether the inverse of a trim or removal would read more than `most` elements, or a whole group."""
     match operation:
         case [b"keep", start, stop]:
             return bool(start + len(body) - stop > most)
-        case [b"pop", _, count]:
-            return bool(count > most)
         case [b"forget", name, consumer]:
             return len(body.groups[name].consumers[consumer].pending) > most
         case [b"remove", indexes]:

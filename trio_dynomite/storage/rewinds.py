@@ -4,22 +4,25 @@ If another primary goes on without these operations, its patches build on an ear
 primary goes back to that version, and so needs only the patches instead of the whole value.
 """
 
+from bisect import bisect_left
 from collections.abc import Iterable, Sequence
-from itertools import takewhile
+from operator import itemgetter
 from typing import Any, TypeAlias
 
 from attrs import define, field
 
 from trio_dynomite.data.databases import is_hidden
-from trio_dynomite.data.record import COUNTS, STAMP, Record
 from trio_dynomite.data.stamp import NODE_BITS, pack
+from trio_dynomite.protocol.frames import encode_body
 from trio_dynomite.storage.inverses import Operations, inverse_of, removes_more_than
 from trio_dynomite.storage.patches import Patches
 
-Step: TypeAlias = tuple[bytes, bytes, Operations]
-"""The packed timestamps of a version and of the one before it, and what leads back there."""
+Step: TypeAlias = tuple[bytes, bytes, bytes]
+"""The packed timestamps of a version and of the one before it, and the encoded inverse."""
 _REMOVED_MAX = 100
 """To read more elements for an inverse would slow down each such write."""
+_STORED_BYTES = 32 << 10
+"""Each commit writes all open steps again. Inverses beyond this stay in memory."""
 _LONG = 1000
 """Elements of a value that is large, although it has no patches yet."""
 
@@ -34,14 +37,22 @@ class Rewinds:
     steps: dict[bytes, list[Step]] = field(factory=dict)
     """By key, in order."""
 
-    def note(self, key: bytes, record: Record, stamp: int, operation: Sequence[Any]) -> None:
-        """Keep the inverse of the operation that makes the version `stamp` from `record` next."""
-        body = record[COUNTS]
-        if key not in self.steps and (is_hidden(key) or not (key in self.patches or len(body) >= _LONG)):
-            return
-        if not removes_more_than(body, operation, _REMOVED_MAX):
-            step = pack(stamp), pack(record[STAMP]), inverse_of(body, operation)
-            self.steps.setdefault(key, []).append(step)
+    def before(self, key: bytes, body: Any, operation: Sequence[Any]) -> Operations | None:
+        """Return the inverse of the next operation, for `after`; None if none is kept."""
+        if key not in self.steps and (not (key in self.patches or len(body) >= _LONG) or is_hidden(key)):
+            return None
+        if operation[0] == b"pop":  # its result saves reading the elements twice
+            return [] if operation[2] <= _REMOVED_MAX else None
+        if operation[0] != b"push" and removes_more_than(body, operation, _REMOVED_MAX):
+            return None
+        return inverse_of(body, operation)
+
+    def after(
+        self, key: bytes, parent: int, stamp: int, inverse: Operations, operation: Sequence[Any], result: Any
+    ) -> None:
+        """Keep the inverse of the operation that has made the version `stamp` from `parent`."""
+        encoded = encode_body([[b"push", operation[1], result[::-1]]] if operation[0] == b"pop" else inverse)
+        self.steps.setdefault(key, []).append((pack(stamp), pack(parent), encoded))
 
     def way_back(self, key: bytes, stamp: int) -> list[Step]:
         """Return the steps from this version to the oldest one that can be reached."""
@@ -54,15 +65,22 @@ class Rewinds:
 
     def keep_after(self, key: bytes, clock: int | None) -> None:
         """Drop the steps of a key up to this clock; None: all."""
-        if clock is not None and (kept := self.after([key], clock)):
-            self.steps |= kept
+        if clock is not None and (kept := self._since(key, clock)):
+            self.steps[key] = kept
         else:
             del self.steps[key]
 
-    def after(self, keys: Iterable[bytes], clock: int) -> dict[bytes, list[Step]]:
-        """Return the steps of these keys after a clock."""
-        first, found = pack(clock + 1 << NODE_BITS), {}
-        for key in filter(self.steps.__contains__, keys):
-            if steps := list(takewhile(lambda step: step[0] >= first, reversed(self.steps[key]))):
-                found[key] = steps[::-1]
+    def to_store(self, writes: Iterable[tuple[Iterable[bytes], int]]) -> dict[bytes, list[Step]]:
+        """Return the steps for a restart. `writes` has keys with a clock before them, oldest first."""
+        found, room = dict[bytes, list[Step]](), _STORED_BYTES
+        for keys, clock in writes if self.steps else ():
+            for key in filter(self.steps.__contains__, keys):
+                steps = self._since(key, clock)
+                if (size := sum([len(step[2]) for step in steps])) <= room:
+                    found.setdefault(key, steps)
+                    room -= size
         return found
+
+    def _since(self, key: bytes, clock: int) -> list[Step]:
+        steps = self.steps[key]
+        return steps[bisect_left(steps, pack(clock + 1 << NODE_BITS), key=itemgetter(0)) :]

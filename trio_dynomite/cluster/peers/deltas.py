@@ -25,7 +25,7 @@ from trio_dynomite.data.merge import merge
 from trio_dynomite.data.ranges import ROOT, Range, RangeReader, branches_of
 from trio_dynomite.data.record import ABSENT, COUNTS, STAMP, VALUE, Record, has_body, made, newest, shell
 from trio_dynomite.data.stamp import pack, unpack
-from trio_dynomite.protocol.frames import PAGE_BYTES
+from trio_dynomite.protocol.frames import PAGE_BYTES, decode_body
 from trio_dynomite.protocol.messages import Delta, Lack
 from trio_dynomite.storage.inverses import take_back
 from trio_dynomite.storage.patches import effects_of, stamp_of
@@ -203,7 +203,7 @@ class CatchUp:
         slot = store.slot_of(self.key)
         before = store.digest_here(slot, self.key)
         for _, parent, inverse in self._way_back:
-            take_back(record[COUNTS], inverse)
+            take_back(record[COUNTS], decode_body(inverse))
             stamp = unpack(parent)
         store.restore(slot, self.key, (stamp, *record[1:]), before)
 

@@ -138,7 +138,7 @@ class Unsettled:
             if route.is_in_doubt:
                 self.doubts.spare(self.doubts.on([route]), batch.effects[2::FIELDS])
             return False
-        self.roster.store.rewinds.is_on = True
+        self.roster.store.rewinds.is_on = True  # a connection can raise its level
         body = encode_effects(batch.origin or self.roster.node.id, batch.effects)
         pending = Pending(self, route, batch, batch.effects, body, self._since(route), spread)
         if len(route.local_names) > RACKS:
@@ -371,7 +371,7 @@ class Unsettled:
             doubts, terms, *more = decode_body(stored)
             if more and more[0]:
                 self.roster.own.abilities &= _NOT_ONLY_QUORUMS
-            store.rewinds.steps = dict(more[1]) if more[1:] else {}
+            store.rewinds.steps = more[1] if more[1:] else {}
             self.doubts.terms.load(terms)
             for packed in doubts:
                 self.doubts.add(Doubt.read(packed))
@@ -403,6 +403,8 @@ class Unsettled:
         self.unconfirmed.ask()
         self.doubts.has_changed |= self._has_stored_keys and not self._has_keys
         rewinds = self.roster.store.rewinds
+        if self.roster.settings.writes_quorums and not rewinds.is_on:
+            rewinds.is_on = any([route.is_guarded for route in self.table.routes])
         for key in list(rewinds.steps):
             rewinds.keep_after(key, self._unsettled_since(key))
 
@@ -429,14 +431,8 @@ class Unsettled:
                 doubt = Doubt.on(route, _doubtful(queue, unsent), since, max(map(newest_clock, last)))
                 doubt.is_one_queue = len(unsent) == 1 or not (unsent or queue[-1].batch.origin)
                 doubts.append(doubt)
-        packed, rewinds = [doubt.packed() for doubt in doubts], self.roster.store.rewinds
-        # Those of an open doubt include later ones, and so come last.
-        steps = [
-            one
-            for doubt in doubts[::-1]
-            if rewinds.steps
-            for one in rewinds.after(doubt.keys, doubt.since).items()
-        ]
+        packed = [doubt.packed() for doubt in doubts]
+        steps = self.roster.store.rewinds.to_store((doubt.keys, doubt.since) for doubt in doubts)
         return encode_body([packed, self.doubts.terms.packed(), self._has_written_alone, steps])
 
 

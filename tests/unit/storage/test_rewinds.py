@@ -1,0 +1,42 @@
+"""The inverses of unsettled operations lead back, and cost little."""
+
+from trio_dynomite.data.sequence import ListBody
+from trio_dynomite.data.stamp import TICK, unpack
+from trio_dynomite.storage.patches import Patches
+from trio_dynomite.storage.rewinds import Rewinds
+
+
+def pop(rewinds: Rewinds, key: bytes, parent: int, clock: int, count: int = 1) -> None:
+    body = ListBody()
+    body.items.extend([b"x" * 1000] * 1000)
+    operation = [b"pop", 1, count]
+    if (inverse := rewinds.before(key, body, operation)) is not None:
+        rewinds.after(key, parent * TICK, clock * TICK, inverse, operation, body.apply(operation))
+
+
+def reachable(rewinds: Rewinds, clock: int) -> list[int]:
+    return [unpack(parent) // TICK for _, parent, _ in rewinds.way_back(b"k", clock * TICK)]
+
+
+def test_way_back_skips_undone_operations_and_ends_at_settled_ones() -> None:
+    rewinds = Rewinds(Patches())
+    for parent, clock in [(1, 2), (2, 3), (2, 4)]:
+        pop(rewinds, b"k", parent, clock)
+    assert reachable(rewinds, 4) == [2, 1]
+    rewinds.keep_after(b"k", 2)
+    assert reachable(rewinds, 4) == [2]
+
+
+def test_way_back_ends_at_an_operation_that_has_removed_much() -> None:
+    rewinds = Rewinds(Patches())
+    for parent, count in [(1, 1), (2, 500), (3, 1)]:
+        pop(rewinds, b"k", parent, parent + 1, count)
+    assert reachable(rewinds, 4) == [3]
+
+
+def test_large_inverses_stay_in_memory() -> None:
+    rewinds = Rewinds(Patches())
+    pop(rewinds, b"k", 1, 2, 50)
+    pop(rewinds, b"small", 1, 3)
+    assert list(rewinds.to_store([([b"k", b"small"], 1)])) == [b"small"]
+    assert reachable(rewinds, 2) == [1]
