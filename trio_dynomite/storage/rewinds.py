@@ -12,13 +12,13 @@ from typing import Any, TypeAlias
 from attrs import define, field
 
 from trio_dynomite.data.databases import is_hidden
-from trio_dynomite.data.stamp import NODE_BITS, pack
-from trio_dynomite.protocol.frames import encode_body
+from trio_dynomite.data.stamp import NODE_BITS, pack, unpack
+from trio_dynomite.protocol.frames import decode_body, encode_body
 from trio_dynomite.storage.inverses import Operations, inverse_of, removes_more_than
 from trio_dynomite.storage.patches import Patches
 
-Step: TypeAlias = tuple[bytes, bytes, bytes]
-"""The packed timestamps of a version and of the one before it, and the encoded inverse."""
+Step: TypeAlias = tuple[int, int, Operations]
+"""The timestamps of a version and of the one before it, and what leads back there."""
 _REMOVED_MAX = 100
 """To read more elements for an inverse would slow down each such write."""
 _STORED_BYTES = 32 << 10
@@ -43,20 +43,21 @@ class Rewinds:
             return None
         if operation[0] == b"pop":  # its result saves reading the elements twice
             return [] if operation[2] <= _REMOVED_MAX else None
-        if operation[0] != b"push" and removes_more_than(body, operation, _REMOVED_MAX):
-            return None
-        return inverse_of(body, operation)
+        if operation[0] == b"push":  # hot: LPUSH
+            return [[b"pop", operation[1], len(operation[2])]]
+        return None if removes_more_than(body, operation, _REMOVED_MAX) else inverse_of(body, operation)
 
     def after(
         self, key: bytes, parent: int, stamp: int, inverse: Operations, operation: Sequence[Any], result: Any
     ) -> None:
         """Keep the inverse of the operation that has made the version `stamp` from `parent`."""
-        encoded = encode_body([[b"push", operation[1], result[::-1]]] if operation[0] == b"pop" else inverse)
-        self.steps.setdefault(key, []).append((pack(stamp), pack(parent), encoded))
+        if operation[0] == b"pop":
+            inverse.append([b"push", operation[1], result[::-1]])
+        self.steps.setdefault(key, []).append((stamp, parent, inverse))
 
     def way_back(self, key: bytes, stamp: int) -> list[Step]:
         """Return the steps from this version to the oldest one that can be reached."""
-        way, version = [], pack(stamp)
+        way, version = [], stamp
         for step in reversed(self.steps.get(key, ())):
             if step[0] == version:  # a stopped script leaves other steps
                 way.append(step)
@@ -70,17 +71,24 @@ class Rewinds:
         else:
             del self.steps[key]
 
-    def to_store(self, writes: Iterable[tuple[Iterable[bytes], int]]) -> dict[bytes, list[Step]]:
-        """Return the steps for a restart. `writes` has keys with a clock before them, oldest first."""
-        found, room = dict[bytes, list[Step]](), _STORED_BYTES
+    def packed(self, writes: Iterable[tuple[Iterable[bytes], int]]) -> list[bytes]:
+        """Encode steps for a restart. `writes` has keys with a clock before them, oldest first."""
+        found, room = list[bytes](), _STORED_BYTES
         for keys, clock in writes if self.steps else ():
             for key in filter(self.steps.__contains__, keys):
-                steps = self._since(key, clock)
-                if (size := sum([len(step[2]) for step in steps])) <= room:
-                    found.setdefault(key, steps)
-                    room -= size
+                for stamp, parent, inverse in self._since(key, clock):
+                    encoded = encode_body((key, pack(stamp), pack(parent), inverse))
+                    if len(encoded) > room:
+                        break
+                    found.append(encoded)
+                    room -= len(encoded)
         return found
+
+    def load(self, packed: list[bytes]) -> None:
+        """Take the steps of an earlier run."""
+        for key, stamp, parent, inverse in map(decode_body, dict.fromkeys(packed)):
+            self.steps.setdefault(key, []).append((unpack(stamp), unpack(parent), inverse))
 
     def _since(self, key: bytes, clock: int) -> list[Step]:
         steps = self.steps[key]
-        return steps[bisect_left(steps, pack(clock + 1 << NODE_BITS), key=itemgetter(0)) :]
+        return steps[bisect_left(steps, clock + 1 << NODE_BITS, key=itemgetter(0)) :]

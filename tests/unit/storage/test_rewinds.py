@@ -1,7 +1,7 @@
 """The inverses of unsettled operations lead back, and cost little."""
 
 from trio_dynomite.data.sequence import ListBody
-from trio_dynomite.data.stamp import TICK, unpack
+from trio_dynomite.data.stamp import TICK
 from trio_dynomite.storage.patches import Patches
 from trio_dynomite.storage.rewinds import Rewinds
 
@@ -15,7 +15,7 @@ def pop(rewinds: Rewinds, key: bytes, parent: int, clock: int, count: int = 1) -
 
 
 def reachable(rewinds: Rewinds, clock: int) -> list[int]:
-    return [unpack(parent) // TICK for _, parent, _ in rewinds.way_back(b"k", clock * TICK)]
+    return [parent // TICK for _, parent, _ in rewinds.way_back(b"k", clock * TICK)]
 
 
 def test_way_back_skips_undone_operations_and_ends_at_settled_ones() -> None:
@@ -38,5 +38,7 @@ def test_large_inverses_stay_in_memory() -> None:
     rewinds = Rewinds(Patches())
     pop(rewinds, b"k", 1, 2, 50)
     pop(rewinds, b"small", 1, 3)
-    assert list(rewinds.to_store([([b"k", b"small"], 1)])) == [b"small"]
+    restarted = Rewinds(Patches())
+    restarted.load(rewinds.packed([([b"k", b"small"], 1)]))
+    assert restarted.steps == {b"small": rewinds.steps[b"small"]}
     assert reachable(rewinds, 2) == [1]

@@ -25,7 +25,7 @@ from trio_dynomite.data.merge import merge
 from trio_dynomite.data.ranges import ROOT, Range, RangeReader, branches_of
 from trio_dynomite.data.record import ABSENT, COUNTS, STAMP, VALUE, Record, has_body, made, newest, shell
 from trio_dynomite.data.stamp import pack, unpack
-from trio_dynomite.protocol.frames import PAGE_BYTES, decode_body
+from trio_dynomite.protocol.frames import PAGE_BYTES
 from trio_dynomite.protocol.messages import Delta, Lack
 from trio_dynomite.storage.inverses import take_back
 from trio_dynomite.storage.patches import effects_of, stamp_of
@@ -129,7 +129,7 @@ class CatchUp:
             return Lack(self.key, stamp)
         if not isinstance(body, Cells):
             way = self._way_back = self.keyspace.store.rewinds.way_back(self.key, record[STAMP])
-            return Lack(self.key, stamp, body.kind, base=way[-1][1] if way else b"")
+            return Lack(self.key, stamp, body.kind, base=pack(way[-1][1]) if way else b"")
         reader, ranges = RangeReader(body), []
         while self._ranges and reader.work < CELLS_A_STEP:
             range_ = self._ranges.pop()
@@ -192,10 +192,10 @@ class CatchUp:
     def _must_rewind(self, patches: list[bytes]) -> bool:
         """Whether the patches lead from the earlier version to one that would replace this node's."""
         way, own = self._way_back, self._own()
-        if not (way and patches and has_body(own) and not made(own) and pack(own[STAMP]) == way[0][0]):
+        if not (way and patches and has_body(own) and not made(own) and own[STAMP] == way[0][0]):
             return False
         is_newer = stamp_of(patches[-1]) > own[STAMP]
-        return is_newer and patches[0].startswith(way[-1][1]) and self._may_apply(patches)
+        return is_newer and patches[0].startswith(pack(way[-1][1])) and self._may_apply(patches)
 
     def _rewind(self, record: Record) -> None:
         """Store `record` as it was before the steps, but with its expiry time."""
@@ -203,8 +203,8 @@ class CatchUp:
         slot = store.slot_of(self.key)
         before = store.digest_here(slot, self.key)
         for _, parent, inverse in self._way_back:
-            take_back(record[COUNTS], decode_body(inverse))
-            stamp = unpack(parent)
+            take_back(record[COUNTS], inverse)
+            stamp = parent
         store.restore(slot, self.key, (stamp, *record[1:]), before)
 
     def _take_cells(self, theirs: Record) -> bool:

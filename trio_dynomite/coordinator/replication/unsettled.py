@@ -371,7 +371,7 @@ class Unsettled:
             doubts, terms, *more = decode_body(stored)
             if more and more[0]:
                 self.roster.own.abilities &= _NOT_ONLY_QUORUMS
-            store.rewinds.steps = more[1] if more[1:] else {}
+            store.rewinds.load(more[1] if more[1:] else [])
             self.doubts.terms.load(terms)
             for packed in doubts:
                 self.doubts.add(Doubt.read(packed))
@@ -432,7 +432,7 @@ class Unsettled:
                 doubt.is_one_queue = len(unsent) == 1 or not (unsent or queue[-1].batch.origin)
                 doubts.append(doubt)
         packed = [doubt.packed() for doubt in doubts]
-        steps = self.roster.store.rewinds.to_store((doubt.keys, doubt.since) for doubt in doubts)
+        steps = self.roster.store.rewinds.packed((doubt.keys, doubt.since) for doubt in doubts)
         return encode_body([packed, self.doubts.terms.packed(), self._has_written_alone, steps])
 
 
