@@ -325,6 +325,21 @@ def test_another_datacenter_catches_up_through_its_gateway(
     assert cluster.cost_of(lambda: cluster.write(NEXT[kind])) < LITTLE
 
 
+@pytest.mark.parametrize("later", [[], [NEXT["list"]]])
+def test_a_script_that_is_undone_leaves_the_missed_patches(later: list[bytes], monkeypatch) -> None:
+    cluster = Cluster(monkeypatch)
+    cluster.write(*FILL["list"])
+    cluster.write_unnoticed(*CHANGE["list"])
+    script = b"redis.call('RPUSH', KEYS[1], 'undone') pcall(error, 'not enough memory', 0)"
+    cluster.simulation.isolate([cluster.away.name])
+    assert (
+        cluster.simulation.ask(cluster.primary.name, Level.DC_QUORUM, b"EVAL", script, b"1", b"k")[:1] == b"-"
+    )
+
+    assert cluster.cost_of(lambda: cluster.write_apart(*later)) < LITTLE
+    assert b"undone" not in contents(record_on(cluster.away.engine)(b"k"), 0)
+
+
 def test_a_list_is_sent_whole_if_its_patches_are_gone(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(patches, "KEY_BYTES", 1300)
     cluster = Cluster(monkeypatch)

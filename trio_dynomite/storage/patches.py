@@ -90,6 +90,15 @@ class Patches:
         if not trail.patches:
             self._drop(key)
 
+    def undo(self, key: bytes, stamp: int) -> None:
+        """Drop the patches after this version, so that the earlier ones still lead to the record."""
+        trail = self._trails.get(key)
+        while trail is not None and trail.patches and trail.last > stamp:
+            patch = trail.patches.pop()
+            trail.last = unpack(patch[:STAMP_BYTES])
+            trail.size -= len(patch) + _PATCH_BYTES
+            self.size -= len(patch) + _PATCH_BYTES
+
     def _drop(self, key: bytes) -> None:
         trail = self._trails.pop(key, None)
         self.size -= 0 if trail is None else trail.size

@@ -205,6 +205,7 @@ class CatchUp:
         for _, parent, inverse in self._way_back:
             take_back(record[COUNTS], inverse)
             stamp = parent
+        store.patches.undo(self.key, stamp)
         store.restore(slot, self.key, (stamp, *record[1:]), before)
 
     def _take_cells(self, theirs: Record) -> bool:
