@@ -8,6 +8,7 @@ import hiredis
 import pytest
 from attrs import define
 
+from tests.conformance.prose import assert_same_help, is_help
 from trio_dynomite.commands.dump.dump import decode
 
 OURS_ALONE = frozenset(
@@ -75,6 +76,8 @@ def assert_equal(request: tuple[bytes, ...], ours: bytes, theirs: bytes) -> None
         assert abs(int(ours[1:]) - int(theirs[1:])) <= TOLERANCE[name], request
     elif name == b"DUMP" and ours[:1] == theirs[:1] == b"$" and ours != theirs:
         assert dumped(ours) == dumped(theirs), request
+    elif is_help(request):
+        assert_same_help(ours, theirs)
     else:
         assert ours == theirs, request
 

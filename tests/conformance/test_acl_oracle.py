@@ -23,6 +23,7 @@ from hypothesis import strategies as st
 from tests.conformance.acl_requests import GOOD_RULES, NAMES, REQUESTS, RULES
 from tests.conformance.acl_subject import AclServer, AclSession
 from tests.conformance.oracle import OURS_ALONE
+from tests.conformance.prose import assert_same_help
 from tests.search import settings_for
 from tests.servers import VALKEY, connected, started
 from trio_dynomite.commands.table import find
@@ -173,7 +174,6 @@ def test_invalid_acl_requests_get_the_same_errors(administrators: Pair) -> None:
             "GETUSER nosuch",
             "LOAD",
             "SAVE",
-            "HELP",
         ),
         *(
             "DRYRUN nosuch get a",
@@ -185,6 +185,7 @@ def test_invalid_acl_requests_get_the_same_errors(administrators: Pair) -> None:
         *("DRYRUN root config", "WHOAMI x", "WHOAMI", "NOSUCH", "HELP x"),
     ):
         administrators.same("ACL", *line.split())
+    assert_same_help(administrators.ours("ACL", "HELP"), administrators.theirs("ACL", "HELP"))
 
 
 @pytest.mark.parametrize("bits", ["1", "4", "5", "255", "256", "4096"])

@@ -19,7 +19,8 @@ from hypothesis import strategies as st
 
 from tests.conformance.compare import ask_both
 from tests.conformance.conversations import CONVERSATIONS
-from tests.conformance.oracle import ONE_PROTOCOL, OURS_ALONE, Connection
+from tests.conformance.oracle import ONE_PROTOCOL, OURS_ALONE, Connection, assert_equal
+from tests.conformance.prose import without_sentences
 from tests.conformance.subjects import MakeSubject
 from tests.search import settings_for
 from trio_dynomite.commands.introspection import command, command_info
@@ -185,10 +186,10 @@ LEAVES = [name for name in ROWS if name.decode() not in {*SUBCOMMANDS, *OURS_ALO
 
 
 @pytest.mark.parametrize("name", LEAVES, ids=bytes.decode)
-def test_command_info_and_docs_are_valkeys(valkey: Connection, resp: int, name: bytes) -> None:
+def test_command_info_and_docs_have_valkeys_facts(valkey: Connection, resp: int, name: bytes) -> None:
     for subcommand in (b"INFO", b"DOCS"):
         request = [b"COMMAND", subcommand, name]
-        assert command(request, resp) == valkey(*request)
+        assert without_sentences(command(request, resp)) == without_sentences(valkey(*request))
 
 
 @pytest.mark.parametrize("name", SUBCOMMANDS)
@@ -239,4 +240,4 @@ def test_command_answers_the_same(valkey: Connection, resp: int, request_line: b
         ours = command(args, resp)
     except CommandError as refusal:
         ours = error(str(refusal))
-    assert ours == valkey(*args)
+    assert_equal(tuple(args), ours, valkey(*args))

@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 from tests.conformance.conversations import GENERIC, STRINGS
 from tests.conformance.function_requests import EVALS, FUNCTIONS, SCRIPTS, library, registered
 from tests.conformance.hash_requests import HASHES
-from tests.conformance.oracle import Connection
+from tests.conformance.oracle import Connection, assert_equal
 from tests.conformance.script_cases import CASES
 from tests.conformance.script_requests import SCRIPTS as CODECS
 from tests.conformance.script_subject import ScriptSubject
@@ -120,7 +120,7 @@ def test_random_conversations_about_scripts(
     valkey(b"SCRIPT", b"FLUSH")
     subject = ScriptSubject(memory_keyspace(resp=resp))
     for request in conversation:
-        assert subject(*request) == valkey(*request), request
+        assert_equal(request, subject(*request), valkey(*request))
 
 
 @settings_for(300)
@@ -136,7 +136,7 @@ def test_random_conversations_about_functions(
         if request[:2] == (b"FUNCTION", b"LIST"):
             assert normal(ours) == normal(theirs), request
         else:
-            assert ours == theirs, request
+            assert_equal(request, ours, theirs)
 
 
 ONE = library("one", registered("f1", "return 1"))

@@ -97,13 +97,8 @@ WORDS = [
         "CLIENT UNBLOCK 1 foo",
         "CLIENT KILL ID 0",
     ),
-    *("SLOWLOG GET -2", "SLOWLOG HELP", "LATENCY RESET foo", "LATENCY GRAPH foo", "LATENCY HISTORY foo"),
-    *(
-        "LATENCY HELP",
-        "PUBSUB HELP",
-        "COMMANDLOG HELP",
-        "COMMANDLOG LEN foo",
-    ),
+    *("SLOWLOG GET -2", "LATENCY RESET foo", "LATENCY GRAPH foo", "LATENCY HISTORY foo"),
+    "COMMANDLOG LEN foo",
     *("DEBUG", "WAITAOF 0 0 0", "WAITAOF 1 0 0", "WAITAOF x 0 0", "REPLICAOF NO ONE", "LOLWUT VERSION x"),
 ]
 STEP = st.tuples(st.integers(0, 1), st.sampled_from(WORDS))

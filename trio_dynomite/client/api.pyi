@@ -31,1141 +31,1141 @@ class AsyncCommands(Commands[S]):
     """Methods that are awaited."""
 
     async def append(self, key: K, value: V) -> int:
-        """Appends a string to the value of a key. Creates the key if it doesn't exist."""
+        """Adds bytes at the end of a string, and replies with its new length. A missing key starts empty."""
     async def bitcount(self, key: K, start: int | None=None, end: int | None=None, mode: str | None=None) -> int:
-        """Counts the number of set bits (population counting) in a string."""
+        """Tells how many bits are 1 in a string, or in a range of it."""
     async def bitfield_ro(self, key: K, encoding: str, offset: V, items: list[Any] | None=None) -> list[int]:
-        """Performs arbitrary read-only bitfield integer operations on strings."""
+        """Reads integers of any width at bit offsets of a string."""
     async def bitop(self, operation: str, dest: K, *keys: K) -> int:
-        """Performs bitwise operations on multiple strings, and stores the result."""
+        """Combines strings bit by bit, and writes the outcome to a key."""
     async def bitpos(self, key: K, bit: int, start: int | None=None, end: int | None=None, mode: str | None=None) -> int:
-        """Finds the first set (1) or clear (0) bit in a string."""
+        """Tells the offset at which a string first has a 0, or a 1."""
     async def copy(self, source: K, destination: K, destination_db: int | None=None, replace: bool=False) -> bool:
-        """Copies the value of a key to a new key."""
+        """Duplicates a value and its expiry time under another name, or in another database."""
     async def decr(self, name: K, amount: int=1) -> int:
-        """Decrements the integer value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
+        """Subtracts an amount from the integer at a key, and replies with the outcome."""
     async def decrby(self, name: K, amount: int=1) -> int:
-        """Decrements the integer value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
+        """Subtracts an amount from the integer at a key, and replies with the outcome."""
     async def delete(self, *names: K) -> int:
-        """Deletes one or more keys."""
+        """Removes keys of any type, and tells how many of them existed."""
     async def dump(self, name: K) -> bytes | None:
-        """Returns a serialized representation of the value stored at a key."""
+        """Encodes a value in the binary form that RESTORE reads."""
     async def exists(self, *names: K) -> int:
-        """Determines whether one or more keys exist."""
+        """Tells how many of the named keys are present. A repeated name counts again."""
     async def expire(self, name: K, time: Seconds, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> bool:
-        """Sets the expiration time of a key in seconds."""
+        """Makes a key expire after a number of seconds."""
     async def expireat(self, name: K, when: When, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> bool:
-        """Sets the expiration time of a key to a Unix timestamp."""
+        """Makes a key expire at a Unix time in seconds."""
     async def expiretime(self, key: K) -> int:
-        """Returns the expiration time of a key as a Unix timestamp."""
+        """Tells when a key expires, in Unix seconds: -1 for never, -2 for a missing key."""
     async def get(self, name: K) -> S | None:
-        """Returns the string value of a key."""
+        """Reads a string. A missing key gives nil."""
     async def getbit(self, name: K, offset: int) -> int:
-        """Returns a bit value by offset."""
+        """Reads one bit of a string. Bits past its end are 0."""
     async def getdel(self, name: K) -> S | None:
-        """Returns the string value of a key after deleting the key."""
+        """Reads a string and removes its key in one step."""
     async def getex(self, name: K, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, persist: bool=False) -> S | None:
-        """Returns the string value of a key after setting its expiration time."""
+        """Reads a string, and can set or remove its expiry time in the same step."""
     async def getrange(self, key: K, start: int, end: int) -> S:
-        """Returns a substring of the string stored at a key."""
+        """Reads the bytes of a string between two offsets, both included."""
     async def getset(self, name: K, value: V) -> S | None:
-        """Returns the previous string value of a key after setting it to a new value."""
+        """Writes a string, and replies with the one that it replaces."""
     async def incr(self, name: K, amount: int=1) -> int:
-        """Increments the integer value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
+        """Adds an amount to the integer at a key, and replies with the sum."""
     async def incrby(self, name: K, amount: int=1) -> int:
-        """Increments the integer value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
+        """Adds an amount to the integer at a key, and replies with the sum."""
     async def incrbyfloat(self, name: K, amount: float=1.0) -> float:
-        """Increments the floating point value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
+        """Adds a decimal number to the number at a key, and replies with the sum."""
     async def increx(self, name: K, *, byfloat: float | None=None, byint: int | None=None, lbound: V | None=None, ubound: V | None=None, saturate: bool=False, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, persist: bool=False, enx: bool=False) -> list[Any]:
         """"""
     async def keys(self, pattern: K='*') -> list[S]:
-        """Returns all key names that match a pattern."""
+        """Lists every key in the cluster whose name fits a glob pattern."""
     async def lcs(self, key1: K, key2: K, len: bool=False, idx: bool=False, minmatchlen: int=0, withmatchlen: bool=False) -> Any:
-        """Finds the longest common substring."""
+        """Compares two strings for the longest run of bytes, with gaps allowed, that both have in order."""
     async def mget(self, keys: Keys, *args: K) -> list[S | None]:
-        """Atomically returns the string values of one or more keys."""
+        """Reads several strings, with nil for each key that holds none."""
     async def move(self, name: K, db: int) -> bool:
-        """Moves a key to another database."""
+        """Takes a key out of this database and into another, unless the name is taken there."""
     async def mset(self, mapping: Pairs) -> bool:
-        """Atomically creates or modifies the string values of one or more keys."""
+        """Writes several strings. Keys of different primaries are written in separate steps."""
     async def msetex(self, mapping: Pairs, data_persist_option: Any | None=None, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, keepttl: bool=False) -> int:
-        """Atomically creates or modifies the string values of one or more keys, and optionally set their expiration."""
+        """Writes several strings with one expiry time, under an optional condition."""
     async def msetnx(self, mapping: Pairs) -> bool:
-        """Atomically modifies the string values of one or more keys only when all keys don't exist."""
+        """Writes several strings if none of the keys is present, and otherwise nothing."""
     async def persist(self, name: K) -> bool:
-        """Removes the expiration time of a key."""
+        """Makes a key stay, by removing its expiry time."""
     async def pexpire(self, name: K, time: Seconds, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> bool:
-        """Sets the expiration time of a key in milliseconds."""
+        """Makes a key expire after a number of milliseconds."""
     async def pexpireat(self, name: K, when: When, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> bool:
-        """Sets the expiration time of a key to a Unix milliseconds timestamp."""
+        """Makes a key expire at a Unix time in milliseconds."""
     async def pexpiretime(self, key: K) -> int:
-        """Returns the expiration time of a key as a Unix milliseconds timestamp."""
+        """Tells when a key expires, in Unix milliseconds: -1 for never, -2 for a missing key."""
     async def psetex(self, name: K, time_ms: Seconds, value: V) -> bool:
-        """Sets both string value and expiration time in milliseconds of a key. The key is created if it doesn't exist."""
+        """Writes a string that expires after a number of milliseconds."""
     async def pttl(self, name: K) -> int:
-        """Returns the expiration time in milliseconds of a key."""
+        """Tells how many milliseconds a key has left: -1 without a limit, -2 for a missing key."""
     async def randomkey(self) -> S | None:
-        """Returns a random key name from the database."""
+        """Picks the name of one key in the cluster by chance."""
     async def rename(self, src: K, dst: K) -> bool:
-        """Renames a key and overwrites the destination."""
+        """Gives a key another name, and replaces whatever had that name."""
     async def renamenx(self, src: K, dst: K) -> bool:
-        """Renames a key only when the target key name doesn't exist."""
+        """Gives a key another name, unless that name is taken."""
     async def restore(self, name: K, ttl: float, value: bytes, replace: bool=False, absttl: bool=False, idletime: int | None=None, frequency: int | None=None) -> bool:
-        """Creates a key from the serialized representation of a value."""
+        """Writes a value that DUMP has encoded, with an optional expiry time."""
     async def set(self, name: K, value: V, ex: Seconds | None=None, px: Seconds | None=None, nx: bool=False, xx: bool=False, keepttl: bool=False, get: bool=False, exat: When | None=None, pxat: When | None=None, ifeq: V | None=None, ifne: V | None=None, ifdeq: str | None=None, ifdne: str | None=None) -> Any:
-        """Sets the string value of a key, ignoring its type. The key is created if it doesn't exist."""
+        """Writes a string over whatever the key held. Options add conditions and an expiry time."""
     async def setbit(self, name: K, offset: int, value: int) -> int:
-        """Sets or clears the bit at offset of the string value. Creates the key if it doesn't exist."""
+        """Writes one bit of a string, which grows as needed, and replies with the old bit."""
     async def setex(self, name: K, time: Seconds, value: V) -> bool:
-        """Sets the string value and expiration time of a key. Creates the key if it doesn't exist."""
+        """Writes a string that expires after a number of seconds."""
     async def setnx(self, name: K, value: V) -> bool:
-        """Sets the string value of a key only when the key doesn't exist."""
+        """Writes a string unless the key is present, and replies 1 if it did."""
     async def setrange(self, name: K, offset: int, value: V) -> int:
-        """Overwrites a part of a string value with another by an offset. Creates the key if it doesn't exist."""
+        """Writes bytes into a string from an offset on. A gap is filled with zero bytes."""
     async def sort(self, name: K, start: int | None=None, num: int | None=None, by: K | None=None, get: Keys | None=None, desc: bool=False, alpha: bool=False, store: K | None=None, groups: bool=False) -> Any:
-        """Sorts the elements in a list, a set, or a sorted set, optionally storing the result."""
+        """Orders a list, set or sorted set by its elements or by other keys, and can write the outcome."""
     async def sort_ro(self, key: K, start: int | None=None, num: int | None=None, by: K | None=None, get: Keys | None=None, desc: bool=False, alpha: bool=False) -> list[S]:
-        """Returns the sorted elements of a list, a set, or a sorted set."""
+        """Works like SORT, without STORE."""
     async def strlen(self, name: K) -> int:
-        """Returns the length of a string value."""
+        """Tells how many bytes a string has. A missing key has 0."""
     async def substr(self, name: K, start: int, end: int=-1) -> S:
-        """Returns a substring from a string value."""
+        """Is the older name of GETRANGE."""
     async def touch(self, *args: K) -> int:
-        """Returns the number of existing keys out of those specified after updating the time they were last accessed."""
+        """Marks keys as just used, on one replica, and tells how many are present."""
     async def ttl(self, name: K) -> int:
-        """Returns the expiration time in seconds of a key."""
+        """Tells how many seconds a key has left: -1 without a limit, -2 for a missing key."""
     async def type(self, name: K) -> S:
-        """Determines the type of value stored at a key."""
+        """Names the kind of value at a key, or replies none."""
     async def unlink(self, *names: K) -> int:
-        """Asynchronously deletes one or more keys."""
+        """Is another name of DEL."""
     async def hdel(self, name: K, *keys: K) -> int:
-        """Deletes one or more fields and their values from a hash. Deletes the hash if no fields remain."""
+        """Removes fields from a hash, and tells how many existed. An empty hash disappears."""
     async def hexists(self, name: K, key: K) -> bool:
-        """Determines whether a field exists in a hash."""
+        """Replies 1 if a hash has a field, and otherwise 0."""
     async def hexpire(self, name: K, seconds: Seconds, *fields: K, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> list[int]:
-        """Sets expiry time on hash fields."""
+        """Makes fields of a hash expire after a number of seconds."""
     async def hexpireat(self, name: K, unix_time_seconds: When, *fields: K, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> list[int]:
-        """Sets expiry time on hash fields."""
+        """Makes fields of a hash expire at a Unix time in seconds."""
     async def hexpiretime(self, key: K, *fields: K) -> list[int]:
-        """Returns Unix timestamps in seconds since the epoch at which the given key's field(s) will expire."""
+        """Tells when fields of a hash expire, in Unix seconds."""
     async def hget(self, name: K, key: K) -> S | None:
-        """Returns the value of a field in a hash."""
+        """Reads one field of a hash. A missing field gives nil."""
     async def hgetall(self, name: K) -> dict[S, S]:
-        """Returns all fields and values in a hash."""
+        """Reads a whole hash, each field with its value."""
     async def hgetdel(self, name: K, *keys: K) -> list[S | None]:
-        """Returns the values of one or more fields and deletes them from a hash."""
+        """Reads fields of a hash and removes them in one step."""
     async def hgetex(self, name: K, *keys: K, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, persist: bool=False) -> list[S | None]:
-        """Gets the value of one or more fields of a given hash key, and optionally sets their expiration time or time-to-live (TTL)."""
+        """Reads fields of a hash, and can set or remove their expiry times in the same step."""
     async def hincrby(self, name: K, key: K, amount: int=1) -> int:
-        """Increments the integer value of a field in a hash by a number. Uses 0 as initial value if the field doesn't exist."""
+        """Adds an integer to a field of a hash, and replies with the sum. A missing field counts as 0."""
     async def hincrbyfloat(self, name: K, key: K, amount: float=1.0) -> float:
-        """Increments the floating point value of a field by a number. Uses 0 as initial value if the field doesn't exist."""
+        """Adds a decimal number to a field of a hash, and replies with the sum."""
     async def hkeys(self, name: K) -> list[S]:
-        """Returns all fields in a hash."""
+        """Names the fields of a hash, without their values."""
     async def hlen(self, name: K) -> int:
-        """Returns the number of fields in a hash."""
+        """Tells how many fields a hash has."""
     async def hmget(self, name: K, keys: Keys, *args: K) -> list[S | None]:
-        """Returns the values of all fields in a hash."""
+        """Reads the named fields of a hash, with nil for each missing one."""
     async def hmset(self, name: K, mapping: Pairs) -> bool:
-        """Sets the values of multiple fields."""
+        """Works like HSET, but replies OK."""
     async def hpersist(self, name: K, *fields: K) -> list[int]:
-        """Remove the existing expiration on a hash key's field(s)."""
+        """Makes fields of a hash stay, by removing their expiry times."""
     async def hpexpire(self, name: K, milliseconds: Seconds, *fields: K, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> list[int]:
-        """Sets expiry time on hash object."""
+        """Makes fields of a hash expire after a number of milliseconds."""
     async def hpexpireat(self, name: K, unix_time_milliseconds: When, *fields: K, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> list[int]:
-        """Sets expiration time on hash field."""
+        """Makes fields of a hash expire at a Unix time in milliseconds."""
     async def hpexpiretime(self, key: K, *fields: K) -> list[int]:
-        """Returns the Unix timestamp in milliseconds since Unix epoch at which the given key's field(s) will expire."""
+        """Tells when fields of a hash expire, in Unix milliseconds."""
     async def hpttl(self, key: K, *fields: K) -> list[int]:
-        """Returns the remaining time to live in milliseconds of a hash key's field(s) that have an associated expiration."""
+        """Tells how many milliseconds fields of a hash have left."""
     async def hrandfield(self, key: K, count: int | None=None, withvalues: bool=False) -> Any:
-        """Returns one or more random fields from a hash."""
+        """Picks fields of a hash by chance. A negative count allows repeats."""
     async def hscan(self, name: K, cursor: int=0, match: K | None=None, count: int | None=None, no_values: bool=False) -> tuple[int, Any]:
-        """Iterates over fields and values of a hash."""
+        """Pages through a hash with a cursor, which works on any replica."""
     async def hset(self, name: K, key: K | None=None, value: V | None=None, mapping: Pairs | None=None, items: list[V] | None=None) -> int:
-        """Creates or modifies the value of a field in a hash."""
+        """Writes fields of a hash, and tells how many of them are new."""
     async def hsetex(self, name: K, key: K | None=None, value: V | None=None, mapping: Pairs | None=None, items: list[V] | None=None, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, data_persist_option: Any | None=None, keepttl: bool=False) -> int:
-        """Sets the value of one or more fields of a given hash key, and optionally sets their expiration time."""
+        """Writes fields of a hash together with an expiry time, under optional conditions."""
     async def hsetnx(self, name: K, key: K, value: V) -> int:
-        """Sets the value of a field in a hash only when the field doesn't exist."""
+        """Writes a field of a hash unless the hash already has it."""
     async def hstrlen(self, name: K, key: K) -> int:
-        """Returns the length of the value of a field."""
+        """Tells how many bytes the value of a hash's field has."""
     async def httl(self, key: K, *fields: K) -> list[int]:
-        """Returns the remaining time to live (in seconds) of a hash key's field(s) that have an associated expiration."""
+        """Tells how many seconds fields of a hash have left."""
     async def hvals(self, name: K) -> list[S]:
-        """Returns all values in a hash."""
+        """Reads the values of a hash, without their fields."""
     async def blmove(self, first_list: K, second_list: K, timeout: float, src: str='LEFT', dest: str='RIGHT') -> S | None:
-        """Pops an element from a list, pushes it to another list and returns it. Blocks until an element is available otherwise. Deletes the list if the last element was moved."""
+        """Works like LMOVE, but waits up to a timeout while the source is empty."""
     async def blmpop(self, timeout: float, numkeys: int, *args: K, direction: str, count: int=1) -> list[Any] | None:
-        """Pops the first element from one of multiple lists. Blocks until an element is available otherwise. Deletes the list if the last element was popped."""
+        """Works like LMPOP, but waits up to a timeout while all the lists are empty."""
     async def blpop(self, keys: Keys, timeout: float=0) -> tuple[S, S] | None:
-        """Removes and returns the first element in a list. Blocks until an element is available otherwise. Deletes the list if the last element was popped."""
+        """Takes the head of the first list that has one, and waits up to a timeout if none has."""
     async def brpop(self, keys: Keys, timeout: float=0) -> tuple[S, S] | None:
-        """Removes and returns the last element in a list. Blocks until an element is available otherwise. Deletes the list if the last element was popped."""
+        """Takes the tail of the first list that has one, and waits up to a timeout if none has."""
     async def brpoplpush(self, src: K, dst: K, timeout: float=0) -> S | None:
-        """Pops an element from a list, pushes it to another list and returns it. Blocks until an element is available otherwise. Deletes the list if the last element was popped."""
+        """Works like RPOPLPUSH, but waits up to a timeout while the source is empty."""
     async def lindex(self, name: K, index: int) -> S | None:
-        """Returns an element from a list by its index."""
+        """Reads the element at a position of a list. Negative positions count from the tail."""
     async def linsert(self, name: K, where: str, refvalue: V, value: V) -> int:
-        """Inserts an element before or after another element in a list."""
+        """Puts an element into a list, next to the first one that equals a pivot."""
     async def llen(self, name: K) -> int:
-        """Returns the length of a list."""
+        """Tells how many elements a list has."""
     async def lmove(self, first_list: K, second_list: K, src: str='LEFT', dest: str='RIGHT') -> S | None:
-        """Returns an element after popping it from one list and pushing it to another. Deletes the list if the last element was moved."""
+        """Takes an element from one end of a list, and puts it at an end of another or the same list."""
     async def lmpop(self, num_keys: int, *args: K, direction: str, count: int=1) -> list[Any] | None:
-        """Returns multiple elements from a list after removing them. Deletes the list if the last element was popped."""
+        """Takes elements from one end of the first list that has any."""
     async def lpop(self, name: K, count: int | None=None) -> Any:
-        """Returns and removes one or more elements from the beginning of a list. Deletes the list if the last element was popped."""
+        """Takes one element, or several, from the head of a list. An empty list disappears."""
     async def lpos(self, name: K, value: V, rank: int | None=None, count: int | None=None, maxlen: int | None=None) -> Any:
-        """Returns the index of matching elements in a list."""
+        """Searches a list for an element, and tells at which positions it stands."""
     async def lpush(self, name: K, *values: V) -> int:
-        """Prepends one or more elements to a list. Creates the key if it doesn't exist."""
+        """Puts elements at the head of a list, and replies with its new length."""
     async def lpushx(self, name: K, *values: V) -> int:
-        """Prepends one or more elements to a list only when the list exists."""
+        """Works like LPUSH, but does nothing to a missing key."""
     async def lrange(self, name: K, start: int, end: int) -> list[S]:
-        """Returns a range of elements from a list."""
+        """Reads the elements of a list between two positions, both included."""
     async def lrem(self, name: K, count: int, value: V) -> int:
-        """Removes elements from a list. Deletes the list if the last element was removed."""
+        """Takes the elements that equal a value out of a list, all or up to a count."""
     async def lset(self, name: K, index: int, value: V) -> bool:
-        """Sets the value of an element in a list by its index."""
+        """Replaces the element at a position of a list."""
     async def ltrim(self, name: K, start: int, end: int) -> bool:
-        """Removes elements from both ends of a list. Deletes the list if all elements were trimmed."""
+        """Cuts a list down to the part between two positions."""
     async def rpop(self, name: K, count: int | None=None) -> Any:
-        """Returns and removes one or more elements from the end of a list. Deletes the list if the last element was popped."""
+        """Takes one element, or several, from the tail of a list. An empty list disappears."""
     async def rpoplpush(self, src: K, dst: K) -> S | None:
-        """Returns the last element of a list after removing and pushing it to another list. Deletes the list if the last element was popped."""
+        """Takes the tail of a list, and makes it the head of another or the same list."""
     async def rpush(self, name: K, *values: V) -> int:
-        """Appends one or more elements to a list. Creates the key if it doesn't exist."""
+        """Puts elements at the tail of a list, and replies with its new length."""
     async def rpushx(self, name: K, *values: V) -> int:
-        """Appends one or more elements to a list only when the list exists."""
+        """Works like RPUSH, but does nothing to a missing key."""
     async def sadd(self, name: K, *values: V) -> int:
-        """Adds one or more members to a set. Creates the key if it doesn't exist."""
+        """Puts members into a set, and tells how many of them are new."""
     async def scard(self, name: K) -> int:
-        """Returns the number of members in a set."""
+        """Tells how many members a set has."""
     async def sdiff(self, keys: Keys, *args: K) -> builtins.set[S]:
-        """Returns the difference of multiple sets."""
+        """Lists the members of the first set that none of the others has."""
     async def sdiffstore(self, dest: K, keys: Keys, *args: K) -> int:
-        """Stores the difference of multiple sets in a key."""
+        """Works like SDIFF, but writes the members to a key and counts them."""
     async def sinter(self, keys: Keys, *args: K) -> builtins.set[S]:
-        """Returns the intersect of multiple sets."""
+        """Lists the members that all the sets have in common."""
     async def sintercard(self, numkeys: int, keys: Keys, limit: int=0) -> int:
-        """Returns the number of members of the intersect of multiple sets."""
+        """Counts the members that all the sets have in common, up to an optional limit."""
     async def sinterstore(self, dest: K, keys: Keys, *args: K) -> int:
-        """Stores the intersect of multiple sets in a key."""
+        """Works like SINTER, but writes the members to a key and counts them."""
     async def sismember(self, name: K, value: V) -> int:
-        """Determines whether a member belongs to a set."""
+        """Replies 1 if a set has a member, and otherwise 0."""
     async def smembers(self, name: K) -> builtins.set[S]:
-        """Returns all members of a set."""
+        """Reads a whole set, in no particular order."""
     async def smismember(self, name: K, values: Keys, *args: V) -> list[int]:
-        """Determines whether multiple members belong to a set."""
+        """Works like SISMEMBER for several members, with a reply for each."""
     async def smove(self, src: K, dst: K, value: V) -> bool:
-        """Moves a member from one set to another."""
+        """Takes a member out of one set and puts it into another, in one step."""
     async def spop(self, name: K, count: int | None=None) -> Any:
-        """Returns one or more random members from a set after removing them. Deletes the set if the last member was popped."""
+        """Takes members out of a set by chance, and replies with them."""
     async def srandmember(self, name: K, number: int | None=None) -> Any:
-        """Gets one or multiple random members from a set."""
+        """Picks members of a set by chance, and leaves them in it. A negative count allows repeats."""
     async def srem(self, name: K, *values: V) -> int:
-        """Removes one or more members from a set. Deletes the set if the last member was removed."""
+        """Takes members out of a set, and tells how many it had. An empty set disappears."""
     async def sscan(self, name: K, cursor: int=0, match: K | None=None, count: int | None=None) -> tuple[int, list[S]]:
-        """Iterates over members of a set."""
+        """Pages through a set with a cursor, which works on any replica."""
     async def sunion(self, keys: Keys, *args: K) -> builtins.set[S]:
-        """Returns the union of multiple sets."""
+        """Lists the members that at least one of the sets has."""
     async def sunionstore(self, dest: K, keys: Keys, *args: K) -> int:
-        """Stores the union of multiple sets in a key."""
+        """Works like SUNION, but writes the members to a key and counts them."""
     async def bzmpop(self, timeout: float, numkeys: int, keys: Keys, min: bool=False, max: bool=False, count: int=1) -> list[Any] | None:
-        """Removes and returns a member by score from one or more sorted sets. Blocks until a member is available otherwise. Deletes the sorted set if the last element was popped."""
+        """Works like ZMPOP, but waits up to a timeout while all the sorted sets are empty."""
     async def bzpopmax(self, keys: Keys, timeout: float=0) -> tuple[S, S, float] | None:
-        """Removes and returns the member with the highest score from one or more sorted sets. Blocks until a member is available otherwise. Deletes the sorted set if the last element was popped."""
+        """Takes the top-scored member of the first sorted set that has one, or waits up to a timeout."""
     async def bzpopmin(self, keys: Keys, timeout: float=0) -> tuple[S, S, float] | None:
-        """Removes and returns the member with the lowest score from one or more sorted sets. Blocks until a member is available otherwise. Deletes the sorted set if the last element was popped."""
+        """Takes the bottom-scored member of the first sorted set that has one, or waits up to a timeout."""
     async def zadd(self, name: K, mapping: Scores, nx: bool=False, xx: bool=False, ch: bool=False, incr: bool=False, gt: bool=False, lt: bool=False) -> Any:
-        """Adds one or more members to a sorted set, or updates their scores. Creates the key if it doesn't exist."""
+        """Puts members with scores into a sorted set, or gives them new scores. Options add conditions."""
     async def zcard(self, name: K) -> int:
-        """Returns the number of members in a sorted set."""
+        """Tells how many members a sorted set has."""
     async def zcount(self, name: K, min: Bound, max: Bound) -> int:
-        """Returns the count of members in a sorted set that have scores within a range."""
+        """Tells how many members of a sorted set score between two bounds."""
     async def zdiff(self, keys: Keys, withscores: bool=False) -> list[Any]:
-        """Returns the difference between multiple sorted sets."""
+        """Lists the members of the first sorted set that none of the others has."""
     async def zdiffstore(self, dest: K, keys: Keys) -> int:
-        """Stores the difference of multiple sorted sets in a key."""
+        """Works like ZDIFF, but writes the members to a key and counts them."""
     async def zincrby(self, name: K, amount: float, value: V) -> float:
-        """Increments the score of a member in a sorted set."""
+        """Adds an amount to a member's score, and replies with the sum. A new member starts at 0."""
     async def zinter(self, keys: Keys, aggregate: str | None=None, withscores: bool=False) -> list[Any]:
-        """Returns the intersect of multiple sorted sets."""
+        """Lists the members that all the sorted sets have in common, with their scores combined."""
     async def zintercard(self, numkeys: int, keys: Keys, limit: int=0) -> int:
-        """Returns the number of members of the intersect of multiple sorted sets."""
+        """Counts the members that all the sorted sets have in common, up to an optional limit."""
     async def zinterstore(self, dest: K, keys: Keys, aggregate: str | None=None) -> int:
-        """Stores the intersect of multiple sorted sets in a key."""
+        """Works like ZINTER, but writes the members to a key and counts them."""
     async def zlexcount(self, name: K, min: Bound, max: Bound) -> int:
-        """Returns the number of members in a sorted set within a lexicographical range."""
+        """Tells how many members lie between two names, in a sorted set with equal scores."""
     async def zmpop(self, num_keys: int, keys: Keys, min: bool=False, max: bool=False, count: int=1) -> list[Any] | None:
-        """Returns the highest- or lowest-scoring members from one or more sorted sets after removing them. Deletes the sorted set if the last member was popped."""
+        """Takes members from the bottom or the top of the first sorted set that has any."""
     async def zmscore(self, key: K, members: Keys) -> list[float | None]:
-        """Returns the score of one or more members in a sorted set."""
+        """Works like ZSCORE for several members, with a reply for each."""
     async def zpopmax(self, name: K, count: int | None=None) -> list[tuple[S, float]]:
-        """Returns the highest-scoring members from a sorted set after removing them. Deletes the sorted set if the last member was popped."""
+        """Takes members from the top of a sorted set, and replies with them and their scores."""
     async def zpopmin(self, name: K, count: int | None=None) -> list[tuple[S, float]]:
-        """Returns the lowest-scoring members from a sorted set after removing them. Deletes the sorted set if the last member was popped."""
+        """Takes members from the bottom of a sorted set, and replies with them and their scores."""
     async def zrandmember(self, key: K, count: int | None=None, withscores: bool=False) -> Any:
-        """Returns one or more random members from a sorted set."""
+        """Picks members of a sorted set by chance. A negative count allows repeats."""
     async def zrange(self, name: K, start: Bound, end: Bound, desc: bool=False, withscores: bool=False, score_cast_func: Cast=float, byscore: bool=False, bylex: bool=False, offset: int | None=None, num: int | None=None, use_rev: bool=False) -> list[Any]:
-        """Returns members in a sorted set within a range of indexes."""
+        """Reads a part of a sorted set, chosen by rank, score or name, in either direction."""
     async def zrangebylex(self, name: K, min: Bound, max: Bound, start: int | None=None, num: int | None=None) -> list[S]:
-        """Returns members in a sorted set within a lexicographical range."""
+        """Reads the members between two names, from a sorted set with equal scores."""
     async def zrangebyscore(self, name: K, min: Bound, max: Bound, start: int | None=None, num: int | None=None, withscores: bool=False, score_cast_func: Cast=float) -> list[Any]:
-        """Returns members in a sorted set within a range of scores."""
+        """Reads the members that score between two bounds, lowest first."""
     async def zrangestore(self, dest: K, name: K, start: Bound, end: Bound, byscore: bool=False, bylex: bool=False, desc: bool=False, offset: int | None=None, num: int | None=None) -> int:
-        """Stores a range of members from sorted set in a key."""
+        """Works like ZRANGE, but writes the members to a key and counts them."""
     async def zrank(self, name: K, value: V, withscore: bool=False, score_cast_func: Cast=float) -> Any:
-        """Returns the index of a member in a sorted set ordered by ascending scores."""
+        """Tells a member's position in a sorted set, where the lowest score has 0."""
     async def zrem(self, name: K, *values: V) -> int:
-        """Removes one or more members from a sorted set. Deletes the sorted set if all members were removed."""
+        """Takes members out of a sorted set, and tells how many it had. An empty one disappears."""
     async def zremrangebylex(self, name: K, min: Bound, max: Bound) -> int:
-        """Removes members in a sorted set within a lexicographical range. Deletes the sorted set if all members were removed."""
+        """Drops the members between two names, from a sorted set with equal scores."""
     async def zremrangebyrank(self, name: K, min: int, max: int) -> int:
-        """Removes members in a sorted set within a range of indexes. Deletes the sorted set if all members were removed."""
+        """Drops the members between two positions of a sorted set."""
     async def zremrangebyscore(self, name: K, min: Bound, max: Bound) -> int:
-        """Removes members in a sorted set within a range of scores. Deletes the sorted set if all members were removed."""
+        """Drops the members of a sorted set that score between two bounds."""
     async def zrevrange(self, name: K, start: int, end: int, withscores: bool=False, score_cast_func: Cast=float) -> list[Any]:
-        """Returns members in a sorted set within a range of indexes in reverse order."""
+        """Reads the members between two positions, counted from the highest score."""
     async def zrevrangebylex(self, name: K, max: Bound, min: Bound, start: int | None=None, num: int | None=None) -> list[S]:
-        """Returns members in a sorted set within a lexicographical range in reverse order."""
+        """Works like ZRANGEBYLEX, from the last name to the first."""
     async def zrevrangebyscore(self, name: K, max: Bound, min: Bound, start: int | None=None, num: int | None=None, withscores: bool=False, score_cast_func: Cast=float) -> list[Any]:
-        """Returns members in a sorted set within a range of scores in reverse order."""
+        """Reads the members that score between two bounds, highest first."""
     async def zrevrank(self, name: K, value: V, withscore: bool=False, score_cast_func: Cast=float) -> Any:
-        """Returns the index of a member in a sorted set ordered by descending scores."""
+        """Tells a member's position in a sorted set, where the highest score has 0."""
     async def zscan(self, name: K, cursor: int=0, match: K | None=None, count: int | None=None, score_cast_func: Cast=float) -> tuple[int, list[tuple[S, float]]]:
-        """Iterates over members and scores of a sorted set."""
+        """Pages through a sorted set with a cursor, which works on any replica."""
     async def zscore(self, name: K, value: V) -> float | None:
-        """Returns the score of a member in a sorted set."""
+        """Reads one member's score. A missing member gives nil."""
     async def zunion(self, keys: Keys, aggregate: str | None=None, withscores: bool=False, score_cast_func: Cast=float) -> list[Any]:
-        """Returns the union of multiple sorted sets."""
+        """Lists the members that at least one of the sorted sets has, with their scores combined."""
     async def zunionstore(self, dest: K, keys: Keys, aggregate: str | None=None) -> int:
-        """Stores the union of multiple sorted sets in a key."""
+        """Works like ZUNION, but writes the members to a key and counts them."""
     async def geoadd(self, name: K, values: list[Any], nx: bool=False, xx: bool=False, ch: bool=False) -> int:
-        """Adds one or more members to a geospatial index. The key is created if it doesn't exist."""
+        """Puts named places into a sorted set, by longitude and latitude."""
     async def geodist(self, name: K, place1: V, place2: V, unit: str | None=None) -> float | None:
-        """Returns the distance between two members of a geospatial index."""
+        """Measures how far apart two places are."""
     async def geohash(self, name: K, *values: V) -> list[str | None]:
-        """Returns members from a geospatial index as geohash strings."""
+        """Encodes the positions of places as geohashes of 11 characters."""
     async def geopos(self, name: K, *values: V) -> list[tuple[float, float] | None]:
-        """Returns the longitude and latitude of members from a geospatial index."""
+        """Tells where places are, as longitude and latitude."""
     async def georadius(self, name: K, longitude: float, latitude: float, radius: float, unit: str | None=None, withdist: bool=False, withcoord: bool=False, withhash: bool=False, count: int | None=None, sort: str | None=None, store: K | None=None, store_dist: K | None=None, any: bool=False) -> Any:
-        """Queries a geospatial index for members within a distance from a coordinate, optionally stores the result."""
+        """Finds the places in a circle around a point, and can write them to a key."""
     async def georadiusbymember(self, name: K, member: V, radius: float, unit: str | None=None, withdist: bool=False, withcoord: bool=False, withhash: bool=False, count: int | None=None, sort: str | None=None, store: K | None=None, store_dist: K | None=None, any: bool=False) -> Any:
-        """Queries a geospatial index for members within a distance from a member, optionally stores the result."""
+        """Finds the places in a circle around another place, and can write them to a key."""
     async def geosearch(self, name: K, member: V | None=None, longitude: float | None=None, latitude: float | None=None, unit: str='m', radius: float | None=None, width: float | None=None, height: float | None=None, sort: str | None=None, count: int | None=None, any: bool=False, withcoord: bool=False, withdist: bool=False, withhash: bool=False) -> list[Any]:
-        """Queries a geospatial index for members inside an area of a box, circle, or a polygon."""
+        """Finds the places that lie in a circle, a rectangle or a polygon."""
     async def geosearchstore(self, dest: K, name: K, member: V | None=None, longitude: float | None=None, latitude: float | None=None, unit: str='m', radius: float | None=None, width: float | None=None, height: float | None=None, sort: str | None=None, count: int | None=None, any: bool=False, storedist: bool=False) -> int:
-        """Queries a geospatial index for members inside an area of a box, a circle, or a polygon, optionally stores the result."""
+        """Works like GEOSEARCH, but writes the places to a key and counts them."""
     async def pfadd(self, name: K, *values: V) -> int:
-        """Adds elements to a HyperLogLog key. Creates the key if it doesn't exist."""
+        """Counts items in a HyperLogLog, and replies 1 if that has changed it."""
     async def pfcount(self, *sources: K) -> int:
-        """Returns the approximated cardinality of the set(s) observed by the HyperLogLog key(s)."""
+        """Estimates how many different items some HyperLogLogs have seen between them."""
     async def pfmerge(self, dest: K, *sources: K) -> bool:
-        """Merges one or more HyperLogLog values into a single key."""
+        """Folds HyperLogLogs into a destination, which then counts the items of all."""
     async def xack(self, name: K, groupname: K, *ids: Id) -> int:
-        """Returns the number of messages that were successfully acknowledged by the consumer group member of a stream."""
+        """Marks entries as done for a consumer group, so that they are no longer pending."""
     async def xackdel(self, name: K, groupname: K, *ids: Id, ref_policy: str='KEEPREF') -> list[int]:
-        """Acknowledges messages of a consumer group and deletes them from the stream."""
+        """Works like XACK and XDELEX in one step."""
     async def xadd(self, name: K, fields: Pairs, id: Id='*', maxlen: int | None=None, approximate: bool=True, nomkstream: bool=False, minid: Id | None=None, limit: int | None=None, ref_policy: str | None=None) -> S | None:
-        """Appends a new message to a stream. Creates the key if it doesn't exist."""
+        """Puts an entry at the end of a stream, and replies with its id. It can trim the stream, too."""
     async def xautoclaim(self, name: K, groupname: K, consumername: K, min_idle_time: int, start_id: Id='0-0', count: int | None=None, justid: bool=False) -> list[Any]:
-        """Changes, or acquires, ownership of messages in a consumer group, as if the messages were delivered to a consumer group member."""
+        """Searches a group for entries that have been pending too long, and hands them to a consumer."""
     async def xclaim(self, name: K, groupname: K, consumername: K, min_idle_time: int, message_ids: Keys, idle: int | None=None, time: int | None=None, retrycount: int | None=None, force: bool=False, justid: bool=False) -> list[Any]:
-        """Changes, or acquires, ownership of a message in a consumer group, as if the message was delivered to a consumer group member."""
+        """Hands the named pending entries to another consumer, if they have been idle long enough."""
     async def xdel(self, name: K, *ids: Id) -> int:
-        """Returns the number of messages after removing them from a stream."""
+        """Removes entries from a stream by id, and tells how many it had."""
     async def xdelex(self, name: K, *ids: Id, ref_policy: str='KEEPREF') -> list[int]:
-        """Deletes messages from a stream with control over what consumer groups keep of them."""
+        """Works like XDEL, with a choice of what happens to entries that groups still need."""
     async def xgroup_create(self, name: K, groupname: K, id: Id='$', mkstream: bool=False, entries_read: int | None=None) -> bool:
-        """Creates a consumer group."""
+        """Adds a group that reads after an id, or after the last entry for $. MKSTREAM allows a new key."""
     async def xgroup_createconsumer(self, name: K, groupname: K, consumername: K) -> int:
-        """Creates a consumer in a consumer group."""
+        """Adds a consumer to a group before its first read."""
     async def xgroup_delconsumer(self, name: K, groupname: K, consumername: K) -> int:
-        """Deletes a consumer from a consumer group."""
+        """Removes a consumer with its pending entries, and tells how many those were."""
     async def xgroup_destroy(self, name: K, groupname: K) -> bool:
-        """Destroys a consumer group."""
+        """Removes a group with its consumers and pending entries."""
     async def xgroup_setid(self, name: K, groupname: K, id: Id, entries_read: int | None=None) -> bool:
-        """Sets the last-delivered ID of a consumer group."""
+        """Moves the place after which a group reads next."""
     async def xinfo_consumers(self, name: K, groupname: K) -> list[dict[str, Any]]:
-        """Returns a list of the consumers in a consumer group."""
+        """Describes each consumer of a group: its pending entries and how long it has been idle."""
     async def xinfo_groups(self, name: K) -> list[dict[str, Any]]:
-        """Returns a list of the consumer groups of a stream."""
+        """Describes each group of a stream: how far it has read, and what is pending."""
     async def xinfo_stream(self, name: K, full: bool=False) -> dict[str, Any]:
-        """Returns information about a stream."""
+        """Describes a stream's length, ids and ends. FULL adds entries, groups and consumers."""
     async def xlen(self, name: K) -> int:
-        """Returns the number of messages in a stream."""
+        """Tells how many entries a stream has."""
     async def xpending(self, name: K, groupname: K) -> dict[str, Any]:
-        """Returns the information and entries from a stream consumer group's pending entries list."""
+        """Sums up or lists the entries that a group has got and not yet acknowledged."""
     async def xpending_range(self, name: K, groupname: K, min: Id, max: Id, count: int, consumername: K | None=None, idle: int | None=None) -> list[dict[str, Any]]:
-        """Returns the information and entries from a stream consumer group's pending entries list."""
+        """Sums up or lists the entries that a group has got and not yet acknowledged."""
     async def xrange(self, name: K, min: Id='-', max: Id='+', count: int | None=None) -> list[tuple[S, dict[S, S]]]:
-        """Returns the messages from a stream within a range of IDs."""
+        """Reads the entries of a stream between two ids, oldest first."""
     async def xread(self, streams: Streams, count: int | None=None, block: int | None=None, max_count: int | None=None, max_size: int | None=None) -> Any:
-        """Returns messages from multiple streams with IDs greater than the ones requested. Blocks until a message is available otherwise."""
+        """Reads the entries after given ids from streams. With BLOCK, it waits for some."""
     async def xreadgroup(self, groupname: K, consumername: K, streams: Streams, count: int | None=None, block: int | None=None, noack: bool=False, claim_min_idle_time: int | None=None, max_count: int | None=None, max_size: int | None=None) -> Any:
-        """Returns new or historical messages from a stream for a consumer in a group. Blocks until a message is available otherwise."""
+        """Gives a consumer its group's next entries, or its own pending ones. With BLOCK, it waits for some."""
     async def xrevrange(self, name: K, max: Id='+', min: Id='-', count: int | None=None) -> list[tuple[S, dict[S, S]]]:
-        """Returns the messages from a stream within a range of IDs in reverse order."""
+        """Reads the entries of a stream between two ids, newest first."""
     async def xtrim(self, name: K, maxlen: int | None=None, approximate: bool=True, minid: Id | None=None, limit: int | None=None, ref_policy: str | None=None) -> int:
-        """Deletes messages from the beginning of a stream."""
+        """Drops the oldest entries of a stream, down to a length or up to an id."""
     async def eval(self, script: str, numkeys: int, *keys_and_args: V) -> Any:
-        """Executes a server-side Lua script."""
+        """Runs Lua source with keys and arguments, as one atomic step."""
     async def eval_ro(self, script: str, numkeys: int, *keys_and_args: V) -> Any:
-        """Executes a read-only server-side Lua script."""
+        """Works like EVAL, but the script may not write."""
     async def evalsha(self, sha: str, numkeys: int, *keys_and_args: V) -> Any:
-        """Executes a server-side Lua script by SHA1 digest."""
+        """Works like EVAL on a script that is already loaded, named by its SHA-1."""
     async def evalsha_ro(self, sha: str, numkeys: int, *keys_and_args: V) -> Any:
-        """Executes a read-only server-side Lua script by SHA1 digest."""
+        """Works like EVALSHA, but the script may not write."""
     async def fcall(self, function: str, numkeys: int, *keys_and_args: V) -> Any:
-        """Invokes a function."""
+        """Runs a function of a loaded library with keys and arguments, as one atomic step."""
     async def fcall_ro(self, function: str, numkeys: int, *keys_and_args: V) -> Any:
-        """Invokes a read-only function."""
+        """Works like FCALL, for a function with the flag no-writes."""
     async def function_delete(self, library: str) -> bool:
-        """Deletes a library and its functions."""
+        """Removes one library with all that it has registered."""
     async def function_dump(self) -> bytes:
-        """Dumps all libraries into a serialized binary payload."""
+        """Encodes all libraries in the binary form that FUNCTION RESTORE reads."""
     async def function_flush(self, mode: str='SYNC') -> bool:
-        """Deletes all libraries and functions."""
+        """Removes every library. SYNC and ASYNC do the same."""
     async def function_kill(self) -> Any:
-        """Terminates a function during execution."""
+        """Always answers NOTBUSY: a node stops a function that runs too long by itself."""
     async def function_list(self, library: str='*', withcode: bool=False) -> list[Any]:
-        """Returns information about all libraries."""
+        """Describes the libraries and their functions. WITHCODE adds the source."""
     async def function_load(self, code: str, replace: bool=False) -> S:
-        """Creates a library."""
+        """Adds a library from its Lua source. REPLACE allows a name that is in use."""
     async def function_restore(self, payload: bytes, policy: str='APPEND') -> bool:
-        """Restores all libraries from a payload."""
+        """Adds the libraries of a FUNCTION DUMP. A name in use fails, unless REPLACE or FLUSH clears it."""
     async def function_stats(self) -> list[Any]:
-        """Returns information about a function during execution."""
+        """Counts the libraries and their functions."""
     async def script_exists(self, *args: str) -> list[bool]:
-        """Determines whether server-side Lua scripts exist in the script cache."""
+        """Replies 1 for each SHA-1 whose script is loaded, and 0 for the others."""
     async def script_flush(self, sync_type: str | None=None) -> bool:
-        """Removes all server-side Lua scripts from the script cache."""
+        """Makes all nodes forget their scripts. SYNC and ASYNC do the same."""
     async def script_kill(self) -> bool:
-        """Terminates a server-side Lua script during execution."""
+        """Always answers NOTBUSY: a node stops a script that runs too long by itself."""
     async def script_load(self, script: str) -> str:
-        """Loads a server-side Lua script to the script cache."""
+        """Makes a script known to all nodes, and replies with its SHA-1 for EVALSHA."""
     async def acl_cat(self, category: str | None=None) -> list[str]:
-        """Lists the ACL categories, or the commands inside a category."""
+        """Names the permission categories, or the commands that one of them covers."""
     async def acl_deluser(self, *username: str) -> int:
-        """Deletes ACL users, and terminates their connections."""
+        """Removes users on all nodes, and closes their connections."""
     async def acl_dryrun(self, username: str, *args: V) -> S:
-        """Simulates the execution of a command by a user, without executing the command."""
+        """Tells whether a user may send a request, which does not run."""
     async def acl_genpass(self, bits: int | None=None) -> str:
-        """Generates a pseudorandom, secure password that can be used to identify ACL users."""
+        """Makes a random password in hexadecimal digits, of 256 bits by default."""
     async def acl_getuser(self, username: str) -> dict[str, Any] | None:
-        """Lists the ACL rules of a user."""
+        """Shows one user's flags, password hashes and permissions."""
     async def acl_help(self) -> list[str]:
-        """Returns helpful text about the different subcommands."""
+        """Lists the subcommands that work here, with their arguments."""
     async def acl_list(self) -> list[str]:
-        """Dumps the effective rules in ACL file format."""
+        """Describes each user in one line of rules."""
     async def acl_load(self) -> bool:
-        """Reloads the rules from the configured ACL file."""
+        """Is refused: users come from the cluster's settings, not from an ACL file."""
     async def acl_log(self, count: int | None=None) -> list[dict[str, Any]]:
-        """Lists recent security events generated due to ACL rules."""
+        """Shows the requests and logins that this node has refused, or forgets them."""
     async def acl_log_reset(self) -> bool:
-        """Lists recent security events generated due to ACL rules."""
+        """Shows the requests and logins that this node has refused, or forgets them."""
     async def acl_save(self) -> bool:
-        """Saves the effective ACL rules in the configured ACL file."""
+        """Is refused: CONFIG REWRITE stores the users instead."""
     async def acl_setuser(self, username: str, enabled: bool=False, nopass: bool=False, passwords: Keys | None=None, hashed_passwords: Keys | None=None, categories: Keys | None=None, commands: Keys | None=None, keys: Keys | None=None, channels: Keys | None=None, selectors: list[Any] | None=None, reset: bool=False, reset_keys: bool=False, reset_channels: bool=False, reset_passwords: bool=False) -> bool:
-        """Creates and modifies an ACL user and its rules."""
+        """Applies rules to a user on all nodes. An unknown name makes a new user."""
     async def acl_users(self) -> list[str]:
-        """Lists all ACL users."""
+        """Names the cluster's users."""
     async def acl_whoami(self) -> str:
-        """Returns the authenticated username of the current connection."""
+        """Tells as which user this connection is logged in."""
     async def bgrewriteaof(self) -> bool:
-        """Asynchronously rewrites the append-only file to disk."""
+        """Is refused: a node has no append-only file to rewrite."""
     async def bgsave(self, schedule: bool=True) -> bool:
-        """Asynchronously saves the database(s) to disk."""
+        """Starts a snapshot or backup of this node, and replies without waiting for it."""
     async def client_getname(self) -> str | None:
-        """Returns the name of the connection."""
+        """Tells the label that CLIENT SETNAME gave this connection."""
     async def client_id(self) -> int:
-        """Returns the unique client ID of the connection."""
+        """Tells the number that identifies this connection."""
     async def client_info(self) -> dict[str, Any]:
-        """Returns information about the connection."""
+        """Describes this connection in one line, as CLIENT LIST does."""
     async def client_kill(self, address: str) -> bool:
-        """Terminates open connections."""
+        """Closes the connections that match an address or filters."""
     async def client_kill_filter(self, _id: V | None=None, _type: str | None=None, addr: str | None=None, skipme: bool | None=None, laddr: str | None=None, user: str | None=None, maxage: int | None=None) -> int:
-        """Terminates open connections."""
+        """Closes the connections that match an address or filters."""
     async def client_list(self, _type: str | None=None, client_id: list[Any] | None=None) -> list[dict[str, str]]:
-        """Lists open connections."""
+        """Describes connections, one in each line. Filters narrow the choice."""
     async def client_no_evict(self, mode: str) -> Any:
-        """Sets the client eviction mode of the connection."""
+        """Sets a flag that CLIENT LIST shows. No client is evicted either way."""
     async def client_no_touch(self, mode: str) -> Any:
-        """Controls whether commands sent by the client affect the LRU/LFU of accessed keys."""
+        """Sets a flag that CLIENT LIST shows. Reads count as access either way."""
     async def client_pause(self, timeout: int, all: bool=True) -> bool:
-        """Suspends commands processing."""
+        """Holds back the writes, or all requests, of this node's clients for a time."""
     async def client_setinfo(self, attr: str, value: str) -> bool:
-        """Sets information specific to the client or connection."""
+        """Records the name or version of the client library, for CLIENT LIST."""
     async def client_setname(self, name: str) -> bool:
-        """Sets the connection name."""
+        """Labels this connection, for CLIENT LIST and the slow log."""
     async def client_trackinginfo(self) -> list[Any]:
-        """Returns information about server-assisted client-side caching for the connection."""
+        """Shows the options with which this connection tracks keys."""
     async def client_getredir(self) -> int:
-        """Returns the client ID to which the connection's tracking notifications are redirected."""
+        """Tells which connection gets this one's invalidations: its id, 0 for itself, -1 without tracking."""
     async def client_unblock(self, client_id: int, error: bool=False) -> bool:
-        """Unblocks a client blocked by a blocking command from a different connection."""
+        """Ends another connection's wait in a blocking command, as a timeout or with an error."""
     async def client_unpause(self) -> Any:
-        """Resumes processing commands from paused clients."""
+        """Ends a CLIENT PAUSE of this node early."""
     async def command(self) -> dict[str, Any]:
-        """Returns detailed information about all commands."""
+        """Describes every command: its arity, flags and the places of its keys."""
     async def command_count(self) -> int:
-        """Returns a count of commands."""
+        """Tells how many commands this node knows."""
     async def command_getkeys(self, *args: V) -> list[str]:
-        """Extracts the key names from an arbitrary command."""
+        """Picks out the keys of a request, which does not run."""
     async def command_getkeysandflags(self, *args: V) -> list[Any]:
-        """Extracts the key names and access flags for an arbitrary command."""
+        """Picks out the keys of a request, and says how it would use each."""
     async def command_list(self, module: str | None=None, category: str | None=None, pattern: str | None=None) -> list[S]:
-        """Returns a list of command names."""
+        """Names the commands and subcommands, or those that pass a filter."""
     async def config_get(self, pattern: str='*', *args: str) -> dict[str, str]:
-        """Returns the effective values of configuration parameters."""
+        """Shows the settings whose names match patterns, with their values."""
     async def config_resetstat(self) -> bool:
-        """Resets the server's statistics."""
+        """Sets this node's counters in INFO back to zero."""
     async def config_rewrite(self) -> Any:
-        """Persists the effective configuration to file."""
+        """Saves the changed settings and users, so that they outlast a restart."""
     async def config_set(self, name: str, value: V, *args: V) -> bool:
-        """Sets configuration parameters in-flight."""
+        """Changes settings while the node runs. Most apply to this node only."""
     async def dbsize(self) -> int:
-        """Returns the number of keys in the database."""
+        """Counts the keys of the selected database in the whole cluster."""
     async def echo(self, value: V) -> S:
-        """Returns the given string."""
+        """Replies with its argument."""
     async def flushall(self, asynchronous: bool=False) -> bool:
-        """Removes all keys from all databases."""
+        """Empties every database in the whole cluster."""
     async def flushdb(self, asynchronous: bool=False) -> bool:
-        """Removes all keys from the current database."""
+        """Empties the selected database in the whole cluster."""
     async def info(self, section: str | None=None, *args: str) -> dict[str, Any]:
-        """Returns information and statistics about the server."""
+        """Reports the state and counters of this node as text, in sections."""
     async def lastsave(self) -> Any:
-        """Returns the Unix timestamp of the last successful save to disk."""
+        """Tells when this node last wrote a snapshot, or else when it started, in Unix seconds."""
     async def latency_history(self, event: str) -> list[Any]:
-        """Returns timestamp-latency samples for an event."""
+        """Lists the recent spikes of an event, each with its time and its milliseconds."""
     async def latency_latest(self) -> list[Any]:
-        """Returns the latest latency samples for all events."""
+        """Shows the last spike and the longest one of each event."""
     async def latency_reset(self, *events: str) -> int:
-        """Resets the latency data for one or more events."""
+        """Forgets the spikes of the named events, or of all."""
     async def lolwut(self, *version_numbers: V) -> S:
-        """Displays computer art and the server version."""
+        """Draws the ring with its primaries, or another picture, above the version."""
     async def memory_malloc_stats(self) -> S:
-        """Returns the allocator statistics."""
+        """Only says that this node's allocator keeps no statistics."""
     async def memory_purge(self) -> bool:
-        """Asks the allocator to release memory."""
+        """Runs the garbage collector. The node answers nobody meanwhile."""
     async def memory_stats(self) -> dict[str, Any]:
-        """Returns details about memory usage."""
+        """Gives figures on this node's memory, keys and buffers."""
     async def memory_usage(self, key: K, samples: int | None=None) -> int | None:
-        """Estimates the memory usage of a key."""
+        """Tells about how many bytes a key takes. SAMPLES 0 looks at every element."""
     async def module_list(self) -> list[Any]:
-        """Returns all loaded modules."""
+        """Replies with an empty list, because a node itself loads no modules."""
     async def object(self, infotype: str, key: K) -> Any:
-        """A container for object introspection commands."""
+        """Groups the subcommands that tell how a key is kept and used."""
     async def ping(self) -> bool:
-        """Returns the server's liveliness response."""
+        """Replies PONG, or with its argument, to show that the node answers."""
     async def publish(self, channel: K, message: V) -> int:
-        """Posts a message to a channel."""
+        """Sends a message to a channel's subscribers on all nodes, and counts them."""
     async def pubsub_channels(self, pattern: K='*') -> list[S]:
-        """Returns the active channels."""
+        """Names the channels with a subscriber on any node, or those that fit a pattern."""
     async def pubsub_numpat(self) -> int:
-        """Returns a count of unique pattern subscriptions."""
+        """Tells how many different patterns have a subscriber on any node."""
     async def pubsub_numsub(self, *args: K) -> list[tuple[S, int]]:
-        """Returns a count of subscribers to channels."""
+        """Counts each named channel's subscribers on all nodes, without those of patterns."""
     async def pubsub_shardchannels(self, pattern: K='*') -> list[S]:
-        """Returns the active shard channels."""
+        """Works like PUBSUB CHANNELS, for the channels of SSUBSCRIBE."""
     async def pubsub_shardnumsub(self, *args: K) -> list[tuple[S, int]]:
-        """Returns the count of subscribers of shard channels."""
+        """Works like PUBSUB NUMSUB, for the channels of SSUBSCRIBE."""
     async def replicaof(self, *args: V) -> Any:
-        """Configures a server as replica of another, or promotes it to a primary."""
+        """Accepts only NO ONE, without effect: the ring decides who copies what."""
     async def role(self) -> list[Any]:
-        """Returns the replication role."""
+        """Tells which part this node plays, in the terms of Redis's replication."""
     async def save(self) -> bool:
-        """Synchronously saves the database(s) to disk."""
+        """Writes a snapshot or backup of this node. Only this connection waits for it."""
     async def scan(self, cursor: int=0, match: K | None=None, count: int | None=None, _type: str | None=None) -> tuple[int, list[S]]:
-        """Iterates over the key names in the database."""
+        """Pages through the selected database's key names with a cursor, which works on any node."""
     async def slowlog_get(self, num: int | None=None) -> list[dict[str, Any]]:
-        """Returns the slow log's entries."""
+        """Shows the newest slow commands with their microseconds and clients: 10 by default, all for -1."""
     async def slowlog_len(self) -> int:
-        """Returns the number of entries in the slow log."""
+        """Tells how many slow commands this node remembers."""
     async def slowlog_reset(self) -> bool:
-        """Clears all entries from the slow log."""
+        """Makes this node forget its slow commands."""
     async def spublish(self, shard_channel: K, message: V) -> int:
-        """Posts a message to a shard channel."""
+        """Works like PUBLISH, for the subscribers of SSUBSCRIBE."""
     async def swapdb(self, first: int, second: int) -> bool:
-        """Swaps two databases."""
+        """Is refused: databases cannot trade their numbers."""
     async def time(self) -> tuple[int, int]:
-        """Returns the server time."""
+        """Reads this node's clock, as Unix seconds and microseconds."""
     async def wait(self, num_replicas: int, timeout: int) -> int:
-        """Blocks until the asynchronous replication of all preceding write commands sent by the connection is completed."""
+        """Waits until enough other replicas in this datacenter have the writes so far, and counts them."""
     async def waitaof(self, num_local: int, num_replicas: int, timeout: int) -> list[int]:
-        """Blocks until all of the preceding write commands sent by the connection are written to the append-only file of the primary and/or replicas."""
+        """Replies 0 0 at once, because there is no append-only file. It fails unless numlocal is 0."""
 
 class SyncCommands(Commands[S]):
     """Methods that block."""
 
     def append(self, key: K, value: V) -> int:
-        """Appends a string to the value of a key. Creates the key if it doesn't exist."""
+        """Adds bytes at the end of a string, and replies with its new length. A missing key starts empty."""
     def bitcount(self, key: K, start: int | None=None, end: int | None=None, mode: str | None=None) -> int:
-        """Counts the number of set bits (population counting) in a string."""
+        """Tells how many bits are 1 in a string, or in a range of it."""
     def bitfield_ro(self, key: K, encoding: str, offset: V, items: list[Any] | None=None) -> list[int]:
-        """Performs arbitrary read-only bitfield integer operations on strings."""
+        """Reads integers of any width at bit offsets of a string."""
     def bitop(self, operation: str, dest: K, *keys: K) -> int:
-        """Performs bitwise operations on multiple strings, and stores the result."""
+        """Combines strings bit by bit, and writes the outcome to a key."""
     def bitpos(self, key: K, bit: int, start: int | None=None, end: int | None=None, mode: str | None=None) -> int:
-        """Finds the first set (1) or clear (0) bit in a string."""
+        """Tells the offset at which a string first has a 0, or a 1."""
     def copy(self, source: K, destination: K, destination_db: int | None=None, replace: bool=False) -> bool:
-        """Copies the value of a key to a new key."""
+        """Duplicates a value and its expiry time under another name, or in another database."""
     def decr(self, name: K, amount: int=1) -> int:
-        """Decrements the integer value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
+        """Subtracts an amount from the integer at a key, and replies with the outcome."""
     def decrby(self, name: K, amount: int=1) -> int:
-        """Decrements the integer value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
+        """Subtracts an amount from the integer at a key, and replies with the outcome."""
     def delete(self, *names: K) -> int:
-        """Deletes one or more keys."""
+        """Removes keys of any type, and tells how many of them existed."""
     def dump(self, name: K) -> bytes | None:
-        """Returns a serialized representation of the value stored at a key."""
+        """Encodes a value in the binary form that RESTORE reads."""
     def exists(self, *names: K) -> int:
-        """Determines whether one or more keys exist."""
+        """Tells how many of the named keys are present. A repeated name counts again."""
     def expire(self, name: K, time: Seconds, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> bool:
-        """Sets the expiration time of a key in seconds."""
+        """Makes a key expire after a number of seconds."""
     def expireat(self, name: K, when: When, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> bool:
-        """Sets the expiration time of a key to a Unix timestamp."""
+        """Makes a key expire at a Unix time in seconds."""
     def expiretime(self, key: K) -> int:
-        """Returns the expiration time of a key as a Unix timestamp."""
+        """Tells when a key expires, in Unix seconds: -1 for never, -2 for a missing key."""
     def get(self, name: K) -> S | None:
-        """Returns the string value of a key."""
+        """Reads a string. A missing key gives nil."""
     def getbit(self, name: K, offset: int) -> int:
-        """Returns a bit value by offset."""
+        """Reads one bit of a string. Bits past its end are 0."""
     def getdel(self, name: K) -> S | None:
-        """Returns the string value of a key after deleting the key."""
+        """Reads a string and removes its key in one step."""
     def getex(self, name: K, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, persist: bool=False) -> S | None:
-        """Returns the string value of a key after setting its expiration time."""
+        """Reads a string, and can set or remove its expiry time in the same step."""
     def getrange(self, key: K, start: int, end: int) -> S:
-        """Returns a substring of the string stored at a key."""
+        """Reads the bytes of a string between two offsets, both included."""
     def getset(self, name: K, value: V) -> S | None:
-        """Returns the previous string value of a key after setting it to a new value."""
+        """Writes a string, and replies with the one that it replaces."""
     def incr(self, name: K, amount: int=1) -> int:
-        """Increments the integer value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
+        """Adds an amount to the integer at a key, and replies with the sum."""
     def incrby(self, name: K, amount: int=1) -> int:
-        """Increments the integer value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
+        """Adds an amount to the integer at a key, and replies with the sum."""
     def incrbyfloat(self, name: K, amount: float=1.0) -> float:
-        """Increments the floating point value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
+        """Adds a decimal number to the number at a key, and replies with the sum."""
     def increx(self, name: K, *, byfloat: float | None=None, byint: int | None=None, lbound: V | None=None, ubound: V | None=None, saturate: bool=False, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, persist: bool=False, enx: bool=False) -> list[Any]:
         """"""
     def keys(self, pattern: K='*') -> list[S]:
-        """Returns all key names that match a pattern."""
+        """Lists every key in the cluster whose name fits a glob pattern."""
     def lcs(self, key1: K, key2: K, len: bool=False, idx: bool=False, minmatchlen: int=0, withmatchlen: bool=False) -> Any:
-        """Finds the longest common substring."""
+        """Compares two strings for the longest run of bytes, with gaps allowed, that both have in order."""
     def mget(self, keys: Keys, *args: K) -> list[S | None]:
-        """Atomically returns the string values of one or more keys."""
+        """Reads several strings, with nil for each key that holds none."""
     def move(self, name: K, db: int) -> bool:
-        """Moves a key to another database."""
+        """Takes a key out of this database and into another, unless the name is taken there."""
     def mset(self, mapping: Pairs) -> bool:
-        """Atomically creates or modifies the string values of one or more keys."""
+        """Writes several strings. Keys of different primaries are written in separate steps."""
     def msetex(self, mapping: Pairs, data_persist_option: Any | None=None, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, keepttl: bool=False) -> int:
-        """Atomically creates or modifies the string values of one or more keys, and optionally set their expiration."""
+        """Writes several strings with one expiry time, under an optional condition."""
     def msetnx(self, mapping: Pairs) -> bool:
-        """Atomically modifies the string values of one or more keys only when all keys don't exist."""
+        """Writes several strings if none of the keys is present, and otherwise nothing."""
     def persist(self, name: K) -> bool:
-        """Removes the expiration time of a key."""
+        """Makes a key stay, by removing its expiry time."""
     def pexpire(self, name: K, time: Seconds, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> bool:
-        """Sets the expiration time of a key in milliseconds."""
+        """Makes a key expire after a number of milliseconds."""
     def pexpireat(self, name: K, when: When, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> bool:
-        """Sets the expiration time of a key to a Unix milliseconds timestamp."""
+        """Makes a key expire at a Unix time in milliseconds."""
     def pexpiretime(self, key: K) -> int:
-        """Returns the expiration time of a key as a Unix milliseconds timestamp."""
+        """Tells when a key expires, in Unix milliseconds: -1 for never, -2 for a missing key."""
     def psetex(self, name: K, time_ms: Seconds, value: V) -> bool:
-        """Sets both string value and expiration time in milliseconds of a key. The key is created if it doesn't exist."""
+        """Writes a string that expires after a number of milliseconds."""
     def pttl(self, name: K) -> int:
-        """Returns the expiration time in milliseconds of a key."""
+        """Tells how many milliseconds a key has left: -1 without a limit, -2 for a missing key."""
     def randomkey(self) -> S | None:
-        """Returns a random key name from the database."""
+        """Picks the name of one key in the cluster by chance."""
     def rename(self, src: K, dst: K) -> bool:
-        """Renames a key and overwrites the destination."""
+        """Gives a key another name, and replaces whatever had that name."""
     def renamenx(self, src: K, dst: K) -> bool:
-        """Renames a key only when the target key name doesn't exist."""
+        """Gives a key another name, unless that name is taken."""
     def restore(self, name: K, ttl: float, value: bytes, replace: bool=False, absttl: bool=False, idletime: int | None=None, frequency: int | None=None) -> bool:
-        """Creates a key from the serialized representation of a value."""
+        """Writes a value that DUMP has encoded, with an optional expiry time."""
     def set(self, name: K, value: V, ex: Seconds | None=None, px: Seconds | None=None, nx: bool=False, xx: bool=False, keepttl: bool=False, get: bool=False, exat: When | None=None, pxat: When | None=None, ifeq: V | None=None, ifne: V | None=None, ifdeq: str | None=None, ifdne: str | None=None) -> Any:
-        """Sets the string value of a key, ignoring its type. The key is created if it doesn't exist."""
+        """Writes a string over whatever the key held. Options add conditions and an expiry time."""
     def setbit(self, name: K, offset: int, value: int) -> int:
-        """Sets or clears the bit at offset of the string value. Creates the key if it doesn't exist."""
+        """Writes one bit of a string, which grows as needed, and replies with the old bit."""
     def setex(self, name: K, time: Seconds, value: V) -> bool:
-        """Sets the string value and expiration time of a key. Creates the key if it doesn't exist."""
+        """Writes a string that expires after a number of seconds."""
     def setnx(self, name: K, value: V) -> bool:
-        """Sets the string value of a key only when the key doesn't exist."""
+        """Writes a string unless the key is present, and replies 1 if it did."""
     def setrange(self, name: K, offset: int, value: V) -> int:
-        """Overwrites a part of a string value with another by an offset. Creates the key if it doesn't exist."""
+        """Writes bytes into a string from an offset on. A gap is filled with zero bytes."""
     def sort(self, name: K, start: int | None=None, num: int | None=None, by: K | None=None, get: Keys | None=None, desc: bool=False, alpha: bool=False, store: K | None=None, groups: bool=False) -> Any:
-        """Sorts the elements in a list, a set, or a sorted set, optionally storing the result."""
+        """Orders a list, set or sorted set by its elements or by other keys, and can write the outcome."""
     def sort_ro(self, key: K, start: int | None=None, num: int | None=None, by: K | None=None, get: Keys | None=None, desc: bool=False, alpha: bool=False) -> list[S]:
-        """Returns the sorted elements of a list, a set, or a sorted set."""
+        """Works like SORT, without STORE."""
     def strlen(self, name: K) -> int:
-        """Returns the length of a string value."""
+        """Tells how many bytes a string has. A missing key has 0."""
     def substr(self, name: K, start: int, end: int=-1) -> S:
-        """Returns a substring from a string value."""
+        """Is the older name of GETRANGE."""
     def touch(self, *args: K) -> int:
-        """Returns the number of existing keys out of those specified after updating the time they were last accessed."""
+        """Marks keys as just used, on one replica, and tells how many are present."""
     def ttl(self, name: K) -> int:
-        """Returns the expiration time in seconds of a key."""
+        """Tells how many seconds a key has left: -1 without a limit, -2 for a missing key."""
     def type(self, name: K) -> S:
-        """Determines the type of value stored at a key."""
+        """Names the kind of value at a key, or replies none."""
     def unlink(self, *names: K) -> int:
-        """Asynchronously deletes one or more keys."""
+        """Is another name of DEL."""
     def hdel(self, name: K, *keys: K) -> int:
-        """Deletes one or more fields and their values from a hash. Deletes the hash if no fields remain."""
+        """Removes fields from a hash, and tells how many existed. An empty hash disappears."""
     def hexists(self, name: K, key: K) -> bool:
-        """Determines whether a field exists in a hash."""
+        """Replies 1 if a hash has a field, and otherwise 0."""
     def hexpire(self, name: K, seconds: Seconds, *fields: K, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> list[int]:
-        """Sets expiry time on hash fields."""
+        """Makes fields of a hash expire after a number of seconds."""
     def hexpireat(self, name: K, unix_time_seconds: When, *fields: K, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> list[int]:
-        """Sets expiry time on hash fields."""
+        """Makes fields of a hash expire at a Unix time in seconds."""
     def hexpiretime(self, key: K, *fields: K) -> list[int]:
-        """Returns Unix timestamps in seconds since the epoch at which the given key's field(s) will expire."""
+        """Tells when fields of a hash expire, in Unix seconds."""
     def hget(self, name: K, key: K) -> S | None:
-        """Returns the value of a field in a hash."""
+        """Reads one field of a hash. A missing field gives nil."""
     def hgetall(self, name: K) -> dict[S, S]:
-        """Returns all fields and values in a hash."""
+        """Reads a whole hash, each field with its value."""
     def hgetdel(self, name: K, *keys: K) -> list[S | None]:
-        """Returns the values of one or more fields and deletes them from a hash."""
+        """Reads fields of a hash and removes them in one step."""
     def hgetex(self, name: K, *keys: K, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, persist: bool=False) -> list[S | None]:
-        """Gets the value of one or more fields of a given hash key, and optionally sets their expiration time or time-to-live (TTL)."""
+        """Reads fields of a hash, and can set or remove their expiry times in the same step."""
     def hincrby(self, name: K, key: K, amount: int=1) -> int:
-        """Increments the integer value of a field in a hash by a number. Uses 0 as initial value if the field doesn't exist."""
+        """Adds an integer to a field of a hash, and replies with the sum. A missing field counts as 0."""
     def hincrbyfloat(self, name: K, key: K, amount: float=1.0) -> float:
-        """Increments the floating point value of a field by a number. Uses 0 as initial value if the field doesn't exist."""
+        """Adds a decimal number to a field of a hash, and replies with the sum."""
     def hkeys(self, name: K) -> list[S]:
-        """Returns all fields in a hash."""
+        """Names the fields of a hash, without their values."""
     def hlen(self, name: K) -> int:
-        """Returns the number of fields in a hash."""
+        """Tells how many fields a hash has."""
     def hmget(self, name: K, keys: Keys, *args: K) -> list[S | None]:
-        """Returns the values of all fields in a hash."""
+        """Reads the named fields of a hash, with nil for each missing one."""
     def hmset(self, name: K, mapping: Pairs) -> bool:
-        """Sets the values of multiple fields."""
+        """Works like HSET, but replies OK."""
     def hpersist(self, name: K, *fields: K) -> list[int]:
-        """Remove the existing expiration on a hash key's field(s)."""
+        """Makes fields of a hash stay, by removing their expiry times."""
     def hpexpire(self, name: K, milliseconds: Seconds, *fields: K, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> list[int]:
-        """Sets expiry time on hash object."""
+        """Makes fields of a hash expire after a number of milliseconds."""
     def hpexpireat(self, name: K, unix_time_milliseconds: When, *fields: K, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> list[int]:
-        """Sets expiration time on hash field."""
+        """Makes fields of a hash expire at a Unix time in milliseconds."""
     def hpexpiretime(self, key: K, *fields: K) -> list[int]:
-        """Returns the Unix timestamp in milliseconds since Unix epoch at which the given key's field(s) will expire."""
+        """Tells when fields of a hash expire, in Unix milliseconds."""
     def hpttl(self, key: K, *fields: K) -> list[int]:
-        """Returns the remaining time to live in milliseconds of a hash key's field(s) that have an associated expiration."""
+        """Tells how many milliseconds fields of a hash have left."""
     def hrandfield(self, key: K, count: int | None=None, withvalues: bool=False) -> Any:
-        """Returns one or more random fields from a hash."""
+        """Picks fields of a hash by chance. A negative count allows repeats."""
     def hscan(self, name: K, cursor: int=0, match: K | None=None, count: int | None=None, no_values: bool=False) -> tuple[int, Any]:
-        """Iterates over fields and values of a hash."""
+        """Pages through a hash with a cursor, which works on any replica."""
     def hset(self, name: K, key: K | None=None, value: V | None=None, mapping: Pairs | None=None, items: list[V] | None=None) -> int:
-        """Creates or modifies the value of a field in a hash."""
+        """Writes fields of a hash, and tells how many of them are new."""
     def hsetex(self, name: K, key: K | None=None, value: V | None=None, mapping: Pairs | None=None, items: list[V] | None=None, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, data_persist_option: Any | None=None, keepttl: bool=False) -> int:
-        """Sets the value of one or more fields of a given hash key, and optionally sets their expiration time."""
+        """Writes fields of a hash together with an expiry time, under optional conditions."""
     def hsetnx(self, name: K, key: K, value: V) -> int:
-        """Sets the value of a field in a hash only when the field doesn't exist."""
+        """Writes a field of a hash unless the hash already has it."""
     def hstrlen(self, name: K, key: K) -> int:
-        """Returns the length of the value of a field."""
+        """Tells how many bytes the value of a hash's field has."""
     def httl(self, key: K, *fields: K) -> list[int]:
-        """Returns the remaining time to live (in seconds) of a hash key's field(s) that have an associated expiration."""
+        """Tells how many seconds fields of a hash have left."""
     def hvals(self, name: K) -> list[S]:
-        """Returns all values in a hash."""
+        """Reads the values of a hash, without their fields."""
     def blmove(self, first_list: K, second_list: K, timeout: float, src: str='LEFT', dest: str='RIGHT') -> S | None:
-        """Pops an element from a list, pushes it to another list and returns it. Blocks until an element is available otherwise. Deletes the list if the last element was moved."""
+        """Works like LMOVE, but waits up to a timeout while the source is empty."""
     def blmpop(self, timeout: float, numkeys: int, *args: K, direction: str, count: int=1) -> list[Any] | None:
-        """Pops the first element from one of multiple lists. Blocks until an element is available otherwise. Deletes the list if the last element was popped."""
+        """Works like LMPOP, but waits up to a timeout while all the lists are empty."""
     def blpop(self, keys: Keys, timeout: float=0) -> tuple[S, S] | None:
-        """Removes and returns the first element in a list. Blocks until an element is available otherwise. Deletes the list if the last element was popped."""
+        """Takes the head of the first list that has one, and waits up to a timeout if none has."""
     def brpop(self, keys: Keys, timeout: float=0) -> tuple[S, S] | None:
-        """Removes and returns the last element in a list. Blocks until an element is available otherwise. Deletes the list if the last element was popped."""
+        """Takes the tail of the first list that has one, and waits up to a timeout if none has."""
     def brpoplpush(self, src: K, dst: K, timeout: float=0) -> S | None:
-        """Pops an element from a list, pushes it to another list and returns it. Blocks until an element is available otherwise. Deletes the list if the last element was popped."""
+        """Works like RPOPLPUSH, but waits up to a timeout while the source is empty."""
     def lindex(self, name: K, index: int) -> S | None:
-        """Returns an element from a list by its index."""
+        """Reads the element at a position of a list. Negative positions count from the tail."""
     def linsert(self, name: K, where: str, refvalue: V, value: V) -> int:
-        """Inserts an element before or after another element in a list."""
+        """Puts an element into a list, next to the first one that equals a pivot."""
     def llen(self, name: K) -> int:
-        """Returns the length of a list."""
+        """Tells how many elements a list has."""
     def lmove(self, first_list: K, second_list: K, src: str='LEFT', dest: str='RIGHT') -> S | None:
-        """Returns an element after popping it from one list and pushing it to another. Deletes the list if the last element was moved."""
+        """Takes an element from one end of a list, and puts it at an end of another or the same list."""
     def lmpop(self, num_keys: int, *args: K, direction: str, count: int=1) -> list[Any] | None:
-        """Returns multiple elements from a list after removing them. Deletes the list if the last element was popped."""
+        """Takes elements from one end of the first list that has any."""
     def lpop(self, name: K, count: int | None=None) -> Any:
-        """Returns and removes one or more elements from the beginning of a list. Deletes the list if the last element was popped."""
+        """Takes one element, or several, from the head of a list. An empty list disappears."""
     def lpos(self, name: K, value: V, rank: int | None=None, count: int | None=None, maxlen: int | None=None) -> Any:
-        """Returns the index of matching elements in a list."""
+        """Searches a list for an element, and tells at which positions it stands."""
     def lpush(self, name: K, *values: V) -> int:
-        """Prepends one or more elements to a list. Creates the key if it doesn't exist."""
+        """Puts elements at the head of a list, and replies with its new length."""
     def lpushx(self, name: K, *values: V) -> int:
-        """Prepends one or more elements to a list only when the list exists."""
+        """Works like LPUSH, but does nothing to a missing key."""
     def lrange(self, name: K, start: int, end: int) -> list[S]:
-        """Returns a range of elements from a list."""
+        """Reads the elements of a list between two positions, both included."""
     def lrem(self, name: K, count: int, value: V) -> int:
-        """Removes elements from a list. Deletes the list if the last element was removed."""
+        """Takes the elements that equal a value out of a list, all or up to a count."""
     def lset(self, name: K, index: int, value: V) -> bool:
-        """Sets the value of an element in a list by its index."""
+        """Replaces the element at a position of a list."""
     def ltrim(self, name: K, start: int, end: int) -> bool:
-        """Removes elements from both ends of a list. Deletes the list if all elements were trimmed."""
+        """Cuts a list down to the part between two positions."""
     def rpop(self, name: K, count: int | None=None) -> Any:
-        """Returns and removes one or more elements from the end of a list. Deletes the list if the last element was popped."""
+        """Takes one element, or several, from the tail of a list. An empty list disappears."""
     def rpoplpush(self, src: K, dst: K) -> S | None:
-        """Returns the last element of a list after removing and pushing it to another list. Deletes the list if the last element was popped."""
+        """Takes the tail of a list, and makes it the head of another or the same list."""
     def rpush(self, name: K, *values: V) -> int:
-        """Appends one or more elements to a list. Creates the key if it doesn't exist."""
+        """Puts elements at the tail of a list, and replies with its new length."""
     def rpushx(self, name: K, *values: V) -> int:
-        """Appends one or more elements to a list only when the list exists."""
+        """Works like RPUSH, but does nothing to a missing key."""
     def sadd(self, name: K, *values: V) -> int:
-        """Adds one or more members to a set. Creates the key if it doesn't exist."""
+        """Puts members into a set, and tells how many of them are new."""
     def scard(self, name: K) -> int:
-        """Returns the number of members in a set."""
+        """Tells how many members a set has."""
     def sdiff(self, keys: Keys, *args: K) -> builtins.set[S]:
-        """Returns the difference of multiple sets."""
+        """Lists the members of the first set that none of the others has."""
     def sdiffstore(self, dest: K, keys: Keys, *args: K) -> int:
-        """Stores the difference of multiple sets in a key."""
+        """Works like SDIFF, but writes the members to a key and counts them."""
     def sinter(self, keys: Keys, *args: K) -> builtins.set[S]:
-        """Returns the intersect of multiple sets."""
+        """Lists the members that all the sets have in common."""
     def sintercard(self, numkeys: int, keys: Keys, limit: int=0) -> int:
-        """Returns the number of members of the intersect of multiple sets."""
+        """Counts the members that all the sets have in common, up to an optional limit."""
     def sinterstore(self, dest: K, keys: Keys, *args: K) -> int:
-        """Stores the intersect of multiple sets in a key."""
+        """Works like SINTER, but writes the members to a key and counts them."""
     def sismember(self, name: K, value: V) -> int:
-        """Determines whether a member belongs to a set."""
+        """Replies 1 if a set has a member, and otherwise 0."""
     def smembers(self, name: K) -> builtins.set[S]:
-        """Returns all members of a set."""
+        """Reads a whole set, in no particular order."""
     def smismember(self, name: K, values: Keys, *args: V) -> list[int]:
-        """Determines whether multiple members belong to a set."""
+        """Works like SISMEMBER for several members, with a reply for each."""
     def smove(self, src: K, dst: K, value: V) -> bool:
-        """Moves a member from one set to another."""
+        """Takes a member out of one set and puts it into another, in one step."""
     def spop(self, name: K, count: int | None=None) -> Any:
-        """Returns one or more random members from a set after removing them. Deletes the set if the last member was popped."""
+        """Takes members out of a set by chance, and replies with them."""
     def srandmember(self, name: K, number: int | None=None) -> Any:
-        """Gets one or multiple random members from a set."""
+        """Picks members of a set by chance, and leaves them in it. A negative count allows repeats."""
     def srem(self, name: K, *values: V) -> int:
-        """Removes one or more members from a set. Deletes the set if the last member was removed."""
+        """Takes members out of a set, and tells how many it had. An empty set disappears."""
     def sscan(self, name: K, cursor: int=0, match: K | None=None, count: int | None=None) -> tuple[int, list[S]]:
-        """Iterates over members of a set."""
+        """Pages through a set with a cursor, which works on any replica."""
     def sunion(self, keys: Keys, *args: K) -> builtins.set[S]:
-        """Returns the union of multiple sets."""
+        """Lists the members that at least one of the sets has."""
     def sunionstore(self, dest: K, keys: Keys, *args: K) -> int:
-        """Stores the union of multiple sets in a key."""
+        """Works like SUNION, but writes the members to a key and counts them."""
     def bzmpop(self, timeout: float, numkeys: int, keys: Keys, min: bool=False, max: bool=False, count: int=1) -> list[Any] | None:
-        """Removes and returns a member by score from one or more sorted sets. Blocks until a member is available otherwise. Deletes the sorted set if the last element was popped."""
+        """Works like ZMPOP, but waits up to a timeout while all the sorted sets are empty."""
     def bzpopmax(self, keys: Keys, timeout: float=0) -> tuple[S, S, float] | None:
-        """Removes and returns the member with the highest score from one or more sorted sets. Blocks until a member is available otherwise. Deletes the sorted set if the last element was popped."""
+        """Takes the top-scored member of the first sorted set that has one, or waits up to a timeout."""
     def bzpopmin(self, keys: Keys, timeout: float=0) -> tuple[S, S, float] | None:
-        """Removes and returns the member with the lowest score from one or more sorted sets. Blocks until a member is available otherwise. Deletes the sorted set if the last element was popped."""
+        """Takes the bottom-scored member of the first sorted set that has one, or waits up to a timeout."""
     def zadd(self, name: K, mapping: Scores, nx: bool=False, xx: bool=False, ch: bool=False, incr: bool=False, gt: bool=False, lt: bool=False) -> Any:
-        """Adds one or more members to a sorted set, or updates their scores. Creates the key if it doesn't exist."""
+        """Puts members with scores into a sorted set, or gives them new scores. Options add conditions."""
     def zcard(self, name: K) -> int:
-        """Returns the number of members in a sorted set."""
+        """Tells how many members a sorted set has."""
     def zcount(self, name: K, min: Bound, max: Bound) -> int:
-        """Returns the count of members in a sorted set that have scores within a range."""
+        """Tells how many members of a sorted set score between two bounds."""
     def zdiff(self, keys: Keys, withscores: bool=False) -> list[Any]:
-        """Returns the difference between multiple sorted sets."""
+        """Lists the members of the first sorted set that none of the others has."""
     def zdiffstore(self, dest: K, keys: Keys) -> int:
-        """Stores the difference of multiple sorted sets in a key."""
+        """Works like ZDIFF, but writes the members to a key and counts them."""
     def zincrby(self, name: K, amount: float, value: V) -> float:
-        """Increments the score of a member in a sorted set."""
+        """Adds an amount to a member's score, and replies with the sum. A new member starts at 0."""
     def zinter(self, keys: Keys, aggregate: str | None=None, withscores: bool=False) -> list[Any]:
-        """Returns the intersect of multiple sorted sets."""
+        """Lists the members that all the sorted sets have in common, with their scores combined."""
     def zintercard(self, numkeys: int, keys: Keys, limit: int=0) -> int:
-        """Returns the number of members of the intersect of multiple sorted sets."""
+        """Counts the members that all the sorted sets have in common, up to an optional limit."""
     def zinterstore(self, dest: K, keys: Keys, aggregate: str | None=None) -> int:
-        """Stores the intersect of multiple sorted sets in a key."""
+        """Works like ZINTER, but writes the members to a key and counts them."""
     def zlexcount(self, name: K, min: Bound, max: Bound) -> int:
-        """Returns the number of members in a sorted set within a lexicographical range."""
+        """Tells how many members lie between two names, in a sorted set with equal scores."""
     def zmpop(self, num_keys: int, keys: Keys, min: bool=False, max: bool=False, count: int=1) -> list[Any] | None:
-        """Returns the highest- or lowest-scoring members from one or more sorted sets after removing them. Deletes the sorted set if the last member was popped."""
+        """Takes members from the bottom or the top of the first sorted set that has any."""
     def zmscore(self, key: K, members: Keys) -> list[float | None]:
-        """Returns the score of one or more members in a sorted set."""
+        """Works like ZSCORE for several members, with a reply for each."""
     def zpopmax(self, name: K, count: int | None=None) -> list[tuple[S, float]]:
-        """Returns the highest-scoring members from a sorted set after removing them. Deletes the sorted set if the last member was popped."""
+        """Takes members from the top of a sorted set, and replies with them and their scores."""
     def zpopmin(self, name: K, count: int | None=None) -> list[tuple[S, float]]:
-        """Returns the lowest-scoring members from a sorted set after removing them. Deletes the sorted set if the last member was popped."""
+        """Takes members from the bottom of a sorted set, and replies with them and their scores."""
     def zrandmember(self, key: K, count: int | None=None, withscores: bool=False) -> Any:
-        """Returns one or more random members from a sorted set."""
+        """Picks members of a sorted set by chance. A negative count allows repeats."""
     def zrange(self, name: K, start: Bound, end: Bound, desc: bool=False, withscores: bool=False, score_cast_func: Cast=float, byscore: bool=False, bylex: bool=False, offset: int | None=None, num: int | None=None, use_rev: bool=False) -> list[Any]:
-        """Returns members in a sorted set within a range of indexes."""
+        """Reads a part of a sorted set, chosen by rank, score or name, in either direction."""
     def zrangebylex(self, name: K, min: Bound, max: Bound, start: int | None=None, num: int | None=None) -> list[S]:
-        """Returns members in a sorted set within a lexicographical range."""
+        """Reads the members between two names, from a sorted set with equal scores."""
     def zrangebyscore(self, name: K, min: Bound, max: Bound, start: int | None=None, num: int | None=None, withscores: bool=False, score_cast_func: Cast=float) -> list[Any]:
-        """Returns members in a sorted set within a range of scores."""
+        """Reads the members that score between two bounds, lowest first."""
     def zrangestore(self, dest: K, name: K, start: Bound, end: Bound, byscore: bool=False, bylex: bool=False, desc: bool=False, offset: int | None=None, num: int | None=None) -> int:
-        """Stores a range of members from sorted set in a key."""
+        """Works like ZRANGE, but writes the members to a key and counts them."""
     def zrank(self, name: K, value: V, withscore: bool=False, score_cast_func: Cast=float) -> Any:
-        """Returns the index of a member in a sorted set ordered by ascending scores."""
+        """Tells a member's position in a sorted set, where the lowest score has 0."""
     def zrem(self, name: K, *values: V) -> int:
-        """Removes one or more members from a sorted set. Deletes the sorted set if all members were removed."""
+        """Takes members out of a sorted set, and tells how many it had. An empty one disappears."""
     def zremrangebylex(self, name: K, min: Bound, max: Bound) -> int:
-        """Removes members in a sorted set within a lexicographical range. Deletes the sorted set if all members were removed."""
+        """Drops the members between two names, from a sorted set with equal scores."""
     def zremrangebyrank(self, name: K, min: int, max: int) -> int:
-        """Removes members in a sorted set within a range of indexes. Deletes the sorted set if all members were removed."""
+        """Drops the members between two positions of a sorted set."""
     def zremrangebyscore(self, name: K, min: Bound, max: Bound) -> int:
-        """Removes members in a sorted set within a range of scores. Deletes the sorted set if all members were removed."""
+        """Drops the members of a sorted set that score between two bounds."""
     def zrevrange(self, name: K, start: int, end: int, withscores: bool=False, score_cast_func: Cast=float) -> list[Any]:
-        """Returns members in a sorted set within a range of indexes in reverse order."""
+        """Reads the members between two positions, counted from the highest score."""
     def zrevrangebylex(self, name: K, max: Bound, min: Bound, start: int | None=None, num: int | None=None) -> list[S]:
-        """Returns members in a sorted set within a lexicographical range in reverse order."""
+        """Works like ZRANGEBYLEX, from the last name to the first."""
     def zrevrangebyscore(self, name: K, max: Bound, min: Bound, start: int | None=None, num: int | None=None, withscores: bool=False, score_cast_func: Cast=float) -> list[Any]:
-        """Returns members in a sorted set within a range of scores in reverse order."""
+        """Reads the members that score between two bounds, highest first."""
     def zrevrank(self, name: K, value: V, withscore: bool=False, score_cast_func: Cast=float) -> Any:
-        """Returns the index of a member in a sorted set ordered by descending scores."""
+        """Tells a member's position in a sorted set, where the highest score has 0."""
     def zscan(self, name: K, cursor: int=0, match: K | None=None, count: int | None=None, score_cast_func: Cast=float) -> tuple[int, list[tuple[S, float]]]:
-        """Iterates over members and scores of a sorted set."""
+        """Pages through a sorted set with a cursor, which works on any replica."""
     def zscore(self, name: K, value: V) -> float | None:
-        """Returns the score of a member in a sorted set."""
+        """Reads one member's score. A missing member gives nil."""
     def zunion(self, keys: Keys, aggregate: str | None=None, withscores: bool=False, score_cast_func: Cast=float) -> list[Any]:
-        """Returns the union of multiple sorted sets."""
+        """Lists the members that at least one of the sorted sets has, with their scores combined."""
     def zunionstore(self, dest: K, keys: Keys, aggregate: str | None=None) -> int:
-        """Stores the union of multiple sorted sets in a key."""
+        """Works like ZUNION, but writes the members to a key and counts them."""
     def geoadd(self, name: K, values: list[Any], nx: bool=False, xx: bool=False, ch: bool=False) -> int:
-        """Adds one or more members to a geospatial index. The key is created if it doesn't exist."""
+        """Puts named places into a sorted set, by longitude and latitude."""
     def geodist(self, name: K, place1: V, place2: V, unit: str | None=None) -> float | None:
-        """Returns the distance between two members of a geospatial index."""
+        """Measures how far apart two places are."""
     def geohash(self, name: K, *values: V) -> list[str | None]:
-        """Returns members from a geospatial index as geohash strings."""
+        """Encodes the positions of places as geohashes of 11 characters."""
     def geopos(self, name: K, *values: V) -> list[tuple[float, float] | None]:
-        """Returns the longitude and latitude of members from a geospatial index."""
+        """Tells where places are, as longitude and latitude."""
     def georadius(self, name: K, longitude: float, latitude: float, radius: float, unit: str | None=None, withdist: bool=False, withcoord: bool=False, withhash: bool=False, count: int | None=None, sort: str | None=None, store: K | None=None, store_dist: K | None=None, any: bool=False) -> Any:
-        """Queries a geospatial index for members within a distance from a coordinate, optionally stores the result."""
+        """Finds the places in a circle around a point, and can write them to a key."""
     def georadiusbymember(self, name: K, member: V, radius: float, unit: str | None=None, withdist: bool=False, withcoord: bool=False, withhash: bool=False, count: int | None=None, sort: str | None=None, store: K | None=None, store_dist: K | None=None, any: bool=False) -> Any:
-        """Queries a geospatial index for members within a distance from a member, optionally stores the result."""
+        """Finds the places in a circle around another place, and can write them to a key."""
     def geosearch(self, name: K, member: V | None=None, longitude: float | None=None, latitude: float | None=None, unit: str='m', radius: float | None=None, width: float | None=None, height: float | None=None, sort: str | None=None, count: int | None=None, any: bool=False, withcoord: bool=False, withdist: bool=False, withhash: bool=False) -> list[Any]:
-        """Queries a geospatial index for members inside an area of a box, circle, or a polygon."""
+        """Finds the places that lie in a circle, a rectangle or a polygon."""
     def geosearchstore(self, dest: K, name: K, member: V | None=None, longitude: float | None=None, latitude: float | None=None, unit: str='m', radius: float | None=None, width: float | None=None, height: float | None=None, sort: str | None=None, count: int | None=None, any: bool=False, storedist: bool=False) -> int:
-        """Queries a geospatial index for members inside an area of a box, a circle, or a polygon, optionally stores the result."""
+        """Works like GEOSEARCH, but writes the places to a key and counts them."""
     def pfadd(self, name: K, *values: V) -> int:
-        """Adds elements to a HyperLogLog key. Creates the key if it doesn't exist."""
+        """Counts items in a HyperLogLog, and replies 1 if that has changed it."""
     def pfcount(self, *sources: K) -> int:
-        """Returns the approximated cardinality of the set(s) observed by the HyperLogLog key(s)."""
+        """Estimates how many different items some HyperLogLogs have seen between them."""
     def pfmerge(self, dest: K, *sources: K) -> bool:
-        """Merges one or more HyperLogLog values into a single key."""
+        """Folds HyperLogLogs into a destination, which then counts the items of all."""
     def xack(self, name: K, groupname: K, *ids: Id) -> int:
-        """Returns the number of messages that were successfully acknowledged by the consumer group member of a stream."""
+        """Marks entries as done for a consumer group, so that they are no longer pending."""
     def xackdel(self, name: K, groupname: K, *ids: Id, ref_policy: str='KEEPREF') -> list[int]:
-        """Acknowledges messages of a consumer group and deletes them from the stream."""
+        """Works like XACK and XDELEX in one step."""
     def xadd(self, name: K, fields: Pairs, id: Id='*', maxlen: int | None=None, approximate: bool=True, nomkstream: bool=False, minid: Id | None=None, limit: int | None=None, ref_policy: str | None=None) -> S | None:
-        """Appends a new message to a stream. Creates the key if it doesn't exist."""
+        """Puts an entry at the end of a stream, and replies with its id. It can trim the stream, too."""
     def xautoclaim(self, name: K, groupname: K, consumername: K, min_idle_time: int, start_id: Id='0-0', count: int | None=None, justid: bool=False) -> list[Any]:
-        """Changes, or acquires, ownership of messages in a consumer group, as if the messages were delivered to a consumer group member."""
+        """Searches a group for entries that have been pending too long, and hands them to a consumer."""
     def xclaim(self, name: K, groupname: K, consumername: K, min_idle_time: int, message_ids: Keys, idle: int | None=None, time: int | None=None, retrycount: int | None=None, force: bool=False, justid: bool=False) -> list[Any]:
-        """Changes, or acquires, ownership of a message in a consumer group, as if the message was delivered to a consumer group member."""
+        """Hands the named pending entries to another consumer, if they have been idle long enough."""
     def xdel(self, name: K, *ids: Id) -> int:
-        """Returns the number of messages after removing them from a stream."""
+        """Removes entries from a stream by id, and tells how many it had."""
     def xdelex(self, name: K, *ids: Id, ref_policy: str='KEEPREF') -> list[int]:
-        """Deletes messages from a stream with control over what consumer groups keep of them."""
+        """Works like XDEL, with a choice of what happens to entries that groups still need."""
     def xgroup_create(self, name: K, groupname: K, id: Id='$', mkstream: bool=False, entries_read: int | None=None) -> bool:
-        """Creates a consumer group."""
+        """Adds a group that reads after an id, or after the last entry for $. MKSTREAM allows a new key."""
     def xgroup_createconsumer(self, name: K, groupname: K, consumername: K) -> int:
-        """Creates a consumer in a consumer group."""
+        """Adds a consumer to a group before its first read."""
     def xgroup_delconsumer(self, name: K, groupname: K, consumername: K) -> int:
-        """Deletes a consumer from a consumer group."""
+        """Removes a consumer with its pending entries, and tells how many those were."""
     def xgroup_destroy(self, name: K, groupname: K) -> bool:
-        """Destroys a consumer group."""
+        """Removes a group with its consumers and pending entries."""
     def xgroup_setid(self, name: K, groupname: K, id: Id, entries_read: int | None=None) -> bool:
-        """Sets the last-delivered ID of a consumer group."""
+        """Moves the place after which a group reads next."""
     def xinfo_consumers(self, name: K, groupname: K) -> list[dict[str, Any]]:
-        """Returns a list of the consumers in a consumer group."""
+        """Describes each consumer of a group: its pending entries and how long it has been idle."""
     def xinfo_groups(self, name: K) -> list[dict[str, Any]]:
-        """Returns a list of the consumer groups of a stream."""
+        """Describes each group of a stream: how far it has read, and what is pending."""
     def xinfo_stream(self, name: K, full: bool=False) -> dict[str, Any]:
-        """Returns information about a stream."""
+        """Describes a stream's length, ids and ends. FULL adds entries, groups and consumers."""
     def xlen(self, name: K) -> int:
-        """Returns the number of messages in a stream."""
+        """Tells how many entries a stream has."""
     def xpending(self, name: K, groupname: K) -> dict[str, Any]:
-        """Returns the information and entries from a stream consumer group's pending entries list."""
+        """Sums up or lists the entries that a group has got and not yet acknowledged."""
     def xpending_range(self, name: K, groupname: K, min: Id, max: Id, count: int, consumername: K | None=None, idle: int | None=None) -> list[dict[str, Any]]:
-        """Returns the information and entries from a stream consumer group's pending entries list."""
+        """Sums up or lists the entries that a group has got and not yet acknowledged."""
     def xrange(self, name: K, min: Id='-', max: Id='+', count: int | None=None) -> list[tuple[S, dict[S, S]]]:
-        """Returns the messages from a stream within a range of IDs."""
+        """Reads the entries of a stream between two ids, oldest first."""
     def xread(self, streams: Streams, count: int | None=None, block: int | None=None, max_count: int | None=None, max_size: int | None=None) -> Any:
-        """Returns messages from multiple streams with IDs greater than the ones requested. Blocks until a message is available otherwise."""
+        """Reads the entries after given ids from streams. With BLOCK, it waits for some."""
     def xreadgroup(self, groupname: K, consumername: K, streams: Streams, count: int | None=None, block: int | None=None, noack: bool=False, claim_min_idle_time: int | None=None, max_count: int | None=None, max_size: int | None=None) -> Any:
-        """Returns new or historical messages from a stream for a consumer in a group. Blocks until a message is available otherwise."""
+        """Gives a consumer its group's next entries, or its own pending ones. With BLOCK, it waits for some."""
     def xrevrange(self, name: K, max: Id='+', min: Id='-', count: int | None=None) -> list[tuple[S, dict[S, S]]]:
-        """Returns the messages from a stream within a range of IDs in reverse order."""
+        """Reads the entries of a stream between two ids, newest first."""
     def xtrim(self, name: K, maxlen: int | None=None, approximate: bool=True, minid: Id | None=None, limit: int | None=None, ref_policy: str | None=None) -> int:
-        """Deletes messages from the beginning of a stream."""
+        """Drops the oldest entries of a stream, down to a length or up to an id."""
     def eval(self, script: str, numkeys: int, *keys_and_args: V) -> Any:
-        """Executes a server-side Lua script."""
+        """Runs Lua source with keys and arguments, as one atomic step."""
     def eval_ro(self, script: str, numkeys: int, *keys_and_args: V) -> Any:
-        """Executes a read-only server-side Lua script."""
+        """Works like EVAL, but the script may not write."""
     def evalsha(self, sha: str, numkeys: int, *keys_and_args: V) -> Any:
-        """Executes a server-side Lua script by SHA1 digest."""
+        """Works like EVAL on a script that is already loaded, named by its SHA-1."""
     def evalsha_ro(self, sha: str, numkeys: int, *keys_and_args: V) -> Any:
-        """Executes a read-only server-side Lua script by SHA1 digest."""
+        """Works like EVALSHA, but the script may not write."""
     def fcall(self, function: str, numkeys: int, *keys_and_args: V) -> Any:
-        """Invokes a function."""
+        """Runs a function of a loaded library with keys and arguments, as one atomic step."""
     def fcall_ro(self, function: str, numkeys: int, *keys_and_args: V) -> Any:
-        """Invokes a read-only function."""
+        """Works like FCALL, for a function with the flag no-writes."""
     def function_delete(self, library: str) -> bool:
-        """Deletes a library and its functions."""
+        """Removes one library with all that it has registered."""
     def function_dump(self) -> bytes:
-        """Dumps all libraries into a serialized binary payload."""
+        """Encodes all libraries in the binary form that FUNCTION RESTORE reads."""
     def function_flush(self, mode: str='SYNC') -> bool:
-        """Deletes all libraries and functions."""
+        """Removes every library. SYNC and ASYNC do the same."""
     def function_kill(self) -> Any:
-        """Terminates a function during execution."""
+        """Always answers NOTBUSY: a node stops a function that runs too long by itself."""
     def function_list(self, library: str='*', withcode: bool=False) -> list[Any]:
-        """Returns information about all libraries."""
+        """Describes the libraries and their functions. WITHCODE adds the source."""
     def function_load(self, code: str, replace: bool=False) -> S:
-        """Creates a library."""
+        """Adds a library from its Lua source. REPLACE allows a name that is in use."""
     def function_restore(self, payload: bytes, policy: str='APPEND') -> bool:
-        """Restores all libraries from a payload."""
+        """Adds the libraries of a FUNCTION DUMP. A name in use fails, unless REPLACE or FLUSH clears it."""
     def function_stats(self) -> list[Any]:
-        """Returns information about a function during execution."""
+        """Counts the libraries and their functions."""
     def script_exists(self, *args: str) -> list[bool]:
-        """Determines whether server-side Lua scripts exist in the script cache."""
+        """Replies 1 for each SHA-1 whose script is loaded, and 0 for the others."""
     def script_flush(self, sync_type: str | None=None) -> bool:
-        """Removes all server-side Lua scripts from the script cache."""
+        """Makes all nodes forget their scripts. SYNC and ASYNC do the same."""
     def script_kill(self) -> bool:
-        """Terminates a server-side Lua script during execution."""
+        """Always answers NOTBUSY: a node stops a script that runs too long by itself."""
     def script_load(self, script: str) -> str:
-        """Loads a server-side Lua script to the script cache."""
+        """Makes a script known to all nodes, and replies with its SHA-1 for EVALSHA."""
     def acl_cat(self, category: str | None=None) -> list[str]:
-        """Lists the ACL categories, or the commands inside a category."""
+        """Names the permission categories, or the commands that one of them covers."""
     def acl_deluser(self, *username: str) -> int:
-        """Deletes ACL users, and terminates their connections."""
+        """Removes users on all nodes, and closes their connections."""
     def acl_dryrun(self, username: str, *args: V) -> S:
-        """Simulates the execution of a command by a user, without executing the command."""
+        """Tells whether a user may send a request, which does not run."""
     def acl_genpass(self, bits: int | None=None) -> str:
-        """Generates a pseudorandom, secure password that can be used to identify ACL users."""
+        """Makes a random password in hexadecimal digits, of 256 bits by default."""
     def acl_getuser(self, username: str) -> dict[str, Any] | None:
-        """Lists the ACL rules of a user."""
+        """Shows one user's flags, password hashes and permissions."""
     def acl_help(self) -> list[str]:
-        """Returns helpful text about the different subcommands."""
+        """Lists the subcommands that work here, with their arguments."""
     def acl_list(self) -> list[str]:
-        """Dumps the effective rules in ACL file format."""
+        """Describes each user in one line of rules."""
     def acl_load(self) -> bool:
-        """Reloads the rules from the configured ACL file."""
+        """Is refused: users come from the cluster's settings, not from an ACL file."""
     def acl_log(self, count: int | None=None) -> list[dict[str, Any]]:
-        """Lists recent security events generated due to ACL rules."""
+        """Shows the requests and logins that this node has refused, or forgets them."""
     def acl_log_reset(self) -> bool:
-        """Lists recent security events generated due to ACL rules."""
+        """Shows the requests and logins that this node has refused, or forgets them."""
     def acl_save(self) -> bool:
-        """Saves the effective ACL rules in the configured ACL file."""
+        """Is refused: CONFIG REWRITE stores the users instead."""
     def acl_setuser(self, username: str, enabled: bool=False, nopass: bool=False, passwords: Keys | None=None, hashed_passwords: Keys | None=None, categories: Keys | None=None, commands: Keys | None=None, keys: Keys | None=None, channels: Keys | None=None, selectors: list[Any] | None=None, reset: bool=False, reset_keys: bool=False, reset_channels: bool=False, reset_passwords: bool=False) -> bool:
-        """Creates and modifies an ACL user and its rules."""
+        """Applies rules to a user on all nodes. An unknown name makes a new user."""
     def acl_users(self) -> list[str]:
-        """Lists all ACL users."""
+        """Names the cluster's users."""
     def acl_whoami(self) -> str:
-        """Returns the authenticated username of the current connection."""
+        """Tells as which user this connection is logged in."""
     def bgrewriteaof(self) -> bool:
-        """Asynchronously rewrites the append-only file to disk."""
+        """Is refused: a node has no append-only file to rewrite."""
     def bgsave(self, schedule: bool=True) -> bool:
-        """Asynchronously saves the database(s) to disk."""
+        """Starts a snapshot or backup of this node, and replies without waiting for it."""
     def client_getname(self) -> str | None:
-        """Returns the name of the connection."""
+        """Tells the label that CLIENT SETNAME gave this connection."""
     def client_id(self) -> int:
-        """Returns the unique client ID of the connection."""
+        """Tells the number that identifies this connection."""
     def client_info(self) -> dict[str, Any]:
-        """Returns information about the connection."""
+        """Describes this connection in one line, as CLIENT LIST does."""
     def client_kill(self, address: str) -> bool:
-        """Terminates open connections."""
+        """Closes the connections that match an address or filters."""
     def client_kill_filter(self, _id: V | None=None, _type: str | None=None, addr: str | None=None, skipme: bool | None=None, laddr: str | None=None, user: str | None=None, maxage: int | None=None) -> int:
-        """Terminates open connections."""
+        """Closes the connections that match an address or filters."""
     def client_list(self, _type: str | None=None, client_id: list[Any] | None=None) -> list[dict[str, str]]:
-        """Lists open connections."""
+        """Describes connections, one in each line. Filters narrow the choice."""
     def client_no_evict(self, mode: str) -> Any:
-        """Sets the client eviction mode of the connection."""
+        """Sets a flag that CLIENT LIST shows. No client is evicted either way."""
     def client_no_touch(self, mode: str) -> Any:
-        """Controls whether commands sent by the client affect the LRU/LFU of accessed keys."""
+        """Sets a flag that CLIENT LIST shows. Reads count as access either way."""
     def client_pause(self, timeout: int, all: bool=True) -> bool:
-        """Suspends commands processing."""
+        """Holds back the writes, or all requests, of this node's clients for a time."""
     def client_setinfo(self, attr: str, value: str) -> bool:
-        """Sets information specific to the client or connection."""
+        """Records the name or version of the client library, for CLIENT LIST."""
     def client_setname(self, name: str) -> bool:
-        """Sets the connection name."""
+        """Labels this connection, for CLIENT LIST and the slow log."""
     def client_trackinginfo(self) -> list[Any]:
-        """Returns information about server-assisted client-side caching for the connection."""
+        """Shows the options with which this connection tracks keys."""
     def client_getredir(self) -> int:
-        """Returns the client ID to which the connection's tracking notifications are redirected."""
+        """Tells which connection gets this one's invalidations: its id, 0 for itself, -1 without tracking."""
     def client_unblock(self, client_id: int, error: bool=False) -> bool:
-        """Unblocks a client blocked by a blocking command from a different connection."""
+        """Ends another connection's wait in a blocking command, as a timeout or with an error."""
     def client_unpause(self) -> Any:
-        """Resumes processing commands from paused clients."""
+        """Ends a CLIENT PAUSE of this node early."""
     def command(self) -> dict[str, Any]:
-        """Returns detailed information about all commands."""
+        """Describes every command: its arity, flags and the places of its keys."""
     def command_count(self) -> int:
-        """Returns a count of commands."""
+        """Tells how many commands this node knows."""
     def command_getkeys(self, *args: V) -> list[str]:
-        """Extracts the key names from an arbitrary command."""
+        """Picks out the keys of a request, which does not run."""
     def command_getkeysandflags(self, *args: V) -> list[Any]:
-        """Extracts the key names and access flags for an arbitrary command."""
+        """Picks out the keys of a request, and says how it would use each."""
     def command_list(self, module: str | None=None, category: str | None=None, pattern: str | None=None) -> list[S]:
-        """Returns a list of command names."""
+        """Names the commands and subcommands, or those that pass a filter."""
     def config_get(self, pattern: str='*', *args: str) -> dict[str, str]:
-        """Returns the effective values of configuration parameters."""
+        """Shows the settings whose names match patterns, with their values."""
     def config_resetstat(self) -> bool:
-        """Resets the server's statistics."""
+        """Sets this node's counters in INFO back to zero."""
     def config_rewrite(self) -> Any:
-        """Persists the effective configuration to file."""
+        """Saves the changed settings and users, so that they outlast a restart."""
     def config_set(self, name: str, value: V, *args: V) -> bool:
-        """Sets configuration parameters in-flight."""
+        """Changes settings while the node runs. Most apply to this node only."""
     def dbsize(self) -> int:
-        """Returns the number of keys in the database."""
+        """Counts the keys of the selected database in the whole cluster."""
     def echo(self, value: V) -> S:
-        """Returns the given string."""
+        """Replies with its argument."""
     def flushall(self, asynchronous: bool=False) -> bool:
-        """Removes all keys from all databases."""
+        """Empties every database in the whole cluster."""
     def flushdb(self, asynchronous: bool=False) -> bool:
-        """Removes all keys from the current database."""
+        """Empties the selected database in the whole cluster."""
     def info(self, section: str | None=None, *args: str) -> dict[str, Any]:
-        """Returns information and statistics about the server."""
+        """Reports the state and counters of this node as text, in sections."""
     def lastsave(self) -> Any:
-        """Returns the Unix timestamp of the last successful save to disk."""
+        """Tells when this node last wrote a snapshot, or else when it started, in Unix seconds."""
     def latency_history(self, event: str) -> list[Any]:
-        """Returns timestamp-latency samples for an event."""
+        """Lists the recent spikes of an event, each with its time and its milliseconds."""
     def latency_latest(self) -> list[Any]:
-        """Returns the latest latency samples for all events."""
+        """Shows the last spike and the longest one of each event."""
     def latency_reset(self, *events: str) -> int:
-        """Resets the latency data for one or more events."""
+        """Forgets the spikes of the named events, or of all."""
     def lolwut(self, *version_numbers: V) -> S:
-        """Displays computer art and the server version."""
+        """Draws the ring with its primaries, or another picture, above the version."""
     def memory_malloc_stats(self) -> S:
-        """Returns the allocator statistics."""
+        """Only says that this node's allocator keeps no statistics."""
     def memory_purge(self) -> bool:
-        """Asks the allocator to release memory."""
+        """Runs the garbage collector. The node answers nobody meanwhile."""
     def memory_stats(self) -> dict[str, Any]:
-        """Returns details about memory usage."""
+        """Gives figures on this node's memory, keys and buffers."""
     def memory_usage(self, key: K, samples: int | None=None) -> int | None:
-        """Estimates the memory usage of a key."""
+        """Tells about how many bytes a key takes. SAMPLES 0 looks at every element."""
     def module_list(self) -> list[Any]:
-        """Returns all loaded modules."""
+        """Replies with an empty list, because a node itself loads no modules."""
     def object(self, infotype: str, key: K) -> Any:
-        """A container for object introspection commands."""
+        """Groups the subcommands that tell how a key is kept and used."""
     def ping(self) -> bool:
-        """Returns the server's liveliness response."""
+        """Replies PONG, or with its argument, to show that the node answers."""
     def publish(self, channel: K, message: V) -> int:
-        """Posts a message to a channel."""
+        """Sends a message to a channel's subscribers on all nodes, and counts them."""
     def pubsub_channels(self, pattern: K='*') -> list[S]:
-        """Returns the active channels."""
+        """Names the channels with a subscriber on any node, or those that fit a pattern."""
     def pubsub_numpat(self) -> int:
-        """Returns a count of unique pattern subscriptions."""
+        """Tells how many different patterns have a subscriber on any node."""
     def pubsub_numsub(self, *args: K) -> list[tuple[S, int]]:
-        """Returns a count of subscribers to channels."""
+        """Counts each named channel's subscribers on all nodes, without those of patterns."""
     def pubsub_shardchannels(self, pattern: K='*') -> list[S]:
-        """Returns the active shard channels."""
+        """Works like PUBSUB CHANNELS, for the channels of SSUBSCRIBE."""
     def pubsub_shardnumsub(self, *args: K) -> list[tuple[S, int]]:
-        """Returns the count of subscribers of shard channels."""
+        """Works like PUBSUB NUMSUB, for the channels of SSUBSCRIBE."""
     def replicaof(self, *args: V) -> Any:
-        """Configures a server as replica of another, or promotes it to a primary."""
+        """Accepts only NO ONE, without effect: the ring decides who copies what."""
     def role(self) -> list[Any]:
-        """Returns the replication role."""
+        """Tells which part this node plays, in the terms of Redis's replication."""
     def save(self) -> bool:
-        """Synchronously saves the database(s) to disk."""
+        """Writes a snapshot or backup of this node. Only this connection waits for it."""
     def scan(self, cursor: int=0, match: K | None=None, count: int | None=None, _type: str | None=None) -> tuple[int, list[S]]:
-        """Iterates over the key names in the database."""
+        """Pages through the selected database's key names with a cursor, which works on any node."""
     def slowlog_get(self, num: int | None=None) -> list[dict[str, Any]]:
-        """Returns the slow log's entries."""
+        """Shows the newest slow commands with their microseconds and clients: 10 by default, all for -1."""
     def slowlog_len(self) -> int:
-        """Returns the number of entries in the slow log."""
+        """Tells how many slow commands this node remembers."""
     def slowlog_reset(self) -> bool:
-        """Clears all entries from the slow log."""
+        """Makes this node forget its slow commands."""
     def spublish(self, shard_channel: K, message: V) -> int:
-        """Posts a message to a shard channel."""
+        """Works like PUBLISH, for the subscribers of SSUBSCRIBE."""
     def swapdb(self, first: int, second: int) -> bool:
-        """Swaps two databases."""
+        """Is refused: databases cannot trade their numbers."""
     def time(self) -> tuple[int, int]:
-        """Returns the server time."""
+        """Reads this node's clock, as Unix seconds and microseconds."""
     def wait(self, num_replicas: int, timeout: int) -> int:
-        """Blocks until the asynchronous replication of all preceding write commands sent by the connection is completed."""
+        """Waits until enough other replicas in this datacenter have the writes so far, and counts them."""
     def waitaof(self, num_local: int, num_replicas: int, timeout: int) -> list[int]:
-        """Blocks until all of the preceding write commands sent by the connection are written to the append-only file of the primary and/or replicas."""
+        """Replies 0 0 at once, because there is no append-only file. It fails unless numlocal is 0."""
 
 class PipelineCommands(Commands[S]):
     """Methods that queue a command."""

@@ -6,6 +6,7 @@ Cluster clients use it to find the keys of a request and the nodes to send it to
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
+from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.key_places import Access, has_keys, keys_with_flags
 from trio_dynomite.commands.patterns import compile_glob, pattern_argument
 from trio_dynomite.commands.reference import docs, key_specs, tips
@@ -31,29 +32,6 @@ _FLAG_ORDER = (
         "skip_commandlog",
     ),
     *("fast", "no_async_loading", "no_auth", "no_multi", "allow_busy", "no_mandatory_keys", "movablekeys"),
-)
-_HELP = (
-    "COMMAND <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-    "(no subcommand)",
-    "    Return details about all commands.",
-    "COUNT",
-    "    Return the total number of commands in this server.",
-    "LIST",
-    "    Return a list of all commands in this server.",
-    "INFO [<command-name> ...]",
-    "    Return details about multiple commands.",
-    "    If no command names are given, documentation details for all",
-    "    commands are returned.",
-    "DOCS [<command-name> ...]",
-    "    Return documentation details about multiple commands.",
-    "    If no command names are given, documentation details for all",
-    "    commands are returned.",
-    "GETKEYS <full-command>",
-    "    Return the keys from a full command.",
-    "GETKEYSANDFLAGS <full-command>",
-    "    Return the keys and the access flags from a full command.",
-    "HELP",
-    "    Print this help.",
 )
 
 
@@ -159,7 +137,7 @@ _ANSWERS: dict[bytes, Callable[[list[bytes], Any], bytes]] = {
     b"docs": _docs,
     b"getkeys": lambda args, resp: bulk_array(get_keys(args)),
     b"getkeysandflags": _keys_and_flags,
-    b"help": lambda args, resp: array([simple(line) for line in _HELP]),
+    b"help": lambda args, resp: documented_help(None, [b"command"]),
     b"info": _info,
     b"list": command_list,
 }

@@ -1,7 +1,8 @@
-"""What Valkey 9.1 publishes about commands beyond their rows: tips, key specifications, documentation.
+"""What clients can ask about commands beyond their rows: tips, key specifications, documentation.
 
-`reference.json` contains its COMMAND INFO and COMMAND DOCS, one command a line. It is loaded on first use.
-This is data for clients and does not affect how a command runs.
+`reference.json` has these parts of COMMAND INFO and COMMAND DOCS, one command a line. It is edited by hand,
+and loaded on first use. Its facts equal Valkey 9.1's, which `tests/conformance` checks. Its sentences are our
+own and describe this product; HELP shows the summaries, too. Costs are those of storage in memory.
 """
 
 import json

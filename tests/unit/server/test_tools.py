@@ -113,11 +113,11 @@ class TestLatency:
         assert client("LATENCY", "RESET") == 1
 
     def test_the_doctor_says_what_was_seen(self, subject: Subject, client: Client) -> None:
-        assert "Latency monitoring is disabled" in client.text("LATENCY", "DOCTOR")
+        assert "records no spikes" in client.text("LATENCY", "DOCTOR")
         client("CONFIG", "SET", "latency-monitor-threshold", "60000")
-        assert "no latency spike was observed" in client.text("LATENCY", "DOCTOR")
+        assert "No spike of 60000 ms or more" in client.text("LATENCY", "DOCTOR")
         self.spike(subject, 70)
-        assert "1 latency spikes (average 70000ms, worst 70000ms)" in client.text("LATENCY", "DOCTOR")
+        assert "spikes 1, mean 70000 ms, longest 70000 ms" in client.text("LATENCY", "DOCTOR")
 
     def test_a_graph_is_higher_where_it_took_longer(self) -> None:
         event = Event()
@@ -376,7 +376,7 @@ def test_commands_without_a_counterpart_answer_truthfully(subject: Subject, clie
     stats = client("MEMORY", "STATS")
     numbers = dict(zip(stats[::2], stats[1::2], strict=True))
     assert numbers[b"peak.allocated"] >= numbers[b"total.allocated"] > 0
-    assert "Sam" in client.text("MEMORY", "DOCTOR")
+    assert "MB of memory" in client.text("MEMORY", "DOCTOR")
     assert client("MEMORY", "PURGE") == b"OK"
 
 
@@ -421,8 +421,37 @@ def test_pictures_have_the_size_that_is_asked_for(client: Client) -> None:
     assert client.error("LOLWUT", "VERSION", "x") == "ERR value is not an integer or out of range"
 
 
-@pytest.mark.parametrize("container", ["SLOWLOG", "COMMANDLOG", "LATENCY", "MEMORY", "MODULE", "PUBSUB"])
-def test_help_names_every_subcommand(client: Client, container: str) -> None:
-    heads = {line.decode().split()[0] for line in client(container, "HELP")[1:] if line[:1] != b" "}
+@pytest.mark.parametrize(
+    ("container", "useless"),
+    [
+        *(
+            (name, "")
+            for name in ["SLOWLOG", "COMMANDLOG", "LATENCY", "PUBSUB", "COMMAND", "OBJECT", "XGROUP", "XINFO"]
+        ),
+        ("ACL", "LOAD SAVE"),
+        ("FUNCTION", "KILL"),
+        ("MEMORY", "MALLOC-STATS"),
+        ("MODULE", "LOAD LOADEX UNLOAD"),
+        ("SCRIPT", "DEBUG KILL"),
+    ],
+)
+def test_help_names_the_subcommands_that_work(client: Client, container: str, useless: str) -> None:
+    head, *lines = [line.decode() for line in client(container, "HELP")]
+    assert head.startswith(f"{container} <subcommand> ")
     listed = client("COMMAND", "LIST", "FILTERBY", "PATTERN", f"{container.lower()}|*")
-    assert {name.partition(b"|")[2].upper().decode() for name in listed} <= heads
+    names = {name.partition(b"|")[2].upper().decode() for name in listed}
+    assert {line.split()[0] for line in lines[::2]} == names - set(useless.split())
+    assert all(line.startswith("    ") for line in lines[1::2])
+
+
+@pytest.mark.parametrize(
+    ("container", "usage"),
+    [
+        ("acl", b"SETUSER <username> [<rule> ...]"),
+        ("acl", b"LOG [<count> | RESET]"),
+        ("command", b"LIST [FILTERBY (MODULE <module-name> | ACLCAT <category> | PATTERN <pattern>)]"),
+        ("xinfo", b"STREAM <key> [FULL [COUNT <count>]]"),
+    ],
+)
+def test_help_spells_the_arguments(client: Client, container: str, usage: bytes) -> None:
+    assert usage in client(container, "help")

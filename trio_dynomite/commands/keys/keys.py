@@ -12,7 +12,7 @@ from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import DB_OUT_OF_RANGE, NO_SUCH_KEY, SAME_OBJECT, SYNTAX
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import NULL, OK, ONE, ZERO, array, bulk, integer, simple
+from trio_dynomite.protocol.replies import NULL, OK, ONE, ZERO, bulk, integer, simple
 
 _NO_FREQUENCY = (
     "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when"
@@ -21,23 +21,6 @@ _NO_FREQUENCY = (
 _NO_IDLE_TIME = (
     "ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when"
     " switching between policies at runtime LRU and LFU data will take some time to adjust."
-)
-_OBJECT_HELP = (
-    "OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-    "ENCODING <key>",
-    "    Return the kind of internal representation used in order to store the value",
-    "    associated with a <key>.",
-    "FREQ <key>",
-    "    Return the access frequency index of the <key>. The returned integer is",
-    "    proportional to the logarithm of the recent access frequency of the key.",
-    "IDLETIME <key>",
-    "    Return the idle time of the <key>, that is the approximated number of",
-    "    seconds elapsed since the last access to the key.",
-    "REFCOUNT <key>",
-    "    Return the number of references of the value associated with the specified",
-    "    <key>.",
-    "HELP",
-    "    Print this help.",
 )
 
 
@@ -178,11 +161,6 @@ def object_freq(ks: Keyspace, args: list[bytes]) -> bytes:
 def object_refcount(ks: Keyspace, args: list[bytes]) -> bytes:
     """OBJECT REFCOUNT key: 1, for values are never shared between keys."""
     return NULL[ks.resp] if ks.kind(args[2]) is None else ONE
-
-
-def object_help(ks: Keyspace, args: list[bytes]) -> bytes:
-    """OBJECT HELP."""
-    return array([simple(line) for line in _OBJECT_HELP])
 
 
 def memory_usage(ks: Any, args: list[bytes]) -> bytes:

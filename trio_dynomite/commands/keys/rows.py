@@ -4,6 +4,7 @@ Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND I
 """
 
 from trio_dynomite.commands.dump import dump
+from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.keys import expiry, keys, sort
 from trio_dynomite.commands.keys.sort_options import sort_keys
 from trio_dynomite.commands.row import AFTER_SUBCOMMAND, NO_KEYS, Gather, Spread, row
@@ -43,7 +44,7 @@ GENERIC_ROWS = (
         2,
         "loading stale",
         "keyspace slow",
-        keys.object_help,
+        documented_help,
         keys=NO_KEYS,
         spread=Spread.SESSION,
     ),

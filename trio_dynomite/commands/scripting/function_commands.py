@@ -3,6 +3,7 @@
 Each subcommand is a function `(host, args, resp) → (reply, change)`, as for SCRIPT.
 """
 
+from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.patterns import matches, pattern_argument
 from trio_dynomite.commands.scripting import payload
 from trio_dynomite.commands.scripting.host import ScriptHost
@@ -16,49 +17,6 @@ from trio_dynomite.commands.scripting.script_commands import NOT_BUSY
 from trio_dynomite.commands.scripting.shared import FLUSH, LIBRARY, Change
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, OK, array, bulk, integer, mapping, set_of, simple, text_of
-
-_HELP = (
-    "FUNCTION <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-    "LOAD [REPLACE] <FUNCTION CODE>",
-    "    Create a new library with the given library name and code.",
-    "DELETE <LIBRARY NAME>",
-    "    Delete the given library.",
-    "LIST [LIBRARYNAME PATTERN] [WITHCODE]",
-    "    Return general information on all the libraries:",
-    "    * Library name",
-    "    * The engine used to run the Library",
-    "    * Functions list",
-    "    * Library code (if WITHCODE is given)",
-    "    It also possible to get only function that matches a pattern using LIBRARYNAME argument.",
-    "STATS",
-    "    Return information about the current function running:",
-    "    * Function name",
-    "    * Command used to run the function",
-    "    * Duration in MS that the function is running",
-    "    If no function is running, return nil",
-    "    In addition, returns a list of available engines.",
-    "KILL",
-    "    Kill the current running function.",
-    "FLUSH [ASYNC|SYNC]",
-    "    Delete all the libraries.",
-    "    When called without the optional mode argument, the behavior is determined by the",
-    "    lazyfree-lazy-user-flush configuration directive. Valid modes are:",
-    "    * ASYNC: Asynchronously flush the libraries.",
-    "    * SYNC: Synchronously flush the libraries.",
-    "DUMP",
-    "    Return a serialized payload representing the current libraries,"
-    " can be restored using FUNCTION RESTORE command",
-    "RESTORE <PAYLOAD> [FLUSH|APPEND|REPLACE]",
-    "    Restore the libraries represented by the given payload, it is possible to give a restore policy to",
-    "    control how to handle existing libraries (default APPEND):",
-    "    * FLUSH: delete all existing libraries.",
-    "    * APPEND: appends the restored libraries to the existing libraries. On collision, abort.",
-    "    * REPLACE: appends the restored libraries to the existing libraries, On collision, replace the old",
-    "      libraries with the new libraries (notice that even on this option there is a chance of failure",
-    "      in case of functions name collision with another library).",
-    "HELP",
-    "    Print this help.",
-)
 
 
 def function_command(host: ScriptHost, args: list[bytes], resp: int) -> tuple[bytes, Change]:
@@ -207,7 +165,7 @@ def _stats(host: ScriptHost, args: list[bytes], resp: int) -> tuple[bytes, Chang
 
 
 def _help(host: ScriptHost, args: list[bytes], resp: int) -> tuple[bytes, Change]:
-    return array([simple(line) for line in _HELP]), []
+    return documented_help(host, args), []
 
 
 def _check_count(args: list[bytes], most: int) -> None:

@@ -4,37 +4,16 @@ Each subcommand is a function `(host, args) → (reply, change)`. The caller giv
 applies it here and sends it to the other nodes.
 """
 
+from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.scripting.host import ScriptHost
 from trio_dynomite.commands.scripting.scripts import NO_SCRIPT
 from trio_dynomite.commands.scripting.shared import FLUSH, SCRIPT, Change
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import OK, ONE, ZERO, array, bulk, simple
+from trio_dynomite.protocol.replies import OK, ONE, ZERO, array, bulk
 
 NOT_BUSY = "NOTBUSY No scripts in execution right now."
 
 _NO_DEBUGGER = "ERR The Lua debugger is not supported here"
-_HELP = (
-    "SCRIPT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-    "DEBUG (YES|SYNC|NO) [<engine_name>]",
-    "    Set the debug mode for subsequent scripts executed of the specified engine.",
-    "    Default engine name: 'lua'",
-    "EXISTS <sha1> [<sha1> ...]",
-    "    Return information about the existence of the scripts in the script cache.",
-    "FLUSH [ASYNC|SYNC]",
-    "    Flush the Lua scripts cache. Very dangerous on replicas.",
-    "    When called without the optional mode argument, the behavior is determined",
-    "     by the lazyfree-lazy-user-flush configuration directive. Valid modes are:",
-    "    * ASYNC: Asynchronously flush the scripts cache.",
-    "    * SYNC: Synchronously flush the scripts cache.",
-    "KILL",
-    "    Kill the currently executing Lua script.",
-    "LOAD <script>",
-    "    Load a script into the scripts cache without executing it.",
-    "SHOW <sha1>",
-    "    Show a script from the scripts cache.",
-    "HELP",
-    "    Print this help.",
-)
 
 
 def script_command(host: ScriptHost, args: list[bytes]) -> tuple[bytes, Change]:
@@ -85,7 +64,7 @@ def _debug(host: ScriptHost, args: list[bytes]) -> tuple[bytes, Change]:
 
 
 def _help(host: ScriptHost, args: list[bytes]) -> tuple[bytes, Change]:
-    return array([simple(line) for line in _HELP]), []
+    return documented_help(host, args), []
 
 
 _ANSWERS = {

@@ -9,30 +9,11 @@ from trio_dynomite.data.entry_id import encode
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.data.stream_groups import Group
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import OK, ONE, ZERO, array, integer, simple
+from trio_dynomite.protocol.replies import OK, ONE, ZERO, integer
 
 _NO_KEY = (
     "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the"
     " MKSTREAM option to create an empty stream automatically."
-)
-_XGROUP_HELP = (
-    "XGROUP <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-    "CREATE <key> <groupname> <id|$> [option]",
-    "    Create a new consumer group. Options are:",
-    "    * MKSTREAM",
-    "      Create the empty stream if it does not exist.",
-    "    * ENTRIESREAD entries_read",
-    "      Set the group's entries_read counter (internal use).",
-    "CREATECONSUMER <key> <groupname> <consumer>",
-    "    Create a new consumer in the specified group.",
-    "DELCONSUMER <key> <groupname> <consumer>",
-    "    Remove the specified consumer.",
-    "DESTROY <key> <groupname>",
-    "    Remove the specified group.",
-    "SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]",
-    "    Set the current group ID and entries_read counter.",
-    "HELP",
-    "    Print this help.",
 )
 
 
@@ -170,11 +151,6 @@ def xgroup_delconsumer(ks: Keyspace, args: list[bytes]) -> bytes:
     if ks.wants_events:
         ks.event("xgroup-delconsumer", args[2])
     return integer(dropped)
-
-
-def xgroup_help(ks: Keyspace, args: list[bytes]) -> bytes:
-    """XGROUP HELP."""
-    return array([simple(line) for line in _XGROUP_HELP])
 
 
 def xack(ks: Keyspace, args: list[bytes]) -> bytes:

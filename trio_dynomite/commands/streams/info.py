@@ -16,26 +16,10 @@ from trio_dynomite.commands.streams.streams import entries_reply, entry_reply
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.data.stream_groups import Consumer, Group
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import MINUS_ONE, NULL, array, bulk, integer, mapping, simple
+from trio_dynomite.protocol.replies import MINUS_ONE, NULL, array, bulk, integer, mapping
 
 _FULL_COUNT = 10
 _NODE = 100
-_XINFO_HELP = (
-    "XINFO <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-    "CONSUMERS <key> <groupname>",
-    "    Show consumers of <groupname>.",
-    "GROUPS <key>",
-    "    Show the stream consumer groups.",
-    "STREAM <key> [FULL [COUNT <count>]",
-    "    Show information about the stream.",
-    "HELP",
-    "    Print this help.",
-)
-
-
-def xinfo_help(ks: Keyspace, args: list[bytes]) -> bytes:
-    """XINFO HELP."""
-    return array([simple(line) for line in _XINFO_HELP])
 
 
 def _body(ks: Keyspace, key: bytes) -> StreamBody:

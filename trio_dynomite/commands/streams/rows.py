@@ -4,6 +4,7 @@ Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND I
 Redis 8.2's.
 """
 
+from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.row import AFTER_SUBCOMMAND, NO_KEYS, Gather, Row, Spread, row
 from trio_dynomite.commands.streams import deletes, groups, info, pending, reads, streams
 from trio_dynomite.commands.streams.read_options import blocking, keys_of
@@ -70,7 +71,7 @@ STREAM_ROWS: tuple[Row, ...] = (
         2,
         "loading stale",
         "stream slow",
-        groups.xgroup_help,
+        documented_help,
         keys=NO_KEYS,
         spread=Spread.SESSION,
     ),
@@ -83,7 +84,7 @@ STREAM_ROWS: tuple[Row, ...] = (
         2,
         "loading stale",
         "stream slow",
-        info.xinfo_help,
+        documented_help,
         keys=NO_KEYS,
         spread=Spread.SESSION,
     ),

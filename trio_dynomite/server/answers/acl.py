@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from trio_dynomite.access.log import Entry
 from trio_dynomite.access.rules import CATEGORIES, EVERY_ROW
 from trio_dynomite.access.selector import Selector
+from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import quoted, wrong_arity
 from trio_dynomite.commands.sorted_sets.scores import score_reply
@@ -30,41 +31,13 @@ from trio_dynomite.protocol.replies import (
     set_of,
     text_of,
 )
-from trio_dynomite.server.answers.answer import Answer, help_answer
+from trio_dynomite.server.answers.answer import Answer
 from trio_dynomite.server.deferred import reply_of
 from trio_dynomite.server.permission import after_change
 
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
 
-_HELP = (
-    "CAT [<category>]",
-    "    List all commands that belong to <category>, or all command categories",
-    "    when no category is specified.",
-    "DELUSER <username> [<username> ...]",
-    "    Delete a list of users.",
-    "DRYRUN <username> <command> [<arg> ...]",
-    "    Returns whether the user can execute the given command without executing the command.",
-    "GETUSER <username>",
-    "    Get the user's details.",
-    "GENPASS [<bits>]",
-    "    Generate a secure 256-bit user password. The optional `bits` argument can",
-    "    be used to specify a different size.",
-    "LIST",
-    "    Show users details in config file format.",
-    "LOAD",
-    "    Reload users from the ACL file.",
-    "LOG [<count> | RESET]",
-    "    Show the ACL log entries.",
-    "SAVE",
-    "    Save the current config to the ACL file.",
-    "SETUSER <username> <rule> [<rule> ...]",
-    "    Create or modify a user with the specified rules.",
-    "USERS",
-    "    List all the registered usernames.",
-    "WHOAMI",
-    "    Return the current connection username.",
-)
 _NO_FILE = (
     "ERR This instance is not configured to use an ACL file. You may want to specify users via the ACL"
     " SETUSER command and then issue a CONFIG REWRITE"
@@ -226,7 +199,7 @@ ANSWERS: Mapping[str, Answer] = {
     "acl|dryrun": acl_dryrun,
     "acl|genpass": acl_genpass,
     "acl|getuser": acl_getuser,
-    "acl|help": help_answer("ACL", _HELP),
+    "acl|help": documented_help,
     "acl|list": acl_list,
     "acl|load": acl_file,
     "acl|log": acl_log,

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
+from trio_dynomite.commands.help import help_reply
 from trio_dynomite.commands.numeric import INT64_MAX, parse_int64
 from trio_dynomite.commands.refusals import SYNTAX
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import OK, array, bulk_array, simple
+from trio_dynomite.protocol.replies import OK, bulk_array
 from trio_dynomite.topology.partitioner import SLOTS
 
 if TYPE_CHECKING:
@@ -31,9 +32,8 @@ def ok(session: Session, args: list[bytes]) -> bytes:
 
 
 def help_answer(name: str, lines: Sequence[str]) -> Answer:
-    """Make the answer to `name` HELP; `lines` go between Redis's own first line and last two."""
-    head = f"{name} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"
-    reply = array([simple(line) for line in (head, *lines, "HELP", "    Print this help.")])
+    """Make the answer to `name` HELP from `lines`, as `help_reply` takes them."""
+    reply = help_reply(name, lines)
     return lambda session, args: reply
 
 

@@ -5,42 +5,19 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import SUBCOMMANDS, named
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import array, bulk, integer, mapping, verbatim
-from trio_dynomite.server.answers.answer import Answer, help_answer
+from trio_dynomite.server.answers.answer import Answer
 
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
     from trio_dynomite.server.statistics.latency import Event
     from trio_dynomite.server.statistics.tallies import Tally
 
-_HELP = (
-    "DOCTOR",
-    "    Return a human readable latency analysis report.",
-    "GRAPH <event>",
-    "    Return an ASCII latency graph for the <event> class.",
-    "HISTORY <event>",
-    "    Return time-latency samples for the <event> class.",
-    "LATEST",
-    "    Return the latest latency samples for all events.",
-    "RESET [<event> ...]",
-    "    Reset latency data of one or more <event> classes.",
-    "    (default: reset all data for all event classes)",
-    "HISTOGRAM [COMMAND ...]",
-    "    Return a cumulative distribution of latencies in the format of a histogram for the specified command"
-    " names.",
-    "    If no commands are specified then all histograms are replied.",
-)
-_OFF = (
-    "I'm sorry, Dave, I can't do that. Latency monitoring is disabled in this node. You may use"
-    ' "CONFIG SET latency-monitor-threshold <milliseconds>." in order to enable it.\n'
-)
-_CALM = (
-    "Dave, no latency spike was observed during the lifetime of this node, not in the slightest bit."
-    " I honestly think you ought to sit down calmly, take a stress pill, and think things over.\n"
-)
+_OFF = "This node records no spikes. To start, send CONFIG SET latency-monitor-threshold MILLISECONDS.\n"
 _COLUMNS = 80
 _LEVELS = "_-`"
 """Three heights a line, as in Redis's graphs."""
@@ -113,17 +90,19 @@ def latency_doctor(session: Session, args: list[bytes]) -> bytes:
     if not monitor.threshold_ms:
         return verbatim(_OFF.encode(), session.resp)
     if not monitor.events:
-        return verbatim(_CALM.encode(), session.resp)
-    lines = ["Dave, I have observed latency spikes in this node.", ""]
-    for number, (name, event) in enumerate(monitor.events.items(), 1):
-        average = event.sum_ms // event.count
-        lines.append(
-            f"{number}. {name}: {event.count} latency spikes (average {average}ms, worst {event.max_ms}ms)."
-        )
-    advice = (
-        "Check your SLOWLOG to see which commands they were, and the pauses in INFO stats (gc_pause_ms_max)."
-    )
-    return verbatim("\n".join([*lines, "", f"- {advice}", ""]).encode(), session.resp)
+        return verbatim(b"No spike of %d ms or more is on record.\n" % monitor.threshold_ms, session.resp)
+    lines = [
+        "Commands have kept this node busy:",
+        "",
+        *(
+            f"{name}: spikes {event.count}, mean {event.sum_ms // event.count} ms, longest {event.max_ms} ms"
+            for name, event in monitor.events.items()
+        ),
+        "",
+        "SLOWLOG GET names slow commands. If they look cheap, see gc_pause_ms_max in INFO stats.",
+        "",
+    ]
+    return verbatim("\n".join(lines).encode(), session.resp)
 
 
 def latency_histogram(session: Session, args: list[bytes]) -> bytes:
@@ -162,7 +141,7 @@ def _histogram(tally: Tally, resp: int) -> bytes:
 ANSWERS: Mapping[str, Answer] = {
     "latency|doctor": latency_doctor,
     "latency|graph": latency_graph,
-    "latency|help": help_answer("LATENCY", _HELP),
+    "latency|help": documented_help,
     "latency|histogram": latency_histogram,
     "latency|history": latency_history,
     "latency|latest": latency_latest,

@@ -130,12 +130,12 @@ def lolwut(session: Session, args: list[bytes]) -> bytes:
         columns, across, down = _sizes(sizes, (66, 8, 12), (1000, 200, 200))
         picture, title = (
             schotter(columns, across, down, rng),
-            "Georg Nees - schotter, plotter on paper, 1968.",
+            "Order turns to gravel, after Georg Nees.",
         )
     elif version == 6:
         columns, rows = _sizes(sizes, (80, 20), (1000, 1000))
         picture = skyline(columns, rows, rng)
-        title = "Dedicated to the 8 bit game developers of past and present."
+        title = "Somebody in this city is on call."
     else:
         picture, title = ring_picture(session.server.engine), "A ring has no master."
     text = f"{picture}\n\n{title} trio-dynomite ver. {__version__}\n"

@@ -10,42 +10,16 @@ import gc
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+from trio_dynomite.commands.help import documented_help
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import EMPTY_ARRAY, OK, bulk, integer, mapping, verbatim
-from trio_dynomite.server.answers.answer import Answer, help_answer
+from trio_dynomite.server.answers.answer import Answer
 from trio_dynomite.server.answers.info.node import peak_bytes, resident_bytes
 
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
 
-_MEMORY_HELP = (
-    "DOCTOR",
-    "    Return memory problems reports.",
-    "MALLOC-STATS",
-    "    Return internal statistics report from the memory allocator.",
-    "PURGE",
-    "    Run the garbage collector.",
-    "STATS",
-    "    Return information about the memory usage of the server.",
-    "USAGE <key> [SAMPLES <count>]",
-    "    Return memory in bytes used by <key> and its value.",
-)
-_MODULE_HELP = (
-    "LIST",
-    "    Return a list of loaded modules: there are none.",
-    "LOAD <path> [<arg> ...]",
-    "    Refused.",
-    "LOADEX <path> [[CONFIG NAME VALUE] [CONFIG NAME VALUE]] [ARGS ...]",
-    "    Refused.",
-    "UNLOAD <name>",
-    "    Refused.",
-)
-_LITTLE_BYTES = 5 << 20
-_LITTLE = (
-    "Hi Sam, this instance is empty or is using very little memory, my issues detector can't be used in these"
-    " conditions. Please, leave for your mission on Earth and fill it with some data. The new Sam and I will"
-    " be back to our programming as soon as I finished rebooting.\n"
-)
+_HIGH_PEAK = 1.5
 _NO_MODULES = "ERR MODULE command not allowed: only a Redis below a node loads modules (redis.modules)"
 
 
@@ -76,24 +50,17 @@ def memory_stats(session: Session, args: list[bytes]) -> bytes:
 def memory_doctor(session: Session, args: list[bytes]) -> bytes:
     """MEMORY DOCTOR: examine the peak."""
     total, peak = resident_bytes(), peak_bytes()
-    if total < _LITTLE_BYTES:
-        return verbatim(_LITTLE.encode(), session.resp)
-    if peak > total * 1.5:
-        text = (
-            "Sam, I detected a few issues in this instance memory implants:\n\n * Peak memory: In the past"
-            " this instance used more than 150% the memory that is currently using.\n"
-        )
+    text = f"This node takes {total >> 20} MB of memory, and has taken up to {peak >> 20} MB.\n"
+    if peak > total * _HIGH_PEAK:
+        text += "The peak was far above today's use. Leave room for it when you size the machine.\n"
     else:
-        text = (
-            "Hi Sam, I can't find any memory issue in your instance. I can only account for what occurs on"
-            " this base.\n"
-        )
+        text += "The peak is no cause for concern.\n"
     return verbatim(text.encode(), session.resp)
 
 
 def memory_malloc_stats(session: Session, args: list[bytes]) -> bytes:
     """MEMORY MALLOC-STATS: Python's allocator has no statistics."""
-    return verbatim(b"Stats not supported for the current allocator", session.resp)
+    return verbatim(b"This node's allocator keeps no statistics. See MEMORY STATS.", session.resp)
 
 
 def memory_purge(session: Session, args: list[bytes]) -> bytes:
@@ -114,11 +81,11 @@ def module_refused(session: Session, args: list[bytes]) -> bytes:
 
 ANSWERS: Mapping[str, Answer] = {
     "memory|doctor": memory_doctor,
-    "memory|help": help_answer("MEMORY", _MEMORY_HELP),
+    "memory|help": documented_help,
     "memory|malloc-stats": memory_malloc_stats,
     "memory|purge": memory_purge,
     "memory|stats": memory_stats,
-    "module|help": help_answer("MODULE", _MODULE_HELP),
+    "module|help": documented_help,
     "module|list": module_list,
     "module|load": module_refused,
     "module|loadex": module_refused,

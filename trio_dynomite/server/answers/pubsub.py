@@ -8,12 +8,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
+from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.patterns import pattern_argument
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.calls import AskPubSub, Publish, PublishToShard
 from trio_dynomite.protocol.replies import array, bulk, bulk_array, integer
-from trio_dynomite.server.answers.answer import Answer, help_answer
+from trio_dynomite.server.answers.answer import Answer
 from trio_dynomite.server.deferred import ask_peers, reply_of
 from trio_dynomite.server.names import refuse_too_many
 from trio_dynomite.server.pubsub import PubSub, push_message
@@ -21,19 +22,6 @@ from trio_dynomite.server.pubsub import PubSub, push_message
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
 
-_HELP = (
-    "CHANNELS [<pattern>]",
-    "    Return the currently active channels matching a <pattern> (default: '*').",
-    "NUMPAT",
-    "    Return number of subscriptions to patterns.",
-    "NUMSUB [<channel> ...]",
-    "    Return the number of subscribers for the specified channels, excluding",
-    "    pattern subscriptions(default: no channels).",
-    "SHARDCHANNELS [<pattern>]",
-    "    Return the currently active shard level channels matching a <pattern> (default: '*').",
-    "SHARDNUMSUB [<shardchannel> ...]",
-    "    Return the number of subscribers for the specified shard level channel(s)",
-)
 
 Change = Callable[[PubSub, "Session", bytes], int]
 """Subscribes or unsubscribes a session, and returns its number of subscriptions."""
@@ -157,7 +145,7 @@ ANSWERS: Mapping[str, Answer] = {
     "publish": publish,
     "spublish": spublish,
     "pubsub|channels": _names,
-    "pubsub|help": help_answer("PUBSUB", _HELP),
+    "pubsub|help": documented_help,
     "pubsub|numpat": _patterns,
     "pubsub|numsub": _counts,
     "pubsub|shardchannels": _names,

@@ -9,42 +9,17 @@ from collections.abc import Mapping
 from itertools import islice
 from typing import TYPE_CHECKING
 
+from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import OK, array, bulk, bulk_array, integer
-from trio_dynomite.server.answers.answer import Answer, help_answer
+from trio_dynomite.server.answers.answer import Answer
 
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
     from trio_dynomite.server.statistics.slowlog import SlowEntry, SlowLog
 
-_SLOWLOG_HELP = (
-    "GET [<count>]",
-    "    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
-    "    Entries are made of:",
-    "    id, timestamp, time in microseconds, arguments array, client IP and port,",
-    "    client name",
-    "LEN",
-    "    Return the length of the slowlog.",
-    "RESET",
-    "    Reset the slowlog.",
-)
-_COMMANDLOG_HELP = (
-    "GET <count> <type>",
-    "    Return top <count> entries of the specified <type> from the commandlog (-1 mean all).",
-    "    Entries are made of:",
-    "    id, timestamp,",
-    "        time in microseconds for type of slow,",
-    "        or size in bytes for type of large-request,",
-    "        or size in bytes for type of large-reply",
-    "    arguments array, client IP and port,",
-    "    client name",
-    "LEN <type>",
-    "    Return the length of the specified type of commandlog.",
-    "RESET <type>",
-    "    Reset the specified type of commandlog.",
-)
 _COUNT_DEFAULT = 10
 _KINDS = frozenset([b"slow", b"large-request", b"large-reply"])
 
@@ -110,11 +85,11 @@ def _entry(entry: SlowEntry) -> bytes:
 
 ANSWERS: Mapping[str, Answer] = {
     "slowlog|get": slowlog_get,
-    "slowlog|help": help_answer("SLOWLOG", _SLOWLOG_HELP),
+    "slowlog|help": documented_help,
     "slowlog|len": slowlog_len,
     "slowlog|reset": slowlog_reset,
     "commandlog|get": commandlog_get,
-    "commandlog|help": help_answer("COMMANDLOG", _COMMANDLOG_HELP),
+    "commandlog|help": documented_help,
     "commandlog|len": commandlog_len,
     "commandlog|reset": commandlog_reset,
 }
