@@ -9,6 +9,7 @@ import re
 
 from tests.conformance.draws import assert_same_draw, draws
 from tests.conformance.oracle import Connection, answers, assert_equal
+from tests.conformance.prose import is_help
 from tests.conformance.shape import PAIRED, SCANS, UNORDERED, Tree, in_order
 from tests.conformance.subjects import Subject
 from trio_dynomite.commands.keyspace import BLOCKED
@@ -33,7 +34,7 @@ def assert_same(request: Request, ours: bytes, theirs: bytes) -> None:
     aggregates = ours[:1] in b"*%~" and theirs[:1] in b"*%~"
     if name in FIELD_TIMES and aggregates:
         assert_same_times(request, in_order(request, ours), in_order(request, theirs), FIELD_TIMES[name])
-    elif name in STREAM_FACTS and aggregates:
+    elif name in STREAM_FACTS and aggregates and not is_help(request):
         assert_same_facts(request, ours, theirs)
     elif name in UNORDERED | PAIRED | SCANS and aggregates:
         assert in_order(request, ours) == in_order(request, theirs), request

@@ -37,6 +37,7 @@ LOOKS = [
 @example(
     [(b"XADD", b"a", FAR, b"f", b"v"), (b"XADD", b"a", b"*", b"f", b"v"), (b"XADD", b"a", b"5-*", b"f", b"")]
 )
+@example([(b"XINFO", b"HELP"), (b"XGROUP", b"help")])
 def test_streams_get_the_same_replies(
     make_subject: MakeSubject,
     valkey: Connection,
