@@ -93,7 +93,7 @@ class Pair:
 def administrators(path: str, resp: int, monkeypatch: pytest.MonkeyPatch) -> Iterator[Pair]:
     """Somebody on both sides who may do everything, whatever becomes of the default user."""
     monkeypatch.setattr(permission, "client_line", lambda session: "")
-    monkeypatch.setattr(authentication, "_introduction", lambda session: b"*" if session.resp == 2 else b"%")
+    monkeypatch.setattr(authentication, "introduction", lambda _, resp, *rest: b"*" if resp == 2 else b"%")
     theirs = connect(path)
     theirs("AUTH", "default", "")
     ours = AclServer().open_session(resp)

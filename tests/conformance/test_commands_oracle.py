@@ -21,10 +21,12 @@ from tests.conformance.compare import ask_both
 from tests.conformance.conversations import CONVERSATIONS
 from tests.conformance.oracle import ONE_PROTOCOL, OURS_ALONE, Connection, assert_equal
 from tests.conformance.prose import without_sentences
+from tests.conformance.shape import trees
 from tests.conformance.subjects import MakeSubject
 from tests.search import settings_for
 from trio_dynomite.commands.introspection import command, command_info
 from trio_dynomite.commands.patterns import matches
+from trio_dynomite.commands.reference import docs
 from trio_dynomite.commands.table import ROWS, SUBCOMMANDS, lookup, named
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import error
@@ -187,9 +189,24 @@ LEAVES = [name for name in ROWS if name.decode() not in {*SUBCOMMANDS, *OURS_ALO
 
 @pytest.mark.parametrize("name", LEAVES, ids=bytes.decode)
 def test_command_info_and_docs_have_valkeys_facts(valkey: Connection, resp: int, name: bytes) -> None:
-    for subcommand in (b"INFO", b"DOCS"):
+    subcommands = [b"INFO", b"DOCS"]
+    if name == b"clusterscan":  # its cursor is no key here
+        subcommands.remove(b"INFO")
+    if name.startswith(b"cluster|") and docs(name.decode())["summary"].startswith("Is refused"):
+        subcommands.remove(b"DOCS")  # their arguments are of no use
+    for subcommand in subcommands:
         request = [b"COMMAND", subcommand, name]
         assert without_sentences(command(request, resp)) == without_sentences(valkey(*request))
+
+
+def test_command_list_has_all_of_valkeys(valkey: Connection, resp: int) -> None:
+    request = [b"COMMAND", b"LIST"]
+    ours, theirs = [
+        {name.decode() for _, name in trees(reply)[0][1]}
+        for reply in (command(request, resp), valkey(*request))
+    ]
+    assert theirs - ours == set()
+    assert ours - theirs == OURS_ALONE
 
 
 @pytest.mark.parametrize("name", SUBCOMMANDS)

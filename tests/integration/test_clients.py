@@ -12,6 +12,7 @@ from functools import cache
 from typing import Any
 
 import pytest
+import redis
 from attrs import frozen
 
 from tests.clusters import PatientCluster
@@ -126,6 +127,19 @@ def test_clients_of_sentinel_go_on_when_their_master_dies(make_cluster: MakeClus
         lambda: {int(node.command(*ask)[1]) for node in cluster} == {master.port}, "all name one master"
     )
     assert_all_go_on(BY_SENTINEL, cluster, master)
+
+
+def test_sentinel_port_needs_no_password_where_the_data_does(make_cluster: MakeCluster) -> None:
+    cluster = make_cluster({"dc1": [1]}, sections={"sentinel": {"names": ["shop"]}})
+    node = cluster["node1"]
+    assert node.command("CONFIG", "SET", "requirepass", "of the data") == b"OK"
+    sentinels = redis.Sentinel([(node.host, node.sentinel_port)], password="of the data")
+
+    with sentinels.sentinels[0] as sentinel, sentinels.master_for("shop") as master:
+        assert master.set("greeting", "hello")
+        assert sentinel.info()["redis_mode"] == "sentinel"
+        with pytest.raises(redis.ResponseError, match="only a Sentinel"):
+            sentinel.get("greeting")
 
 
 def assert_all_go_on(clients: Mapping[str, Sequence[str]], cluster: LocalCluster, victim: LocalNode) -> None:

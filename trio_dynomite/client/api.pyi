@@ -485,11 +485,11 @@ class AsyncCommands(Commands[S]):
     async def client_info(self) -> dict[str, Any]:
         """Describes this connection in one line, as CLIENT LIST does."""
     async def client_kill(self, address: str) -> bool:
-        """Closes the connections that match an address or filters."""
+        """Disconnects clients of this node, or by their ids those of any node."""
     async def client_kill_filter(self, _id: V | None=None, _type: str | None=None, addr: str | None=None, skipme: bool | None=None, laddr: str | None=None, user: str | None=None, maxage: int | None=None) -> int:
-        """Closes the connections that match an address or filters."""
+        """Disconnects clients of this node, or by their ids those of any node."""
     async def client_list(self, _type: str | None=None, client_id: list[Any] | None=None) -> list[dict[str, str]]:
-        """Describes connections, one in each line. Filters narrow the choice."""
+        """Describes the clients of all nodes, or at a shard_port those of this node."""
     async def client_no_evict(self, mode: str) -> Any:
         """Sets a flag that CLIENT LIST shows. No client is evicted either way."""
     async def client_no_touch(self, mode: str) -> Any:
@@ -1055,11 +1055,11 @@ class SyncCommands(Commands[S]):
     def client_info(self) -> dict[str, Any]:
         """Describes this connection in one line, as CLIENT LIST does."""
     def client_kill(self, address: str) -> bool:
-        """Closes the connections that match an address or filters."""
+        """Disconnects clients of this node, or by their ids those of any node."""
     def client_kill_filter(self, _id: V | None=None, _type: str | None=None, addr: str | None=None, skipme: bool | None=None, laddr: str | None=None, user: str | None=None, maxage: int | None=None) -> int:
-        """Closes the connections that match an address or filters."""
+        """Disconnects clients of this node, or by their ids those of any node."""
     def client_list(self, _type: str | None=None, client_id: list[Any] | None=None) -> list[dict[str, str]]:
-        """Describes connections, one in each line. Filters narrow the choice."""
+        """Describes the clients of all nodes, or at a shard_port those of this node."""
     def client_no_evict(self, mode: str) -> Any:
         """Sets a flag that CLIENT LIST shows. No client is evicted either way."""
     def client_no_touch(self, mode: str) -> Any:

@@ -38,14 +38,18 @@ GROUPS = {
         "config config|get config|help config|resetstat config|rewrite config|set quit reset readonly "
         "readwrite asking cluster cluster|count-failure-reports cluster|countkeysinslot cluster|forget "
         "cluster|getkeysinslot cluster|help cluster|info cluster|keyslot cluster|links cluster|meet "
-        "cluster|myid cluster|myshardid cluster|nodes cluster|repair cluster|shards cluster|slots sentinel "
-        "time role dyno_config:conn_consistency dyno_config:conn_deadline dyno_config:members slowlog "
-        "slowlog|get slowlog|help slowlog|len slowlog|reset commandlog commandlog|get commandlog|help "
-        "commandlog|len commandlog|reset latency latency|doctor latency|graph latency|help "
-        "latency|histogram latency|history latency|latest latency|reset memory memory|doctor memory|help "
-        "memory|malloc-stats memory|purge memory|stats module module|help module|list module|load "
-        "module|loadex module|unload monitor debug save bgsave bgrewriteaof lastsave shutdown replicaof "
-        "slaveof failover replconf psync sync"
+        "cluster|myid cluster|myshardid cluster|nodes cluster|repair cluster|replicas cluster|slaves "
+        "cluster|slot-stats cluster|reset cluster|addslots cluster|addslotsrange cluster|delslots "
+        "cluster|delslotsrange cluster|flushslots cluster|setslot cluster|migrateslots "
+        "cluster|getslotmigrations cluster|cancelslotmigrations cluster|syncslots cluster|bumpepoch "
+        "cluster|set-config-epoch cluster|saveconfig cluster|failover cluster|replicate cluster|shards "
+        "cluster|slots sentinel time role dyno_config:conn_consistency dyno_config:conn_deadline "
+        "dyno_config:members slowlog slowlog|get slowlog|help slowlog|len slowlog|reset commandlog "
+        "commandlog|get commandlog|help commandlog|len commandlog|reset latency latency|doctor "
+        "latency|graph latency|help latency|histogram latency|history latency|latest latency|reset memory "
+        "memory|doctor memory|help memory|malloc-stats memory|purge memory|stats module module|help "
+        "module|list module|load module|loadex module|unload monitor debug save bgsave bgrewriteaof "
+        "lastsave shutdown replicaof slaveof failover replconf psync sync"
     ),
     "read 2": (
         "object|encoding object|freq object|idletime object|refcount xinfo|consumers xinfo|groups "
@@ -59,8 +63,11 @@ GROUPS = {
     "write 2": (
         "xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|setid bitop pfdebug"
     ),
-    "read 0": "keys scan dbsize randomkey lolwut",
-    "write 0": "flushall flushdb function|delete function|flush function|load function|restore swapdb",
+    "read 0": "keys scan clusterscan dbsize randomkey lolwut",
+    "write 0": (
+        "flushall flushdb function|delete function|flush function|load function|restore cluster|flushslot "
+        "swapdb"
+    ),
     "write count 2": "eval evalsha fcall",
     "read count 2": "eval_ro evalsha_ro fcall_ro",
     "other 1": "watch ssubscribe sunsubscribe spublish",

@@ -15,6 +15,7 @@ OFFSET_OUT_OF_RANGE = "ERR offset is out of range"
 NO_SUCH_KEY = "ERR no such key"
 SAME_OBJECT = "ERR source and destination objects are the same"
 DB_OUT_OF_RANGE = "ERR DB index is out of range"
+CLUSTER_DISABLED = "ERR This instance has cluster support disabled"
 NO_DATABASE = (DB_OUT_OF_RANGE, "ERR this cluster's storage has only database 0")
 """The beginnings of the errors of SELECT that mean that the database does not exist."""
 TOO_LONG = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"

@@ -286,6 +286,7 @@ def _endpoints(node: NodeSettings, setting: str) -> Iterable[tuple[str, int]]:
         "client_port": node.announce_client_port or port,
         "peer_port": node.announce_peer_port or port,
         "shard_port": port,
+        "sentinel_port": port,
     }
     found = [(_plain_host(node.announced), announced[setting])] if setting in announced else []
     return dict.fromkeys([*listens, *found])

@@ -7,7 +7,7 @@ from trio_dynomite.config.addresses import is_wildcard
 from trio_dynomite.config.servers import Address
 
 PORTS = (
-    *("client_port", "peer_port", "admin_port", "memcached_port", "shard_port"),
+    *("client_port", "peer_port", "admin_port", "memcached_port", "shard_port", "sentinel_port"),
     *("client_tls_port", "memcached_tls_port", "admin_tls_port"),
 )
 ABOVE = 10_000
@@ -40,6 +40,8 @@ class NodeSettings:
     shard_port: kinds.PortOrZero | None = None
     """Where Redis Cluster's clients and Dyno find this node; 0: at `client_port`; None: 10000 above it, but
     with Dynomite's partitioners only if no other machine can reach the node."""
+    sentinel_port: kinds.PortOrZero = 0
+    """Where the node is only a Sentinel; 0: nowhere."""
     client_tls_port: kinds.PortOrZero = 0
     """Where Redis clients are served with TLS, beside `client_port`; 0: nowhere."""
     memcached_tls_port: kinds.PortOrZero = 0

@@ -16,7 +16,13 @@ from trio_dynomite.config.sources import Problem, node_tables
 
 BLOCK = 10
 OFFSETS = {"client_port": 0, "peer_port": 1, "admin_port": 2}
-OPTIONAL = {"memcached_port": 3, "client_tls_port": 4, "memcached_tls_port": 5, "admin_tls_port": 6}
+OPTIONAL = {
+    "memcached_port": 3,
+    "client_tls_port": 4,
+    "memcached_tls_port": 5,
+    "admin_tls_port": 6,
+    "sentinel_port": 7,
+}
 """Ports that a node only gets if it has one in the file."""
 
 

@@ -13,7 +13,13 @@ from trio_dynomite.config.sources import Place, Problem, apply, ignore, read_fil
 from trio_dynomite.config.text import read_text
 from trio_dynomite.errors import ConfigError
 
-_SINGLE = (("peers", "secret"), ("redis", "password"), ("admin", "token"), ("access", "requirepass"))
+_SINGLE = (
+    ("peers", "secret"),
+    ("redis", "password"),
+    ("admin", "token"),
+    ("access", "requirepass"),
+    ("sentinel", "password"),
+)
 _LISTED = (("access", "users", "password"), ("admin", "tokens", "token"))
 """Settings that are secrets: one of a section, and one of each table in a list."""
 TOKEN_FILE = "cluster.token"

@@ -25,7 +25,7 @@ OPTIONAL, REQUIRED = "optional", "required"
 CLIENT_CERTIFICATES = (NONE, OPTIONAL, REQUIRED)
 CERTIFICATE_DAYS = 30
 """Nodes warn this many days before a certificate expires."""
-PORTS = ("client_port", "memcached_port", "admin_port")
+PORTS = ("client_port", "memcached_port", "admin_port", "sentinel_port")
 """Ports that can speak TLS instead of plain text."""
 
 Scope = Annotated[str, "scope"]

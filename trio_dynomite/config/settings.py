@@ -18,6 +18,7 @@ from trio_dynomite.config.gossip import Gossip
 from trio_dynomite.config.nodes import PORTS, NodeSettings, implied_shard_port, listening_address
 from trio_dynomite.config.rocksdb import RocksDB
 from trio_dynomite.config.security import NONE, Peers, Tls
+from trio_dynomite.config.sentinel import Sentinel
 from trio_dynomite.config.servers import Memcached, Redis
 from trio_dynomite.model import ENGINES, Level, Node
 from trio_dynomite.topology.partitioner import SLOT_COUNT
@@ -238,6 +239,7 @@ class Settings:
     peers: Peers = field(factory=Peers)
     tls: Tls = field(factory=Tls)
     access: Access = field(factory=Access)
+    sentinel: Sentinel = field(factory=Sentinel)
     admin: Admin = field(factory=Admin)
     nodes: tuple[NodeSettings, ...]
 

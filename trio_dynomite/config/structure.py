@@ -18,7 +18,7 @@ from cattrs.errors import (
 )
 from cattrs.gen import make_dict_structure_fn
 
-from trio_dynomite.config import admin, kinds, levels, security, servers
+from trio_dynomite.config import admin, kinds, levels, security, sentinel, servers
 from trio_dynomite.config.sources import Place, Problem
 from trio_dynomite.model import Level
 from trio_dynomite.wording import quoted_value
@@ -95,7 +95,13 @@ def _make_converter() -> Converter:
     converter = Converter(forbid_extra_keys=True, detailed_validation=True)
     converter.register_structure_hook_factory(attrs.has, _class_hook)
     converter.register_structure_hook_factory(_is_tuple, _tuple_hook)
-    for kind, read in (*kinds.READERS, *servers.READERS, *security.READERS, *admin.READERS):
+    for kind, read in (
+        *kinds.READERS,
+        *servers.READERS,
+        *security.READERS,
+        *admin.READERS,
+        *sentinel.READERS,
+    ):
         converter.register_structure_hook_func(_same(kind), _hook(read))
     converter.register_structure_hook(Level, _hook(levels.level))
     return converter

@@ -25,11 +25,13 @@ if TYPE_CHECKING:
     from trio_dynomite.network.hub.hub import Hub
     from trio_dynomite.network.hub.tls import TlsPipe
     from trio_dynomite.server.memcached.service import Memcached
+    from trio_dynomite.server.sentinel.port import SentinelPort
     from trio_dynomite.server.server import Server
 
 Accept = Callable[["Channel | TlsPipe", "Channel", str], None]
 """Called with a connection, the channel below it, and the client's address."""
 _PLAIN_REDIS = error("ERR this port speaks TLS only")
+_TOO_MANY = error("ERR max number of clients reached")
 _PLAIN_MEMCACHED = b"SERVER_ERROR this port speaks TLS only\r\n"
 
 log = get_logger()
@@ -40,6 +42,7 @@ class Listeners:
     """The listeners of one node."""
 
     server: Server
+    sentinel_port: SentinelPort
     hub: Hub
     certificates: Certificates | None
     handshakes: Handshakes
@@ -82,6 +85,8 @@ class Listeners:
         add(self.shards, ports, accept_of_shard, _PLAIN_REDIS, is_tls=is_tls)
         if self.shards:
             server.engine.own.abilities |= Ability.SHARDS
+        is_tls = "sentinel_port" in instead
+        add(self.clients, (own.sentinel_port, 0), self._accept_sentinel, _PLAIN_REDIS, is_tls=is_tls)
         if own.memcached_port or own.memcached_tls_port:
             from trio_dynomite.server.memcached.service import Memcached
 
@@ -136,7 +141,11 @@ class Listeners:
         session = server.open_session(pipe, address, endpoint(channel.sock.getsockname()))
         session.share, session.is_secure = server.shares.has if of_shard else None, pipe is not channel
         open_client(self.hub, session, pipe, channel)
-        server.refuse_if_too_many(session, error("ERR max number of clients reached"))
+        server.refuse_if_too_many(pipe, _TOO_MANY)
+
+    def _accept_sentinel(self, pipe: Channel | TlsPipe, channel: Channel, address: str) -> None:
+        pipe.open(self.sentinel_port.open_session(pipe, is_secure=pipe is not channel))
+        self.server.refuse_if_too_many(pipe, _TOO_MANY)
 
     def _accept_memcached(self, pipe: Channel | TlsPipe, channel: Channel, address: str) -> None:
         assert self.memcached is not None

@@ -62,6 +62,7 @@ def _taken(settings: Settings, name: str) -> Iterator[str]:
         ("peer_port", node.peer_port, tcp),
         ("peer_port", node.peer_port, udp),
         ("memcached_port", node.memcached_port, tcp),
+        ("sentinel_port", node.sentinel_port, tcp),
         ("client_tls_port", node.client_tls_port, tcp),
         ("memcached_tls_port", node.memcached_tls_port, tcp),
     ):

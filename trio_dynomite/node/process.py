@@ -194,7 +194,9 @@ class NodeProcess:
             settings.timeouts.connect,
         )
         self.supervisors = Supervisors(self.caller, roster)
-        self.listeners = Listeners(server, self.hub, self.certificates, self.handshakes)
+        self.listeners = Listeners(
+            server, self.raw.sentinel_port, self.hub, self.certificates, self.handshakes
+        )
         # Strangers at the ports of clients take no places from peers.
         self.peer_handshakes = Handshakes(self.hub)
         self.listeners.make(Entrance(roster, security, self.certificates, self.peer_handshakes))

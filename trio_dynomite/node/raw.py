@@ -27,10 +27,12 @@ from trio_dynomite.membership.messages import cluster_head
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.engine_factory import build_engine, gossip_settings, in_memory
 from trio_dynomite.protocol.requests import Limits
+from trio_dynomite.server.answers.client import listing
 from trio_dynomite.server.answers.info.command import info_for_script
 from trio_dynomite.server.answers.table import ANSWERS
 from trio_dynomite.server.lua import recall_libraries
 from trio_dynomite.server.native import native_server
+from trio_dynomite.server.sentinel.port import SentinelPort
 from trio_dynomite.server.server import Server
 
 if TYPE_CHECKING:
@@ -49,6 +51,7 @@ class RawNode:
     server: Server
     gossip: Endpoint
     gossip_view: GossipView
+    sentinel_port: SentinelPort = field(init=False)
     pulse: Pulse = field(init=False)
     """Its driver sets `set_alarm`, and calls `begin`."""
     keeper: HintKeeper | None = None
@@ -56,6 +59,7 @@ class RawNode:
     on_state: Callable[[NodeState], None] = lambda state: None
 
     def __attrs_post_init__(self) -> None:
+        self.sentinel_port = SentinelPort(self.server)
         self.pulse = Pulse(self._tick, lambda: self.server.due_s, self._beat, self._beat_due_s, _ignore)
         self.pulse.on_late = self.engine.was_late
         self.engine.on_state = self._on_state
@@ -153,6 +157,7 @@ def assemble(
         from trio_dynomite.node.passthrough.session import PassthroughSession  # few nodes need it
 
         server.session_kind = PassthroughSession
+    listing.listen(server)
     server.native = native_server(server)
     gossip = make_gossip(
         Member.of(engine.node, now_ms, engine.own.state),

@@ -288,6 +288,19 @@ class AskPubSub(NodeCall):
     names: list[bytes]
 
 
+class ListClients(NodeCall):
+    """CLIENT LIST: asks for the lines of a node's clients that match."""
+
+    name, has_rest = b"clients", True
+    filters: list[bytes]
+
+
+class KillClients(ListClients):
+    """CLIENT KILL ID: the answer is the number of clients that matched."""
+
+    name = b"kill"
+
+
 class KeyEvents(NodeCall):
     """Keyspace events to publish."""
 

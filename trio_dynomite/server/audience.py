@@ -38,7 +38,7 @@ class Audience:
     """When it last had a subscriber."""
     _waiting: list[Callable[[], None]] | None = None
     """The confirmations that wait until all nodes know; None: they do."""
-    _listening: dict[str, None] = field(factory=dict)
+    listening: dict[str, None] = field(factory=dict)
     """The peers that have told that they have subscribers."""
     _deaf: dict[str, int] = field(factory=dict)
     """Those that have none, with the run that has told so: the next may be of an older version."""
@@ -52,10 +52,10 @@ class Audience:
     def _merge(self, entries: Entries) -> int:
         name, run, is_listening = entries
         if name in self.roster.peers and is_listening:
-            self._listening[name] = None
+            self.listening[name] = None
             self._deaf.pop(name, None)
         elif name in self.roster.peers:
-            self._listening.pop(name, None)
+            self.listening.pop(name, None)
             self._deaf[name] = run
         return 0
 
@@ -97,7 +97,7 @@ class Audience:
     ) -> None:
         """Send a call to the nodes that may have subscribers. `answer` is called with their answers."""
         roster = self.roster
-        listening = [roster.peers[name] for name in self._listening if name in roster.peers]
+        listening = [roster.peers[name] for name in self.listening if name in roster.peers]
         peers = dict.fromkeys(filter(only, listening))
         heard_s = roster.turn.mono_s - roster.rhythm.lease_s
         for peer in filter(only, roster.awake):

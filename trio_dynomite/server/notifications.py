@@ -2,7 +2,8 @@
 
 The node that changes a key creates the event. If its class is enabled, this node's subscribers get it
 immediately, and the peers get all events of a turn together. Each datacenter finds an expiry by itself, and
-so publishes it only to its own nodes. Source: https://valkey.io/topics/notifications
+so publishes it only to its own nodes. Cluster clients subscribe at every primary, so a `shard_port` has only
+the events of its own keys. Source: https://valkey.io/topics/notifications
 """
 
 from __future__ import annotations
@@ -13,15 +14,19 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.access.gate import acting
 from trio_dynomite.cluster.peers.broadcast import Entries, Topic
 from trio_dynomite.data.databases import is_hidden, split
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import KeyEvents, NotifyClasses
+from trio_dynomite.server.modes import GATED
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.server.audience import Audience
     from trio_dynomite.server.pubsub import PubSub
+    from trio_dynomite.server.session import Session
+    from trio_dynomite.server.shares import Shares
 
 NOTIFY = b"notify"
 """The topic under which all nodes share the classes that CONFIG SET enables (`peers/broadcast.py`)."""
@@ -70,6 +75,7 @@ class Notifications:
     engine: Engine
     pubsub: PubSub
     audience: Audience
+    shares: Shares
     letters: frozenset[str] = frozenset()
     """The enabled classes, with K for channels of keys and E for channels of events."""
     since: int = 0
@@ -138,10 +144,20 @@ class Notifications:
 
     def _publish(self, event: bytes, name: bytes, letters: frozenset[str]) -> None:
         database, key = split(name)
+        only = partial(self._is_for, name, database)
         if "K" in letters:
-            self.pubsub.publish(b"__keyspace@%d__:%b" % (database, key), event, database=database)
+            self.pubsub.publish(b"__keyspace@%d__:%b" % (database, key), event, only)
         if "E" in letters:
-            self.pubsub.publish(b"__keyevent@%d__:%b" % (database, event), key, database=database)
+            self.pubsub.publish(b"__keyevent@%d__:%b" % (database, event), key, only)
+
+    def _is_for(self, name: bytes, database: int, session: Session) -> bool:
+        """Whether a subscriber gets the events of a key."""
+        if session.modes & GATED and not acting(session.server.users, session.user).may_select(database):
+            return False
+        if session.share is None or not self.shares.has_slots:
+            return True
+        route = self.engine.table.of_key(name)
+        return self.shares.has_events(route, session.created_s, self.audience.listening)
 
     def _send_events(self) -> None:
         local, remote, self._unsent, self._unsent_remote = self._unsent, self._unsent_remote, [], []

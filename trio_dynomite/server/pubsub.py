@@ -7,16 +7,15 @@ channel or pattern, so each subscriber costs one call.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.access.gate import acting
 from trio_dynomite.commands.patterns import Glob, compile_glob
 from trio_dynomite.protocol.calls import AskPubSub, Publish, PublishToShard
 from trio_dynomite.protocol.replies import bulk
-from trio_dynomite.server.modes import GATED, SUBSCRIBED
+from trio_dynomite.server.modes import SUBSCRIBED
 from trio_dynomite.server.names import weight
 
 if TYPE_CHECKING:
@@ -26,6 +25,8 @@ if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
 
 Listeners = dict["Session", None]
+Chosen = Callable[["Session"], bool]
+"""Whether a subscriber gets a message."""
 
 
 @define(eq=False)
@@ -134,16 +135,14 @@ class PubSub:
 
     # Publishing
 
-    def publish(self, channel: bytes, message: bytes, *, database: int | None = None) -> int:
-        """Deliver a message to this node's subscribers of `channel`, and return their number.
-
-        A message about a `database` goes only to users who may use it."""
+    def publish(self, channel: bytes, message: bytes, only: Chosen | None = None) -> int:
+        """Deliver a message to this node's subscribers of `channel`, and return their number."""
         receivers = 0
         if (listeners := self.channels.get(channel)) is not None:
-            receivers = _send(listeners, (b"message", channel, message), database)
+            receivers = _send(listeners, (b"message", channel, message), only)
         for pattern, glob in self._globs.items():
             if glob(channel):
-                receivers += _send(self.patterns[pattern], (b"pmessage", pattern, channel, message), database)
+                receivers += _send(self.patterns[pattern], (b"pmessage", pattern, channel, message), only)
         return receivers
 
     def tell(self, channel: bytes, message: bytes, is_secure: bool) -> None:
@@ -151,7 +150,7 @@ class PubSub:
         patterns = self._patterns_of(channel)
         heard: list[tuple[Listeners, tuple[bytes, ...]]] = [(self.channels.get(channel, {}), (b"message",))]
         for listeners, head in heard + [(self.patterns[one], (b"pmessage", one)) for one in patterns]:
-            _send({one: None for one in listeners if one.is_secure is is_secure}, (*head, channel, message))
+            _send(listeners, (*head, channel, message), lambda one: one.is_secure is is_secure)
 
     def receivers_of(self, channel: bytes) -> int:
         """Return how many subscribers on this node would get a message."""
@@ -195,23 +194,17 @@ def _encoded(part: bytes | int | None, resp: int) -> bytes:
     return bulk(part) if isinstance(part, bytes) else b":%d\r\n" % part
 
 
-def _send(listeners: Listeners, parts: tuple[bytes, ...], database: int | None = None) -> int:
+def _send(listeners: Listeners, parts: tuple[bytes, ...], only: Chosen | None = None) -> int:
     encoded: dict[int, bytes] = {}
     receivers = len(listeners)
     # A copy, because a subscriber that reads too slowly is disconnected and removed meanwhile.
-    for session in list(listeners):
-        if database is not None and session.modes & GATED and not _may_select(session, database):
-            continue
+    for session in list(filter(only, listeners)):
         resp = session.resp
         data = encoded.get(resp)
         if data is None:
             data = encoded[resp] = push_message(parts, resp)
         session.push(data)
     return receivers
-
-
-def _may_select(session: Session, database: int) -> bool:
-    return acting(session.server.users, session.user).may_select(database)
 
 
 def _matching(names: Iterable[bytes], pattern: bytes = b"*") -> list[bytes]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sized
 from heapq import heappop, heappush
 from math import ceil, inf
 from typing import TYPE_CHECKING
@@ -24,6 +24,7 @@ from trio_dynomite.server.answers.answer import is_cluster
 from trio_dynomite.server.answers.info.census import Census
 from trio_dynomite.server.answers.info.node import resident_bytes
 from trio_dynomite.server.audience import Audience
+from trio_dynomite.server.client_ids import ClientIds
 from trio_dynomite.server.current_functions import CurrentFunctions
 from trio_dynomite.server.databases import Databases
 from trio_dynomite.server.idle import IdleClients
@@ -41,7 +42,7 @@ from trio_dynomite.server.pubsub import PubSub
 from trio_dynomite.server.report import report
 from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.server.report.work import Work
-from trio_dynomite.server.sentinel import Sentinel
+from trio_dynomite.server.sentinel.choice import Sentinel
 from trio_dynomite.server.session import Session
 from trio_dynomite.server.shares import Shares
 from trio_dynomite.server.statistics.clients import Statistics
@@ -87,6 +88,8 @@ class Server:
     """The sessions of all protocols, by id."""
     sessions: dict[int, Session] = field(factory=dict)
     """Those that speak Redis's protocol. Use it only for what the others lack, such as subscriptions."""
+    sentinel_clients: Sized = ()
+    """Those at `sentinel_port`, which count for `limits.clients`, too."""
     statistics: Statistics = field(init=False)
     work: Work = field(init=False)
     """The progress of syncs, comparisons and hint delivery."""
@@ -132,6 +135,7 @@ class Server:
 
     native: NativeServer | None = None
     """The native core, if there is one."""
+    _ids: ClientIds = field(init=False)
     _alarms: list[tuple[float, int, Callable[[], None]]] = field(factory=list)
     _alarms_set: int = 0
 
@@ -148,14 +152,16 @@ class Server:
         self.scripts, self.functions = host_scripts(self), CurrentFunctions(self.engine)
         self.pubsub.listen(self.engine)
         self.audience = Audience(self.engine.roster, self.engine.common)
-        self.sentinel = Sentinel(self.engine, self.pubsub.tell, lambda: self.write_level)
-        self.notifications = Notifications(self.engine, self.pubsub, self.audience)
+        self.sentinel = Sentinel(self.engine, lambda: self.write_level, self.settings.sentinel.names)
+        self.sentinel.audiences.append(self.pubsub.tell)
+        self.shares = Shares(self.engine, is_cluster(self))
+        self.notifications = Notifications(self.engine, self.pubsub, self.audience, self.shares)
         self.notifications.listen()
         self.tracking = TrackingTable(self)
         self.work, self.troubles = Work(self.engine), Troubles(self)
         report.listen(self)
+        self._ids = ClientIds(self.engine)
         self.pause = Pause(self)
-        self.shares = Shares(self.engine, is_cluster(self))
         self.idle = IdleClients(self)
         self.idle.set_timeout(ceil(self.settings.timeouts.idle))
         self.keepalive_s = ceil(self.settings.timeouts.keepalive)
@@ -210,7 +216,7 @@ class Server:
     def new_id(self) -> int:
         """Count a connection, and return the id of its session."""
         self.statistics.connections += 1
-        return self.statistics.connections
+        return self._ids.of(self.statistics.connections)
 
     def admit(self, session: Paced) -> None:
         """Add a new session of any protocol."""
@@ -219,13 +225,13 @@ class Server:
         if self.native is not None:
             self.native.admit(session)
 
-    def refuse_if_too_many(self, session: Paced, last_words: bytes) -> bool:
-        """End a new session that exceeds `limits.clients`. Return whether it does."""
-        if len(self.clients) <= self.settings.limits.clients:
+    def refuse_if_too_many(self, pipe: Pipe, last_words: bytes) -> bool:
+        """End the connection of a new session that exceeds `limits.clients`. Return whether it does."""
+        if len(self.clients) + len(self.sentinel_clients) <= self.settings.limits.clients:
             return False
         self.statistics.rejected += 1
-        session.pipe.write(last_words)
-        session.pipe.close_when_sent()
+        pipe.write(last_words)
+        pipe.close_when_sent()
         return True
 
     @property

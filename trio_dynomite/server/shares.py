@@ -7,7 +7,7 @@ primary before, and for SCAN, all that it has had. Keys may then come twice.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from typing import TYPE_CHECKING
 
 from attrs import define, field, frozen
@@ -80,3 +80,14 @@ class Shares:
             return self.has(route) or any([common(route.spans, layout.own) for layout in kept])
 
         return self.has if name == "dbsize" else has
+
+    def has_events(self, route: Route, connected_s: float, listening: Container[str]) -> bool:
+        """Whether a subscriber gets the key-space events of a route. `listening`: the peers with subscribers.
+
+        While a new primary has none, the client has not learned of it, and gets the events here as before."""
+        primary = self._primary(route)
+        if primary == self.engine.node.name:
+            return True
+        self.look()
+        former = (layout for layout, ended_s in self._past.items() if ended_s > connected_s)
+        return primary not in listening and any(common(route.spans, layout.own) for layout in former)

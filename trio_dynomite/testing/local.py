@@ -120,6 +120,8 @@ class LocalNode:
     memcached_port: int = 0
     tls_port: int = 0
     """The port for clients with TLS, if `cluster.toml` has a section `tls`."""
+    sentinel_port: int = 0
+    """The port that is only a Sentinel, if `cluster.toml` has a section `sentinel`."""
 
     @property
     def shard_port(self) -> int:
@@ -371,9 +373,9 @@ def _lay_out(
         for _ in range(count)
     ]
     for number, (datacenter, rack) in enumerate(places, 1):
-        first, second, third, *others = held.enter_context(held_ports(5))
+        first, second, third, *others = held.enter_context(held_ports(6))
         node = LocalNode(f"node{number}", datacenter, rack, first, second, third, directory, parent_fd)
-        node.memcached_port, node.tls_port = others
+        node.memcached_port, node.tls_port, node.sentinel_port = others
         yield node
 
 
@@ -435,6 +437,8 @@ def _toml(nodes: Iterable[LocalNode], sections: Sections) -> str:
         lines += [f"client_port = {node.port}", ""]
         if "tls" in sections:
             lines.insert(-1, f"client_tls_port = {node.tls_port}")
+        if "sentinel" in sections:
+            lines.insert(-1, f"sentinel_port = {node.sentinel_port}")
         if node.engine:
             lines.insert(-1, f"storage = {_value(node.engine)}")
     return "\n".join(lines)

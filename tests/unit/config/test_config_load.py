@@ -122,9 +122,9 @@ def test_the_error_reads_as_a_list(file: File) -> None:
     assert str(caught.value).splitlines() == [
         f"{file.path}: 1 mistake",
         "  nodes[0].colour: unknown setting; known here: name, datacenter, rack, tokens, weight, joins, "
-        "replaces, host, client_port, peer_port, admin_port, memcached_port, shard_port, client_tls_port, "
-        "memcached_tls_port, admin_tls_port, announce_host, announce_client_port, announce_peer_port, "
-        "storage, storage_address",
+        "replaces, host, client_port, peer_port, admin_port, memcached_port, shard_port, sentinel_port, "
+        "client_tls_port, memcached_tls_port, admin_tls_port, announce_host, announce_client_port, "
+        "announce_peer_port, storage, storage_address",
     ]
 
 

@@ -6,6 +6,7 @@ import hiredis
 from attrs import define, field
 
 from tests.unit.server.answers_subject import Wire, decoded
+from trio_dynomite.config import Settings
 from trio_dynomite.model import Level
 from trio_dynomite.server.server import Server
 from trio_dynomite.server.session import Session
@@ -50,11 +51,12 @@ class Cluster:
     """Three nodes in a rack each, d1r1n1 to d1r3n1, and a server on each."""
 
     seed: int = 1
+    settings: Settings = field(factory=lambda: layout([1, 1, 1]))
     simulation: Simulation = field(init=False)
     servers: dict[str, Server] = field(factory=dict)
 
     def __attrs_post_init__(self) -> None:
-        self.simulation = Simulation(layout([1, 1, 1]), self.seed)
+        self.simulation = Simulation(self.settings, self.seed)
         self.simulation.start()
         for name in self.simulation.nodes:
             self._serve(name)

@@ -71,7 +71,8 @@ def test_a_client_is_who_it_said_last(subject: Subject, root: Client) -> None:
     assert client.error("AUTH", "alice", "wrong") == WRONGPASS
     assert client.error("GET", "b") == "NOPERM No permissions to access a key"
     assert "user=alice" in client.text("CLIENT", "INFO")
-    assert client("CLIENT", "LIST", "USER", "root").count(b"user=root") == 1
+    listed = client("CLIENT", "LIST", "ID", str(root.session.id), "USER", "root")
+    assert listed.count(b"user=root") == 1
     assert client.error("CLIENT", "LIST", "USER", "nosuch") == "ERR No such user 'nosuch'"
     client("RESET")
     assert client("GET", "b") is None

@@ -31,7 +31,7 @@ def test_ping_and_echo_give_back_what_they_were_given(client: Client) -> None:
 def test_hello_changes_the_protocol_and_names_the_client(client: Client) -> None:
     told = client("HELLO", "3", "AUTH", "default", "any", "SETNAME", "bob")
     assert told[b"proto"] == 3
-    assert (told[b"server"], told[b"mode"], told[b"role"]) == (b"redis", b"cluster", b"master")
+    assert (told[b"server"], told[b"mode"], told[b"role"]) == (b"redis", b"standalone", b"master")
     assert told[b"id"] == client.session.id
     assert client.session.resp == 3
     assert client("CLIENT", "GETNAME") == b"bob"

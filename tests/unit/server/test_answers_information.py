@@ -32,7 +32,7 @@ def test_config_get_returns_a_literal_name_as_it_was_first_asked_for(client: Cli
 
 def test_info_has_what_clients_look_for(client: Client) -> None:
     told = facts(client.text("INFO"))
-    assert told["redis_mode"] == "cluster"
+    assert told["redis_mode"] == told["server_mode"] == "standalone"
     assert told["cluster_enabled"] == "1"
     assert told["role"] == "master"
     assert told["loading"] == "0"

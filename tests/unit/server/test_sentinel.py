@@ -25,6 +25,8 @@ def test_all_nodes_name_one_master_and_list_the_others() -> None:
     cluster = Cluster()
     for name in cluster.names:
         client = cluster.client(name)
+        assert client("SENTINEL", "REPLICAS", "mymaster") == []  # Predis would ask each for its ROLE
+        client("CLIENT", "SETINFO", "LIB-NAME", "Lettuce")
         assert client("SENTINEL", "get-master-addr-by-name", "any") == [FIRST.encode(), b"1"]
         masters = [pairs(master) for master in client("SENTINEL", "MASTERS")]
         assert [master[b"name"] for master in masters] == [b"mymaster", b"trio-dynomite"]
@@ -40,6 +42,7 @@ def test_all_nodes_name_one_master_and_list_the_others() -> None:
 def test_a_node_of_an_older_version_is_a_replica_but_no_sentinel() -> None:
     cluster = Cluster()
     client = cluster.client(FIRST)
+    client("CLIENT", "SETINFO", "LIB-NAME", "Lettuce")
     cluster.servers[FIRST].engine.roster.peers[THIRD].abilities &= ~Ability.SENTINEL
     assert [pairs(one)[b"ip"] for one in client("SENTINEL", "SENTINELS", "mymaster")] == [SECOND.encode()]
     master = pairs(client("SENTINEL", "MASTER", "mymaster"))

@@ -158,7 +158,8 @@ def test_unwatch_forgets(client: Client, book: Book) -> None:
 def test_node_commands_keep_their_place_and_split_nothing(client: Client, book: Book) -> None:
     queue(client, "PING", "SET k 1", "ECHO hi", "SELECT 16", "GET k", "CLIENT ID")
     assert client.raw("EXEC") == (
-        b"*6\r\n+PONG\r\n+OK\r\n$2\r\nhi\r\n-ERR DB index is out of range\r\n$1\r\n1\r\n:1\r\n"
+        b"*6\r\n+PONG\r\n+OK\r\n$2\r\nhi\r\n-ERR DB index is out of range\r\n$1\r\n1\r\n:%d\r\n"
+        % client.session.id
     )
     assert book.wholes == [[b"SET", b"GET"]]
 

@@ -1,7 +1,7 @@
 """The rows of the commands without a handler, which the server or the coordinator answers.
 
 Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND INFO), except those of
-DYNO_CONFIG and SENTINEL.
+DYNO_CONFIG, SENTINEL and CLUSTERSCAN, whose cursor is no key because any node continues a scan.
 """
 
 from attrs import evolve
@@ -12,6 +12,24 @@ from trio_dynomite.commands.row import AFTER_SUBCOMMAND, NO_KEYS, ONE_KEY, Row, 
 _ALL_ARE_KEYS = (1, -1, 1)
 _ADMIN = ("admin noscript loading stale", "admin slow dangerous")
 _ANYBODY = ("noscript loading stale", "slow")
+_MOVING = {
+    "addslots": -3,
+    "addslotsrange": -4,
+    "delslots": -3,
+    "delslotsrange": -4,
+    "flushslots": 2,
+    "setslot": -4,
+    "migrateslots": -4,
+    "getslotmigrations": 2,
+    "cancelslotmigrations": 2,
+    "syncslots": -3,
+    "bumpepoch": 2,
+    "set-config-epoch": 3,
+    "saveconfig": 2,
+    "failover": -2,
+    "replicate": -3,
+}
+"""The subcommands with which operators arrange a Redis Cluster, and their arities."""
 
 
 def _row(
@@ -36,6 +54,7 @@ def _container(name: str) -> Row:
 KEYSPACE_ROWS = (
     _row("keys", 2, "readonly", "keyspace read slow dangerous", spread=Spread.KEYSPACE),
     _row("scan", -2, "readonly", "keyspace read slow", spread=Spread.KEYSPACE),
+    _row("clusterscan", -2, "readonly no_multi", "keyspace read slow", spread=Spread.KEYSPACE),
     _row("dbsize", 1, "readonly fast", "keyspace read fast", spread=Spread.KEYSPACE),
     _row("randomkey", 1, "readonly", "keyspace read slow", spread=Spread.KEYSPACE),
     _row("flushall", -1, "write", "keyspace write slow dangerous", spread=Spread.KEYSPACE),
@@ -103,6 +122,12 @@ SESSION_ROWS = (
     _row("cluster|myshardid", 2, "loading stale", "slow"),
     _row("cluster|nodes", 2, "loading stale", "slow"),
     _row("cluster|repair", -3, "admin stale", "admin slow dangerous"),
+    _row("cluster|replicas", 3, "admin stale"),
+    _row("cluster|slaves", 3, "admin stale"),
+    _row("cluster|slot-stats", -4, "loading stale", "slow"),
+    _row("cluster|flushslot", -3, "write admin no_async_loading", "keyspace write admin slow dangerous"),
+    _row("cluster|reset", -2, "admin noscript stale"),
+    *[_row(f"cluster|{name}", arity, "admin stale no_async_loading") for name, arity in _MOVING.items()],
     _row("cluster|shards", 2, "loading stale", "slow"),
     _row("cluster|slots", 2, "loading stale", "slow"),
     _row("sentinel", -2, "noscript loading stale", "slow connection"),

@@ -7,6 +7,7 @@ follows DBSIZE must not be counted.
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -17,9 +18,9 @@ from attrs import evolve
 
 from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.commands.dump.modules import may_be_module_type
-from trio_dynomite.commands.numeric import integer_argument
+from trio_dynomite.commands.numeric import integer_argument, parse_int64
 from trio_dynomite.commands.patterns import literal_prefix, pattern_argument
-from trio_dynomite.commands.refusals import SYNTAX
+from trio_dynomite.commands.refusals import CLUSTER_DISABLED, SYNTAX
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.scan_options import cursor_argument
 from trio_dynomite.coordinator.all_keys.places import FINE_BITS, PLACE_BITS, cursor_position, position_cursor
@@ -47,6 +48,9 @@ _SYNTAX = replies.error(SYNTAX)
 _COUNT_DEFAULT = 10
 _RANDOM_SLICES = 3
 _FLUSHES = frozenset(["flushall", "flushdb"])
+_CLUSTER_PREFIX = b"0-{06S}-"
+"""Valkey's form, with a hash tag by which clients choose the node. Here any node can continue."""
+_CLUSTER_CURSOR = re.compile(rb"0|%b([0-9]+)" % re.escape(_CLUSTER_PREFIX))
 _NO_LIST = replies.error("ERR this cluster's storage cannot list its keys (memcached, or a plain cache)")
 
 
@@ -182,13 +186,55 @@ def _shared(ring: Iterator[Stretch], caller: Caller) -> Iterator[Stretch]:
 
 
 def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
-    cursor = place_of(args[1])
-    pattern, count, kind = scan_options(args[2:])
+    return _scan_page(walker, place_of(args[1]), args[2:], caller, lambda ring: _shared(ring, caller))
+
+
+def _cluster_scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
+    """CLUSTERSCAN cursor [SLOT slot] [options of SCAN]: it covers the whole cluster, at every port."""
+    if walker.surveyor.table.view.partitioner.ring_size != SLOTS:
+        raise CommandError(CLUSTER_DISABLED)
+    if (cursor := _CLUSTER_CURSOR.fullmatch(args[1])) is None:
+        raise CommandError("ERR Invalid cursor")
+    if len(args) % 2:
+        raise CommandError(SYNTAX)
+    pairs = list(zip(args[2::2], args[3::2], strict=True))
+    slots = [slot_argument(value) for name, value in pairs if name.upper() == b"SLOT"]
+    if len(slots) > 1:
+        raise CommandError("ERR SLOT option can only be specified once")
+    options = [word for pair in pairs if pair[0].upper() != b"SLOT" for word in pair]
+
+    def within(ring: Iterator[Stretch]) -> Iterator[Stretch]:
+        for part in ring:
+            if not slots:
+                yield part
+            elif part.first <= slots[0] <= part.last:
+                yield evolve(part, first=slots[0], last=slots[0])
+
+    return _scan_page(walker, place_of(cursor[1] or b"0"), options, caller, within, _CLUSTER_PREFIX)
+
+
+def slot_argument(word: bytes) -> int:
+    """Parse the number of a slot. Raises CommandError."""
+    slot = parse_int64(word)
+    if slot is None or not 0 <= slot < SLOTS:
+        raise CommandError("ERR Invalid or out of range slot")
+    return slot
+
+
+def _scan_page(
+    walker: Walker,
+    cursor: int,
+    options: list[bytes],
+    caller: Caller,
+    within: Callable[[Iterator[Stretch]], Iterator[Stretch]],
+    prefix: bytes = b"",
+) -> bytes | None:
+    """Find the next keys in the stretches that `within` leaves. Every cursor but 0 begins with `prefix`."""
+    pattern, count, kind = scan_options(options)
     partitioner = walker.surveyor.table.view.partitioner
     found: list[bytes] = []
     database = caller.database  # a transaction selects it only for this call
-    begin = cursor_position(partitioner, cursor)
-    ring = _shared(_matching(walker, pattern, SLOTS, begin), caller)
+    ring = within(_matching(walker, pattern, SLOTS, cursor_position(partitioner, cursor)))
 
     def asked(first: int, last: int) -> Scan:
         return Scan(first, last, caller.read_level, cursor, count, pattern, kind, database)
@@ -210,7 +256,8 @@ def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
 
     def finish() -> bytes:
         shown = 0 if walk.stretch is None else _shown(walker, cursor)
-        return replies.array([replies.bulk(b"%d" % shown), replies.bulk_array(found)])
+        text = b"%b%d" % (prefix, shown) if shown else b"0"
+        return replies.array([replies.bulk(text), replies.bulk_array(found)])
 
     walk = Walk(walker, asked, ring, fold, finish, caller.read_level)
     return walk.start(caller.block)
@@ -270,4 +317,5 @@ _COMMANDS = {
     "flushall": _flush,
     "flushdb": _flush,
     "scan": _scan,
+    "clusterscan": _cluster_scan,
 }

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import OK, ZERO, array
-from trio_dynomite.server.answers.answer import Answer, timeout_ms
+from trio_dynomite.server.answers.answer import Answer, refused, timeout_ms
 from trio_dynomite.server.modes import MONITORING
 
 if TYPE_CHECKING:
@@ -44,23 +44,16 @@ def waitaof(session: Session, args: list[bytes]) -> bytes:
     return array([ZERO, ZERO])
 
 
-def _refused(text: str) -> Answer:
-    def answer(session: Session, args: list[bytes]) -> bytes:
-        raise CommandError(f"ERR {text}")
-
-    return answer
-
-
 ANSWERS: Mapping[str, Answer] = {
-    "bgrewriteaof": _refused("BGREWRITEAOF is not supported: a node has no append-only file; use BGSAVE"),
-    "failover": _refused("FAILOVER not allowed in cluster mode."),
-    "migrate": _refused("MIGRATE is not supported: keys belong where the ring places them"),
+    "bgrewriteaof": refused("BGREWRITEAOF is not supported: a node has no append-only file; use BGSAVE"),
+    "failover": refused("FAILOVER not allowed in cluster mode."),
+    "migrate": refused("MIGRATE is not supported: keys belong where the ring places them"),
     "monitor": monitor,
     "replicaof": replicaof,
-    "shutdown": _refused(
+    "shutdown": refused(
         "SHUTDOWN is not supported: send SIGTERM to the supervisor, or to a node that runs without one"
     ),
     "slaveof": replicaof,
-    "swapdb": _refused("SWAPDB is not allowed in cluster mode"),
+    "swapdb": refused("SWAPDB is not allowed in cluster mode"),
     "waitaof": waitaof,
 }

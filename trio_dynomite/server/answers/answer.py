@@ -23,12 +23,19 @@ REDIS_VERSION = "8.0.0"
 """The newest Redis whose commands are all supported, except vector sets. Clients choose their commands by it:
 coredis refuses HPEXPIRE and HGETDEL below 7.4 and 8.0, redis-py disables its cache below 7.4."""
 
-CLUSTER_DISABLED = "ERR This instance has cluster support disabled"
-
 
 def ok(session: Session, args: list[bytes]) -> bytes:
     """Reply OK without doing anything."""
     return OK
+
+
+def refused(text: str) -> Answer:
+    """Make the answer to a command that nodes know, but never run."""
+
+    def answer(session: Session, args: list[bytes]) -> bytes:
+        raise CommandError(f"ERR {text}")
+
+    return answer
 
 
 def help_answer(name: str, lines: Sequence[str]) -> Answer:
@@ -45,6 +52,11 @@ def time_reply(time_us: int) -> bytes:
 def is_cluster(server: Server) -> bool:
     """Whether this server supports Redis Cluster clients: only if they can compute the positions of keys."""
     return server.engine.table.view.partitioner.name == SLOTS
+
+
+def mode_of(session: Session) -> str:
+    """Return the mode in INFO and HELLO. Clients that find "cluster" there refuse keys of several slots."""
+    return "cluster" if session.share is not None and is_cluster(session.server) else "standalone"
 
 
 def yes_or_no(word: bytes, yes: bytes, no: bytes) -> bool:

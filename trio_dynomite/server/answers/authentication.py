@@ -15,19 +15,20 @@ from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.refusals import SYNTAX, quoted
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import EMPTY_ARRAY, OK, bulk, integer, mapping
-from trio_dynomite.server.answers.answer import REDIS_VERSION, Answer, is_cluster
+from trio_dynomite.server.answers.answer import REDIS_VERSION, Answer, mode_of
 from trio_dynomite.server.answers.connection import checked_name
 from trio_dynomite.server.permission import log_in
 
 if TYPE_CHECKING:
+    from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session
 
 _NO_PASSWORD = (
     "ERR AUTH <password> called without any password configured for the default user."
     " Are you sure your configuration is correct?"
 )
-_WRONG_PASSWORD = "WRONGPASS invalid username-password pair or user is disabled."
-_LOG_IN_FIRST = (
+WRONG_PASSWORD = "WRONGPASS invalid username-password pair or user is disabled."
+LOG_IN_FIRST = (
     "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH"
     " <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the"
     " same time"
@@ -42,14 +43,15 @@ def auth(session: Session, args: list[bytes]) -> bytes:
         raise CommandError(_NO_PASSWORD)
     name = args[1] if len(args) == 3 else DEFAULT
     if not log_in(session, name, args[-1], args[0]):
-        raise CommandError(_WRONG_PASSWORD)
+        raise CommandError(WRONG_PASSWORD)
     return OK
 
 
 @define
-class _Greeting:
+class Greeting:
     """The parsed options of HELLO."""
 
+    resp: int
     login: tuple[bytes, bytes] | None = None
     """User and password."""
     name: bytes | None = None
@@ -57,16 +59,15 @@ class _Greeting:
 
 def hello(session: Session, args: list[bytes]) -> bytes:
     """HELLO [2|3 [AUTH user password] [SETNAME name]]. Nothing changes when any part is refused."""
-    resp = _protocol(args[1]) if len(args) > 1 else session.resp
-    greeting = _greeting(args)
+    greeting = parse_hello(args, session.resp)
     if greeting.login is not None and not log_in(session, *greeting.login, args[0]):
-        raise CommandError(_WRONG_PASSWORD)
+        raise CommandError(WRONG_PASSWORD)
     if session.user is session.server.users.stranger:
-        raise CommandError(_LOG_IN_FIRST)
-    session.resp = resp
+        raise CommandError(LOG_IN_FIRST)
+    session.resp = greeting.resp
     if greeting.name is not None:
         session.name = greeting.name
-    return _introduction(session)
+    return introduction(session.server, session.resp, session.id, mode_of(session))
 
 
 def _protocol(word: bytes) -> int:
@@ -78,8 +79,9 @@ def _protocol(word: bytes) -> int:
     return version
 
 
-def _greeting(args: list[bytes]) -> _Greeting:
-    greeting, at = _Greeting(), 2
+def parse_hello(args: list[bytes], resp: int) -> Greeting:
+    """Parse HELLO on a connection with protocol `resp`. Raises CommandError."""
+    greeting, at = Greeting(_protocol(args[1]) if len(args) > 1 else resp), 2
     while at < len(args):
         word, left = args[at].upper(), len(args) - at - 1
         if word == b"AUTH" and left >= 2:
@@ -93,20 +95,19 @@ def _greeting(args: list[bytes]) -> _Greeting:
     return greeting
 
 
-def _introduction(session: Session) -> bytes:
-    server = session.server
-    mode = b"cluster" if is_cluster(server) else b"standalone"
+def introduction(server: Server, resp: int, client_id: int, mode: str) -> bytes:
+    """Encode the reply to HELLO. A Sentinel has no role."""
     pairs = [
         (b"server", bulk(b"redis")),
         (b"version", bulk(REDIS_VERSION.encode())),
-        (b"proto", integer(session.resp)),
-        (b"id", integer(session.id)),
-        (b"mode", bulk(mode)),
-        (b"role", bulk(b"master")),
+        (b"proto", integer(resp)),
+        (b"id", integer(client_id)),
+        (b"mode", bulk(mode.encode())),
+        *([] if mode == "sentinel" else [(b"role", bulk(b"master"))]),
         (b"modules", EMPTY_ARRAY),
         (b"availability_zone", bulk(server.engine.node.rack.encode())),
     ]
-    return mapping([(bulk(key), value) for key, value in pairs], session.resp)
+    return mapping([(bulk(key), value) for key, value in pairs], resp)
 
 
 ANSWERS: Mapping[str, Answer] = {"auth": auth, "hello": hello}

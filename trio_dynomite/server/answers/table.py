@@ -32,7 +32,7 @@ from trio_dynomite.server.answers.cluster import cluster
 from trio_dynomite.server.answers.config import config
 from trio_dynomite.server.answers.debug import debug
 from trio_dynomite.server.answers.info.command import info
-from trio_dynomite.server.answers.sentinel import sentinel
+from trio_dynomite.server.sentinel.command import sentinel
 
 ANSWERS: Mapping[str, Answer] = MappingProxyType(
     {

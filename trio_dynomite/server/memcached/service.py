@@ -72,7 +72,7 @@ class Memcached:
 
     def refuse_if_too_many(self, session: MemcachedSession) -> None:
         """End a session that is one too many."""
-        self.rejected += self.server.refuse_if_too_many(session, _TOO_MANY)
+        self.rejected += self.server.refuse_if_too_many(session.pipe, _TOO_MANY)
 
     @property
     def sessions(self) -> list[MemcachedSession]:

@@ -20,15 +20,21 @@ from trio_dynomite.protocol.replies import (
     integer,
     verbatim,
 )
-from trio_dynomite.server.answers.answer import Answer, help_answer, is_cluster, timeout_ms, yes_or_no
-from trio_dynomite.server.answers.client.filters import parse_filters
+from trio_dynomite.server.answers.answer import (
+    Answer,
+    help_answer,
+    is_cluster,
+    refused,
+    timeout_ms,
+    yes_or_no,
+)
 from trio_dynomite.server.answers.client.help import CLIENT_HELP
 from trio_dynomite.server.answers.client.line import client_line
+from trio_dynomite.server.answers.client.listing import client_kill, client_list
 from trio_dynomite.server.answers.connection import checked_name
 from trio_dynomite.server.modes import QUIET
 
 if TYPE_CHECKING:
-    from trio_dynomite.server.paced import Paced
     from trio_dynomite.server.session import Session
 
 
@@ -40,36 +46,6 @@ def client_id(session: Session, args: list[bytes]) -> bytes:
 def client_info(session: Session, args: list[bytes]) -> bytes:
     """CLIENT INFO."""
     return verbatim(bytes_of(client_line(session)) + b"\n", session.resp)
-
-
-def client_list(session: Session, args: list[bytes]) -> bytes:
-    """CLIENT LIST [filters]."""
-    wanted = parse_filters(session, args[2:], skip_me=False)
-    lines = [client_line(other) + "\n" for other in _everybody(session) if wanted(other)]
-    return verbatim(bytes_of("".join(lines)), session.resp)
-
-
-def client_kill(session: Session, args: list[bytes]) -> bytes:
-    """CLIENT KILL address, or CLIENT KILL filters."""
-    if len(args) == 3:
-        if not _kill([other for other in _everybody(session) if other.address.encode() == args[2]], session):
-            raise CommandError("ERR No such client")
-        return OK
-    wanted = parse_filters(session, args[2:], skip_me=True)
-    return integer(_kill([other for other in _everybody(session) if wanted(other)], session))
-
-
-def _everybody(session: Session) -> list[Paced]:
-    return list(session.server.clients.values())
-
-
-def _kill(victims: list[Paced], killer: Session) -> int:
-    for victim in victims:
-        if victim is killer:
-            victim.is_closing = True
-        else:
-            victim.pipe.close("killed by CLIENT KILL")
-    return len(victims)
 
 
 def client_getname(session: Session, args: list[bytes]) -> bytes:
@@ -173,19 +149,12 @@ def client_unpause(session: Session, args: list[bytes]) -> bytes:
     return OK
 
 
-def _refusal(text: str) -> Answer:
-    def answer(session: Session, args: list[bytes]) -> bytes:
-        raise CommandError(text)
-
-    return answer
-
-
 ANSWERS: Mapping[str, Answer] = {
     "client|capa": client_capa,
     "client|getname": client_getname,
     "client|help": help_answer("CLIENT", CLIENT_HELP),
     "client|id": client_id,
-    "client|import-source": _refusal("ERR Server is not in import mode"),
+    "client|import-source": refused("Server is not in import mode"),
     "client|info": client_info,
     "client|kill": client_kill,
     "client|list": client_list,

@@ -7,6 +7,9 @@ A client must match all of them. Source: `parseClientFiltersOrReply` in Valkey's
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from attrs import define, field
 
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.refusals import SYNTAX, quoted
@@ -17,34 +20,52 @@ from trio_dynomite.server.modes import SUBSCRIBED
 from trio_dynomite.server.paced import Paced
 from trio_dynomite.server.session import Session
 
+if TYPE_CHECKING:
+    from trio_dynomite.server.server import Server
+
 Filter = Callable[[Paced], bool]
 
 _TYPES = frozenset([b"normal", b"master", b"primary", b"replica", b"slave", b"pubsub"])
 _CAPABILITIES = frozenset(b"r")
 
 
-def parse_filters(me: Session, words: list[bytes], *, skip_me: bool) -> Filter:
-    """Return the sessions that match the filters `words` of `me`; `skip_me`: without itself, unless a filter
-    says so.
+@define
+class Filters:
+    """The parsed filters of one request."""
 
-    Raises CommandError with Valkey's text.
-    """
-    filters: list[Filter] = []
+    skips_me: bool
+    all: list[Filter] = field(factory=list)
+    ids: set[int] | None = None
+    """Those of an ID filter, if there is one."""
+
+    def among(self, server: Server, but: Paced | None = None) -> list[Paced]:
+        """Return the clients of a node that match."""
+        clients = [client for client in server.clients.values() if client is not but]
+        return [client for client in clients if all([keeps(client) for keeps in self.all])]
+
+    def are_all_in(self, found: list[Paced]) -> bool:
+        """Whether no other node can have a client that matches."""
+        return self.ids is not None and self.ids <= {client.id for client in found}
+
+
+def parse_filters(server: Server, words: list[bytes], *, skips_me: bool = False) -> Filters:
+    """Parse filters; `skips_me` applies unless they have SKIPME. Raises CommandError with Valkey's text."""
+    filters = Filters(skips_me)
     at = 0
     while at < len(words):
         option, values = words[at].upper(), _values(words, at)
         make = _MAKERS.get(option.removeprefix(b"NOT-"))
         if option == b"SKIPME" and values:
-            skip_me = yes_or_no(values[0], b"yes", b"no")
+            filters.skips_me = yes_or_no(values[0], b"yes", b"no")
         elif make is None or not values or (option[:4] == b"NOT-" and option[4:] in _WITHOUT_NOT):
             raise CommandError(SYNTAX)
         else:
-            keeps = make(me, values)
-            filters.append(_negated(keeps) if option[:4] == b"NOT-" else keeps)
+            keeps = make(server, values)
+            filters.all.append(_negated(keeps) if option[:4] == b"NOT-" else keeps)
+            if option == b"ID":
+                filters.ids = {*map(int, values)}
         at += 1 + len(values)
-    if skip_me:
-        filters.append(lambda session: session is not me)
-    return lambda session: all([keeps(session) for keeps in filters])
+    return filters
 
 
 def _negated(keeps: Filter) -> Filter:
@@ -61,7 +82,7 @@ def _values(words: list[bytes], at: int) -> list[bytes]:
     return words[at + 1 : end]
 
 
-def _by_id(me: Session, values: list[bytes]) -> Filter:
+def _by_id(server: Server, values: list[bytes]) -> Filter:
     ids = {parse_int64(value) for value in values}
     if None in ids:
         raise CommandError(SYNTAX)
@@ -70,7 +91,7 @@ def _by_id(me: Session, values: list[bytes]) -> Filter:
     return lambda session: session.id in ids
 
 
-def _by_type(me: Session, values: list[bytes]) -> Filter:
+def _by_type(server: Server, values: list[bytes]) -> Filter:
     """Peers have a port of their own, so that every client is a normal one or a subscriber."""
     kind = values[0].lower()
     if kind not in _TYPES:
@@ -78,30 +99,30 @@ def _by_type(me: Session, values: list[bytes]) -> Filter:
     return lambda session: kind == (b"pubsub" if session.modes & SUBSCRIBED else b"normal")
 
 
-def _by_user(me: Session, values: list[bytes]) -> Filter:
-    if me.server.users.find(values[0]) is None:
+def _by_user(server: Server, values: list[bytes]) -> Filter:
+    if server.users.find(values[0]) is None:
         raise CommandError(f"ERR No such user '{quoted(values[0])}'")
     return lambda session: session.user.name == values[0]
 
 
-def _by_flags(me: Session, values: list[bytes]) -> Filter:
+def _by_flags(server: Server, values: list[bytes]) -> Filter:
     wanted = set(quoted(values[0]))
     if not wanted <= FLAGS:
         raise CommandError(f"ERR Unknown flags found in the provided filter: {quoted(values[0])}")
     return lambda session: wanted <= set(flags(session))
 
 
-def _by_capability(me: Session, values: list[bytes]) -> Filter:
+def _by_capability(server: Server, values: list[bytes]) -> Filter:
     if not set(values[0]) <= _CAPABILITIES:
         raise CommandError(f"ERR Unknown capa found in the provided filter: {quoted(values[0])}")
     return lambda session: set(values[0]) <= set(session.capabilities if isinstance(session, Session) else ())
 
 
-def _by_database(me: Session, values: list[bytes]) -> Filter:
+def _by_database(server: Server, values: list[bytes]) -> Filter:
     number = parse_int64(values[0])
     if number is None:
         raise CommandError("ERR DB is not an integer or out of range")
-    last = me.server.databases.count - 1
+    last = server.databases.count - 1
     if not 0 <= number <= last:
         raise CommandError(f"ERR DB number should be between 0 and {last}")
     return lambda session: session.database == number
@@ -116,21 +137,21 @@ def _seconds(value: bytes, what: str) -> int:
     return seconds
 
 
-def _by_age(me: Session, values: list[bytes]) -> Filter:
-    born_s = me.server.engine.turn.mono_s - _seconds(values[0], "maxage")
+def _by_age(server: Server, values: list[bytes]) -> Filter:
+    born_s = server.engine.turn.mono_s - _seconds(values[0], "maxage")
     return lambda session: session.created_s <= born_s
 
 
-def _by_idleness(me: Session, values: list[bytes]) -> Filter:
-    last_s = me.server.engine.turn.mono_s - _seconds(values[0], "idle")
+def _by_idleness(server: Server, values: list[bytes]) -> Filter:
+    last_s = server.engine.turn.mono_s - _seconds(values[0], "idle")
     return lambda session: session.last_active_s <= last_s
 
 
-def _by(attribute: Callable[[Paced], bytes]) -> Callable[[Session, list[bytes]], Filter]:
-    return lambda me, values: lambda session: attribute(session) == values[0]
+def _by(attribute: Callable[[Paced], bytes]) -> Callable[[Server, list[bytes]], Filter]:
+    return lambda server, values: lambda session: attribute(session) == values[0]
 
 
-_MAKERS: dict[bytes, Callable[[Session, list[bytes]], Filter]] = {
+_MAKERS: dict[bytes, Callable[[Server, list[bytes]], Filter]] = {
     b"ADDR": _by(lambda session: session.address.encode()),
     b"CAPA": _by_capability,
     b"DB": _by_database,

@@ -7,21 +7,20 @@ Source: https://valkey.io/commands/cluster-slots and its neighbours, `cluster.c`
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import cache
-from itertools import islice
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import xxhash
 
 from trio_dynomite.cluster.peers.peer import Peer
-from trio_dynomite.commands.numeric import integer_argument
-from trio_dynomite.commands.refusals import quoted
-from trio_dynomite.data.databases import key_of, name_of
+from trio_dynomite.commands.refusals import CLUSTER_DISABLED, quoted
+from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Node
-from trio_dynomite.protocol.replies import array, bulk, bulk_array, integer, mapping, verbatim
-from trio_dynomite.server.answers.answer import CLUSTER_DISABLED, Answer, help_answer, is_cluster
+from trio_dynomite.protocol.replies import EMPTY_ARRAY, array, bulk, bulk_array, integer, mapping, verbatim
+from trio_dynomite.server import libraries
+from trio_dynomite.server.answers.answer import Answer, help_answer, is_cluster, ok, refused
 from trio_dynomite.server.answers.cluster import members
 from trio_dynomite.server.answers.cluster.repair import repair
 from trio_dynomite.server.answers.cluster.shards import (
@@ -40,7 +39,7 @@ from trio_dynomite.server.answers.cluster.shards import (
     slot_map,
     slots_served,
 )
-from trio_dynomite.server.answers.steps import in_steps
+from trio_dynomite.server.answers.cluster.slots import count_keys, get_keys, slot_stats
 from trio_dynomite.topology.partitioner import SLOT_COUNT, redis_slot
 
 if TYPE_CHECKING:
@@ -51,33 +50,37 @@ _HELP = (
     "COUNT-FAILURE-REPORTS <node-id>",
     "    Return 1 if this node has found <node-id> dead, else 0.",
     "COUNTKEYSINSLOT <slot>",
-    "    Return the number of keys in <slot>.",
+    "    Count the keys of a slot in this node's copy.",
     "FORGET <node-id>|<name> [FORCE]",
     "    Take a node that is down, and never comes back, out of the ring. FORCE: even if keys are lost.",
     "GETKEYSINSLOT <slot> <count>",
-    "    Return key names stored by current node in a slot.",
+    "    List up to <count> of those keys.",
     "INFO",
-    "    Return information about the cluster.",
+    "    Show whether all slots are served, and how many nodes there are.",
     "KEYSLOT <key>",
-    "    Return the hash slot for <key>.",
+    "    Compute the slot of a key.",
     "LINKS",
-    "    Return information about all network links between this node and its peers.",
+    "    Show this node's connections to and from other nodes.",
     "MEET <host> <port> [<peer-port>]",
     "    Ask this address, where a node listens for its peers, who is in the cluster.",
     "MYID",
-    "    Return the node id.",
+    "    Show the id that this port has in CLUSTER NODES.",
     "MYSHARDID",
-    "    Return the node's shard id.",
+    "    Show the id that this node's slots have in CLUSTER SHARDS.",
     "NODES",
-    "    Return cluster configuration seen by node. Output format:",
-    "    <id> <ip:port@bus-port[,hostname]> <flags> <primary> <pings> <pongs> <epoch> <link> <slot> ...",
+    "    Show each node twice: its shard_port as a primary with its slots, and its client_port as a replica.",
     "REPAIR NOW [<first-slot> <last-slot>] | STATUS",
     "    Have every node compare its copies with the others at once; what this node is comparing.",
+    "REPLICAS <node-id>",
+    "    Show the lines of CLUSTER NODES for the replicas of a primary.",
     "SHARDS",
-    "    Return information about slot range mappings and the nodes associated with them.",
+    "    Show each primary with its slots and replicas.",
+    "SLAVES <node-id>",
+    "    The same as REPLICAS.",
+    "SLOT-STATS (SLOTSRANGE <first> <last> | ORDERBY KEY-COUNT [LIMIT <count>] [ASC|DESC])",
+    "    Count the keys in each slot of this node.",
     "SLOTS",
-    "    Return information about slots range mappings. Each range is made of:",
-    "    start, end, primary and replicas IP addresses, ports and ids",
+    "    Show each range of slots with its primary and its live replicas.",
 )
 
 
@@ -166,16 +169,42 @@ def shard_id(primary: Node) -> str:
 
 def nodes(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER NODES: a line for each node as a replica, and one as a primary, with its slots."""
-    engine = session.server.engine
-    found = shards(engine.table, engine.roster)
+    listed = _listed(session)
+    if libraries.probes_for_mode(session.library, session.name):
+        if session.share is None:
+            raise CommandError(f"{CLUSTER_DISABLED} for StackExchange.Redis at this port; use shard_port")
+        listed = [one for one in listed if one.primary is None]
+    return verbatim("".join([_node_line(one, session) + "\n" for one in listed]).encode(), session.resp)
+
+
+def replicas(session: Session, args: list[bytes]) -> bytes:
+    """CLUSTER REPLICAS node-id: the lines of CLUSTER NODES that name this primary."""
+    listed = _listed(session)
+    asked = next((one for one in listed if one.endpoint.id.encode() == args[2]), None)
+    if asked is None:
+        raise CommandError(f"ERR Unknown node {quoted(args[2])}")
+    if asked.primary is not None:
+        raise CommandError("ERR The specified node is not a master")
+    return bulk_array([_node_line(one, session).encode() for one in listed if one.primary == asked.endpoint])
+
+
+class _Listed(NamedTuple):
+    """A line of CLUSTER NODES."""
+
+    endpoint: Endpoint
+    primary: Endpoint | None
+    slots: list[tuple[int, int]]
+
+
+def _listed(session: Session) -> list[_Listed]:
+    roster, table = session.server.engine.roster, session.server.engine.table
+    found, members = shards(table, roster), table.view.nodes
     led = {shard.primary.name: shard.slots for shard in found}
-    followed, me = primaries_of_replicas(found, engine.roster), _endpoint(session)
-    members = engine.table.view.nodes
-    rows: list[tuple[Endpoint, Endpoint | None, list[tuple[int, int]]]] = [
-        (as_replica(members[name]), primary, []) for name, primary in followed.items()
+    followed = primaries_of_replicas(found, roster)
+    return [
+        *[_Listed(as_replica(members[name]), primary, []) for name, primary in followed.items()],
+        *[_Listed(as_primary(node, roster), None, led.get(name, [])) for name, node in members.items()],
     ]
-    rows += [(as_primary(node, engine.roster), None, led.get(name, [])) for name, node in members.items()]
-    return verbatim("".join([_node_line(*row, me, session) for row in rows]).encode(), session.resp)
 
 
 def _endpoint(session: Session) -> Endpoint:
@@ -184,9 +213,8 @@ def _endpoint(session: Session) -> Endpoint:
     return as_replica(engine.node) if session.share is None else as_primary(engine.node, engine.roster)
 
 
-def _node_line(
-    endpoint: Endpoint, primary: Endpoint | None, led: list[tuple[int, int]], me: Endpoint, session: Session
-) -> str:
+def _node_line(listed: _Listed, session: Session) -> str:
+    (endpoint, primary, led), me = listed, _endpoint(session)
     node, engine = endpoint.node, session.server.engine
     peer, flag = peer_of(node, engine.roster), flag_of(node, engine.roster)
     hostname = "" if _is_address(node.host) else f",{node.host}"
@@ -199,7 +227,7 @@ def _node_line(
         "connected" if peer is None or peer.is_up else "disconnected",
         *(str(first) if first == last else f"{first}-{last}" for first, last in led),
     ]
-    return " ".join(words) + "\n"
+    return " ".join(words)
 
 
 def _heard_ms(peer: Peer | None, engine: Engine) -> int:
@@ -246,49 +274,6 @@ def key_slot(session: Session, args: list[bytes]) -> bytes:
     return integer(redis_slot(name_of(0, args[2])))
 
 
-def _refuse_missing(session: Session, slot: int) -> None:
-    engine = session.server.engine
-    if engine.table.of_slot(slot).lacks_keys:
-        reason = engine.roster.holdings.waits_for or f"this node is still copying slot {slot}"
-        raise CommandError(f"NOREPLICAS {reason}")
-
-
-def count_keys(session: Session, args: list[bytes]) -> bytes | None:
-    """CLUSTER COUNTKEYSINSLOT slot: in this node's copy."""
-    slot = integer_argument(args[2])
-    if not 0 <= slot < SLOT_COUNT:
-        raise CommandError("ERR Invalid slot")
-    _refuse_missing(session, slot)
-    engine = session.server.engine
-
-    def count(again: Callable[[], None]) -> bytes | None:
-        if engine.store.is_numbered and not engine.store.when_open([slot], again, is_full=False):
-            return None
-        return integer(engine.store.count_in(session.database, range(slot, slot + 1), engine.turn.present_ms))
-
-    return in_steps(session, count)
-
-
-def get_keys(session: Session, args: list[bytes]) -> bytes | None:
-    """CLUSTER GETKEYSINSLOT slot count: of this node's copy."""
-    slot, count = integer_argument(args[2]), integer_argument(args[3])
-    if not 0 <= slot < SLOT_COUNT or count < 0:
-        raise CommandError("ERR Invalid slot or number of keys")
-    _refuse_missing(session, slot)
-    engine = session.server.engine
-
-    def keys(again: Callable[[], None]) -> bytes | None:
-        store, now_ms = engine.store, engine.turn.present_ms
-        if not store.when_open([slot], again, is_full=False):
-            return None
-        living = (
-            name for name in store.names_in(session.database, slot) if store.kind_at(slot, name, now_ms)
-        )
-        return bulk_array([key_of(name) for name in islice(living, count)])
-
-    return in_steps(session, keys)
-
-
 def failure_reports(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER COUNT-FAILURE-REPORTS node-id. Every node judges for itself: 1 when this one has, else 0."""
     engine = session.server.engine
@@ -333,6 +318,20 @@ def _if_cluster(answer: Answer) -> Answer:
     return answer_if_cluster
 
 
+_REFUSED: Mapping[str, str] = {
+    **dict.fromkeys(
+        [
+            *("addslots", "addslotsrange", "delslots", "delslotsrange", "flushslots", "setslot"),
+            *("migrateslots", "cancelslotmigrations", "syncslots", "bumpepoch", "set-config-epoch"),
+        ],
+        "nodes move slots by themselves; use trio-dynomite join, remove or rebalance",
+    ),
+    "failover": "replicas take over by themselves; to move the primaries off a node, use trio-dynomite drain",
+    "flushslot": "use CLUSTERSCAN with SLOT, and DEL",
+    "replicate": "every rack has a replica of each key; to add one, add a rack",
+    "reset": "to take a node out of the cluster, use trio-dynomite remove",
+}
+
 _IN_A_CLUSTER: Mapping[str, Answer] = {
     "count-failure-reports": failure_reports,
     "countkeysinslot": count_keys,
@@ -344,8 +343,14 @@ _IN_A_CLUSTER: Mapping[str, Answer] = {
     "myid": my_id,
     "myshardid": my_shard_id,
     "nodes": nodes,
+    "replicas": replicas,
     "shards": answer_shards,
+    "slaves": replicas,
+    "slot-stats": slot_stats,
     "slots": slots,
+    "getslotmigrations": lambda session, args: EMPTY_ARRAY,
+    "saveconfig": ok,
+    **{name: refused(f"CLUSTER {name.upper()} is not supported: {why}") for name, why in _REFUSED.items()},
 }
 
 ANSWERS: Mapping[str, Answer] = {

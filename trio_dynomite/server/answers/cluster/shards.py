@@ -83,6 +83,17 @@ def replication_offset(roster: Roster) -> int:
     return milliseconds(roster.keyspace.clock.last) if roster.own.state is NodeState.NORMAL else 0
 
 
+def live_replicas(table: RouteTable) -> list[Node]:
+    """Return as many other nodes as WAIT can count: the serving replicas of the keys that have the fewest."""
+
+    def others(route: Route) -> list[Node]:
+        peers = [peer for peer in route.copies if peer.is_up and peer.state is NodeState.NORMAL]
+        return [peer.node for peer in peers if route.is_replica or peer is not route.primary]
+
+    own_first = sorted(table.routes, key=lambda route: not route.is_replica)
+    return min(map(others, own_first), key=len, default=[])
+
+
 def has_two(node: Node, roster: Roster) -> bool:
     """Whether `node` has a separate port as a primary."""
     peer = peer_of(node, roster)

@@ -9,8 +9,9 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from trio_dynomite.protocol.replies import verbatim
-from trio_dynomite.server.answers.answer import is_cluster
+from trio_dynomite.server.answers.answer import is_cluster, mode_of
 from trio_dynomite.server.answers.info import counts, node
+from trio_dynomite.server.answers.info.layout import section, titles
 from trio_dynomite.server.deferred import reply_of
 
 if TYPE_CHECKING:
@@ -35,16 +36,13 @@ SECTIONS: Mapping[str, Callable[[Server], node.Fields]] = {
 }
 """The sections by title, in order."""
 
-_ALL = frozenset(["all", "everything"])
-_NOT_BY_DEFAULT = frozenset(["Commandstats", "Latencystats"])
-
 
 def info(session: Session, args: list[bytes]) -> bytes | None:
     """INFO [section…]: reply with these sections, in their own order; unknown ones are ignored."""
-    wanted = _titles(args)
+    wanted = titles(args, SECTIONS)
 
     def finish() -> bytes:
-        parts = [_section(title, _fields(session, title)) for title in wanted]
+        parts = [section(title, _fields(session, title)) for title in wanted]
         return verbatim("\r\n".join(parts).encode(), session.resp)
 
     if "Keyspace" not in wanted:
@@ -54,17 +52,10 @@ def info(session: Session, args: list[bytes]) -> bytes | None:
 
 def info_for_script(server: Server, args: list[bytes], resp: int) -> bytes:
     """INFO in a script, which cannot wait for the other nodes to count their keys."""
-    parts = [_section(title, SECTIONS[title](server)) for title in _titles(args) if title != "Keyspace"]
-    return verbatim("\r\n".join(parts).encode(), resp)
-
-
-def _titles(args: list[bytes]) -> list[str]:
-    asked = {word.decode("utf-8", "replace").lower() for word in args[1:]} or {"default"}
-    return [
-        title
-        for title in SECTIONS
-        if title.lower() in asked or asked & _ALL or ("default" in asked and title not in _NOT_BY_DEFAULT)
+    parts = [
+        section(title, SECTIONS[title](server)) for title in titles(args, SECTIONS) if title != "Keyspace"
     ]
+    return verbatim("\r\n".join(parts).encode(), resp)
 
 
 def _fields(session: Session, title: str) -> node.Fields:
@@ -75,9 +66,7 @@ def _fields(session: Session, title: str) -> node.Fields:
     if title == "Keyspace" and is_cluster(server):
         return node.keyspace_fields(server, server.shares.has)
     found = SECTIONS[title](server)
-    own = server.engine.node
-    return found | {"tcp_port": own.shard_port, "shard_of": own.name} if title == "Server" else found
-
-
-def _section(title: str, fields: node.Fields) -> str:
-    return f"# {title}\r\n" + "".join([f"{name}:{value}\r\n" for name, value in fields.items()])
+    if title == "Server":
+        own, mode = server.engine.node, mode_of(session)
+        found |= {"redis_mode": mode, "server_mode": mode, "tcp_port": own.shard_port, "shard_of": own.name}
+    return found

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from trio_dynomite import __version__
 from trio_dynomite.server.answers.answer import REDIS_VERSION, is_cluster
-from trio_dynomite.server.answers.cluster.shards import replication_offset
+from trio_dynomite.server.answers.cluster.shards import live_replicas, replication_offset
 from trio_dynomite.server.modes import SUBSCRIBED
 from trio_dynomite.server.native import core_of
 from trio_dynomite.storage.contract import SLOTS
@@ -31,7 +31,6 @@ def server_fields(server: Server) -> Fields:
     """# Server."""
     node = server.engine.node
     uptime_s = max(0, server.engine.turn.now_ms - server.started_ms) // 1000
-    mode = "cluster" if is_cluster(server) else "standalone"
     return {
         "redis_version": REDIS_VERSION,
         "server_name": "trio-dynomite",
@@ -40,8 +39,8 @@ def server_fields(server: Server) -> Fields:
         "redis_git_sha1": "00000000",
         "redis_git_dirty": 0,
         "redis_build_id": "0",
-        "redis_mode": mode,
-        "server_mode": mode,
+        "redis_mode": "standalone",
+        "server_mode": "standalone",
         "os": f"{platform.system()} {platform.release()} {platform.machine()}",
         "arch_bits": sys.maxsize.bit_length() + 1,
         "multiplexing_api": "epoll" if hasattr(select, "epoll") else "kqueue",
@@ -207,14 +206,20 @@ def _snapshot_fields(server: Server) -> Fields:
 
 
 def replication_fields(server: Server) -> Fields:
-    """# Replication: every node is a master, because there are no others."""
+    """# Replication: every node is a master. Redisson sends WAIT for as many replicas as it finds here."""
+    offset = replication_offset(server.engine.roster)
+    replicas = {
+        f"slave{at}": f"ip={node.host},port={node.client_port},state=online,offset={offset},lag=0"
+        for at, node in enumerate(live_replicas(server.engine.table))
+    }
     return {
         "role": "master",
-        "connected_slaves": 0,
+        "connected_slaves": len(replicas),
+        **replicas,
         "master_failover_state": "no-failover",
         "master_replid": server.run_id,
         "master_replid2": "0" * 40,
-        "master_repl_offset": replication_offset(server.engine.roster),
+        "master_repl_offset": offset,
         "second_repl_offset": -1,
         "repl_backlog_active": 0,
         "repl_backlog_size": 0,

@@ -10,6 +10,7 @@ last choice, like a Sentinel in a minority.
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import product
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
 
 CHANNEL = b"+switch-master"
-_USUAL_NAME = b"mymaster"
+_USUAL_NAME = "mymaster"
 _NAMES_MAX = 100
 _NAME_BYTES_MAX = 256
 
@@ -34,10 +35,11 @@ class Sentinel:
     """The part of a node that acts as a Sentinel."""
 
     engine: Engine
-    tell: Callable[[bytes, bytes, bool], None]
-    """`PubSub.tell`."""
     write_level: Callable[[], Level]
     """Returns the level of the node's clients."""
+    configured_names: tuple[str, ...] = ()
+    audiences: list[Callable[[bytes, bytes, bool], None]] = field(factory=list)
+    """Each delivers a channel's message to its subscribers with TLS, or to those without."""
     master: Node | None = None
     """The node to use. If none serves, the last one that did."""
     _names: dict[bytes, None] = field(factory=dict)
@@ -50,7 +52,8 @@ class Sentinel:
     @property
     def listed_names(self) -> list[bytes]:
         """The names that SENTINEL MASTERS lists."""
-        return list(dict.fromkeys([_USUAL_NAME, self.engine.roster.settings.cluster.encode()]))
+        names = self.configured_names or (_USUAL_NAME, self.engine.roster.settings.cluster)
+        return [name.encode() for name in dict.fromkeys(names)]
 
     def note_name(self, name: bytes) -> None:
         """Announce changes under this name, too: clients ignore those of other names."""
@@ -119,8 +122,8 @@ class Sentinel:
         asked = dict.fromkeys([*self.listed_names, *self._names])
         for is_secure in (False, True):
             ends = [f"{node.host} {as_replica(node).reached(with_tls=is_secure)}" for node in (old, new)]
-            for name in asked:
-                self.tell(CHANNEL, b"%b %b" % (name, " ".join(ends).encode()), is_secure)
+            for name, tell in product(asked, self.audiences):
+                tell(CHANNEL, b"%b %b" % (name, " ".join(ends).encode()), is_secure)
 
 
 def _leases(peers: list[Peer]) -> int:

@@ -1,0 +1,22 @@
+"""The client libraries that draw wrong conclusions from a true answer, and how to recognise them.
+
+A `client_port` is a Redis, a seed of a cluster and a Sentinel in one, and every node says that it is a
+master. Most libraries ask only what their mode needs. These two are told less, or more, than the others.
+"""
+
+
+def probes_for_mode(library: bytes, client_name: bytes) -> bool:
+    """Whether the client takes a server for whatever it answers, in any mode: StackExchange.Redis.
+
+    It becomes a Sentinel's client if SENTINEL works, and a cluster's if CLUSTER NODES does. It also takes
+    each replica in that list for one more primary. Before version 2.7, only its default name identifies it.
+    """
+    return library.startswith(b"SE.Redis") or b"(SE.Redis-v" in client_name
+
+
+def trusts_listed_replicas(library: bytes) -> bool:
+    """Whether the client reads from a Sentinel's replicas without asking for their role, and may need one.
+
+    Lettuce fails without any if it is told to read from replicas only. Others, such as Predis, fail if a
+    listed replica says that it is a master, and use the master if none is listed."""
+    return library.startswith(b"Lettuce")

@@ -1,0 +1,1 @@
+"""The node as a Sentinel: its choice of a master, the command SENTINEL, and `sentinel_port`."""
