@@ -43,7 +43,8 @@ ON_ONE_MACHINE = [
 ]
 ON_THREE_MACHINES = _docs("containers deployment growing")
 WITH_TLS = _docs("memcached security")
-FOLLOWED = [*ON_ONE_MACHINE, *ON_THREE_MACHINES, *WITH_TLS]
+WITH_PROGRAMS = _docs("errors recipes transactions")
+FOLLOWED = [*WITH_PROGRAMS, *ON_ONE_MACHINE, *ON_THREE_MACHINES, *WITH_TLS]
 
 
 def to_run(page: Path) -> list[str]:
