@@ -38,13 +38,15 @@ def _docs(names: str) -> list[Path]:
 
 ON_ONE_MACHINE = [
     ROOT / "README.md",
-    *_docs("admin client clients command-line monitoring runbooks"),
-    *_docs("from-cassandra from-dynomite from-redis storage storage-servers"),
+    *_docs("admin client clients command-line monitoring"),
+    *_docs("from-cassandra from-dynomite from-redis"),
 ]
-ON_THREE_MACHINES = _docs("containers deployment growing")
+ON_THREE_MACHINES = _docs("containers deployment")
+ON_OPERATING = _docs("backups runbooks storage storage-servers upgrade")
+ON_GROWING = _docs("growing tokens")
 WITH_TLS = _docs("memcached security")
 WITH_PROGRAMS = _docs("errors recipes transactions")
-FOLLOWED = [*WITH_PROGRAMS, *ON_ONE_MACHINE, *ON_THREE_MACHINES, *WITH_TLS]
+FOLLOWED = [*ON_OPERATING, *ON_GROWING, *WITH_PROGRAMS, *ON_ONE_MACHINE, *ON_THREE_MACHINES, *WITH_TLS]
 
 
 def to_run(page: Path) -> list[str]:

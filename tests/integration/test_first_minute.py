@@ -1,6 +1,5 @@
 """The first minute of a new user: `init` or `./run`, and the commands and programs that the docs offer."""
 
-import json
 import os
 import re
 import select
@@ -159,7 +158,7 @@ def checkout(path: Path, ports: list[int]) -> Reader:
     """A directory with `./run` and `cluster.toml`, whose nodes have these nine ports."""
     usual = ("8102", "8101", "22222", "8202", "8201", "22322", "8302", "8301", "22422")
     first = f"{HOST}:{ports[0]}"
-    hosts = {"db1": HOST, "db1,db2": first, '"db1"': f'"{HOST}", {ports[0]}', "ADMIN_PORT": ports[2]}
+    hosts = {"db1": HOST, "db1,db2": first, '"db1"': f'"{HOST}", {ports[0]}'}
     reader = Reader(path, ON_ONE_MACHINE, dict(zip(usual, ports, strict=True)) | hosts)
     for folder in ("scripts", "elsewhere"):
         (path / folder).mkdir()
@@ -232,7 +231,7 @@ def type_the_first_commands(reader: Reader, terminals: list[Terminal]) -> None:
 
 def ask_the_admin_port(reader: Reader) -> None:
     reader.changes["TOKEN"] = (reader.path / "cluster.token").read_text()
-    for part in ("22222/readyz", "ADMIN_PORT/readyz", "api/log-level"):
+    for part in ("22222/readyz", "api/log-level"):
         reader.run(part, "--fail")
 
 
@@ -266,8 +265,6 @@ def convert_a_redis(reader: Reader, ports: list[int]) -> None:
     reader.run("trio-dynomite check", folder="converted")
     with reader.running(f"{reader.take('trio-dynomite run')} --node node1", "converted"):
         wait_until(lambda: servers.listens(ports[0]), "the node is ready")
-        line = reader.take("data/node3/redis/socket").replace("node3", "node1")
-        assert reader.shell(line, folder="converted", given="ping\n") == "PONG\n"
 
 
 def convert_a_dynomite(reader: Reader, ports: list[int]) -> None:
@@ -289,22 +286,9 @@ def convert_a_dynomite(reader: Reader, ports: list[int]) -> None:
         reader.shell("python", given=f"{text}with db: assert db.set('k', 'v')")
 
 
-def restore_a_backup(reader: Reader, port: int, terminals: list[Terminal]) -> None:
-    """Of a new node on RocksDB: into that node, and into the cluster of the checkout."""
-    reader.run("trio-dynomite init", f"--nodes 1 --port {port}", folder="rocks")
-    file = reader.path / "rocks/cluster.toml"
-    file.write_text(file.read_text().replace('= "memory"', '= "rocksdb"').replace('= "1m"', "= 0"))
-    with reader.running("trio-dynomite --node node1", "rocks"):
-        reader.wait_well("rocks", port)
-        reader.shell("trio-dynomite cli set saved value", folder="rocks")
-        reader.run("trio-dynomite backup", folder="rocks")
-    shutil.rmtree(reader.path / "rocks/data/node1")
-    reader.changes["NAME"] = "node1"
-    reader.run("restore --node", folder="rocks")
-    terminal = start_run(reader, "rocks", reader.take("./run --set"), terminals)
-    reader.run("import backups", folder="rocks")
-    for folder in ("rocks", "."):
-        assert reader.shell("trio-dynomite cli get saved", folder=folder) == "value\n"
+def run_with_quorums(reader: Reader, port: int, terminals: list[Terminal]) -> None:
+    reader.run("trio-dynomite init", f"--nodes 1 --port {port}", folder="quorums")
+    terminal = start_run(reader, "quorums", reader.take("./run --set"), terminals)
     terminal.press(b"\x03")
     assert terminal.wait_end() == 0
 
@@ -341,29 +325,19 @@ def test_guides_work_on_the_cluster_of_run(
         keep_a_redis_below_a_node(reader, hold_ports(10)[0])
     convert_a_redis(reader, hold_ports(3))
     convert_a_dynomite(reader, hold_ports(3))
-    restore_a_backup(reader, hold_ports(10)[0], terminals)
+    run_with_quorums(reader, hold_ports(10)[0], terminals)
     follow_the_readme(reader)
     queue = f"import rq\n{reader.take('rq.Queue')}queue.enqueue('os.getpid')\nassert len(queue) == 1"
     assert not reader.left
     reader.shell(shlex.quote(others.python()), given=queue)  # last, since it may skip the test
 
 
-def wait_own(reader: Reader, *names: str) -> None:
-    """Wait until new nodes have got their shares."""
-
-    def own() -> bool:
-        plan = json.loads(reader.run("rebalance --wait", "--json"))
-        return {*names} <= {node["name"] for node in plan["nodes"] if node["slots"]}
-
-    wait_until(own, "the new nodes have slots")
-
-
-def test_guides_deploy_grow_and_shrink_a_cluster(tmp_path: Path, hold_ports: HoldPorts) -> None:
-    port = hold_ports(50)[0]
+def test_guides_deploy_a_cluster(tmp_path: Path, hold_ports: HoldPorts) -> None:
+    port = hold_ports(30)[0]
     changes = {f"10.0.0.{1 + at}": HOST for at in range(3)} | {
         str(7100 + at): str(port + at) for at in range(3)
     }
-    reader = Reader(tmp_path, ON_THREE_MACHINES, changes | {"node4 node5 node6": "node4"})
+    reader = Reader(tmp_path, ON_THREE_MACHINES, changes)
     reader.run("openssl rand")
     (tmp_path / "cluster.toml").write_text(reader.adapted(blocks(TOP / "docs/deployment.md", "toml")[0]))
     reader.run("trio-dynomite check")
@@ -373,14 +347,6 @@ def test_guides_deploy_grow_and_shrink_a_cluster(tmp_path: Path, hold_ports: Hol
         reader.wait_well(".", port, port + 10, port + 20)
         for part in ("status --at", "trio-dynomite status", "repair now"):
             reader.run(part)
-        for part in ("--adopt", "--primaries spread", "--cancel"):
-            reader.run(part)
-        for part, name, first in (("join", "node4", port + 30), ("replace", "node5", port + 40)):
-            stack.enter_context(reader.running(f"{reader.take(part)} --name {name} --base-port {first}"))
-        wait_until(lambda: servers.listens(port + 30) and servers.listens(port + 40), "both are ready")
-        wait_own(reader, "node4", "node5")
-        assert re.search(r"node4\tdc1\track2\t3\t", reader.run("--weight node4", "--no-wait"))
-        left = [line.split()[0] for line in reader.run("remove node4").splitlines()[1:]]
-        assert sorted(left) == ["node1", "node3", "node5"]
+        reader.run("--cancel")
         reader.run("drain node1")
     assert not reader.left

@@ -1,0 +1,86 @@
+"""`docs/problems.md` has every kind of problem, with the texts that `status` shows."""
+
+import inspect
+import re
+import textwrap
+
+from tests.tidy import pages
+from tests.tidy.source import ROOT
+from trio_dynomite.admin import advice, problems
+from trio_dynomite.server.report.troubles import incident_totals
+
+PLACEHOLDERS = {
+    "name": "NODE",
+    "nodes": "OTHER",
+    "everybody": "NODE and OTHER",
+    "them": "it",
+    "are": "is",
+    "reason": "REASON.",
+    "raw_reason": "REASON",
+    "path": "PATH",
+    "count": "N",
+    "s": "s",
+    "span": "TIME",
+    "share": "N %",
+    "offset": "N s behind or ahead of",
+    "expires": "expires in N days",
+}
+
+GUIDES = {
+    "runbooks.md#a-clock-is-wrong": "clock_off",
+    "runbooks.md#a-node-does-not-become-ready": "data_missing seeds_silent",
+    "runbooks.md#accept-a-loss-of-data": "loss_accepted",
+    "runbooks.md#a-restarted-node-does-not-count-for-quorums": "no_quorum",
+    "runbooks.md#writes-are-in-doubt": "writes_in_doubt",
+    "runbooks.md#a-certificate-expires": "certificate_expires",
+    "runbooks.md#nodes-refuse-each-other": "nodes_refuse rings_differ name_conflicts name_taken",
+    "runbooks.md#a-port-is-taken": "shard_port_closed admin_port_closed",
+    "runbooks.md#clients-get-unknown-or-timeout": "requests_fail",
+    "runbooks.md#a-disk-is-full": "disk_full",
+    "runbooks.md#a-nodes-files-are-damaged": "disk_damaged",
+    "runbooks.md#memory-grows": "memory_full memory_nearly_full out_of_memory",
+    "runbooks.md#replicas-are-behind": "peers_behind",
+    "runbooks.md#writes-are-discarded": "writes_discarded",
+    "runbooks.md#tombstones-grow": "tombstones_held",
+    "storage.md#lost-files": "disk_lost_data range_lost",
+    "storage.md#snapshots": "snapshot_damaged",
+    "storage-servers.md#when-a-server-fails-or-is-full": "server_nearly_full server_lost_data",
+    "storage-servers.md#eviction": "eviction_refused",
+    "backups.md#make-backups": "backup_fails backup_old",
+    "growing.md#seeds": "members_unknown seeds_unmet seeds_lack_others",
+    "growing.md#if-a-move-is-stuck": "move_stuck",
+    "tokens.md#change-a-ring-with-tokens": "tokens_pending",
+    "tokens.md#if-a-node-waits-after-an-edit": "replicas_deleted",
+}
+"""The sections that say more, each with its kinds."""
+
+
+def paragraph(text: str) -> str:
+    return textwrap.fill(text, 120, break_on_hyphens=False, break_long_words=False)
+
+
+def entry(kind: str) -> str:
+    one = advice.ADVICE[kind]
+    is_incident = f'"{kind}":' in inspect.getsource(incident_totals)
+    severity = one.severity.capitalize() + ", and an incident" * is_incident
+    guides = [f" See [the guide]({link})." for link, kinds in GUIDES.items() if kind in kinds.split()]
+    command = one.command if isinstance(one.command, str) else " ".join(["trio-dynomite", *one.command])
+    texts = [f"{severity}. **{one.text}.** {one.detail}{''.join(guides)}", one.advice]
+    parts = [f"### `{kind}`", *[paragraph(text.format_map(PLACEHOLDERS)) for text in texts]]
+    return "\n\n".join([*parts, f"```text\n{command.format_map(PLACEHOLDERS)}\n```"] if command else parts)
+
+
+def test_page_has_the_advice_for_every_problem_of_a_node() -> None:
+    """The comments in `ADVICE` are the headings."""
+    found = re.findall(r'^ {8}(?:# (.+)|"(\w+)": Advice)', inspect.getsource(advice), re.MULTILINE)
+    assert [kind for _, kind in found if kind] == [*advice.ADVICE]
+    assert {kind for kinds in GUIDES.values() for kind in kinds.split()} <= {*advice.ADVICE}
+    parts = [entry(kind) if kind else f"## {heading}" for heading, kind in found]
+    pages.check("problems.md", "problems", "\n" + "\n\n".join(parts) + "\n\n")
+
+
+def test_page_has_every_problem_of_the_cluster() -> None:
+    kinds = re.findall(r'_problem\(\s*"(\w+)"', inspect.getsource(problems))
+    page = (ROOT / "docs/problems.md").read_text(encoding="utf-8")
+    assert kinds
+    assert [kind for kind in kinds if f"### `{kind}`" not in page] == []
