@@ -34,23 +34,25 @@ class Filters:
     """The parsed filters of one request."""
 
     skips_me: bool
-    all: list[Filter] = field(factory=list)
-    ids: set[int] | None = None
-    """Those of an ID filter, if there is one."""
+    by_option: dict[bytes, Filter] = field(factory=dict)
+    """Of a repeated option, the last one counts; but ids add up."""
+    ids: set[int] = field(factory=set)
+    """Those of ID filters."""
 
     def among(self, server: Server, but: Paced | None = None) -> list[Paced]:
         """Return the clients of a node that match."""
         clients = [client for client in server.clients.values() if client is not but]
-        return [client for client in clients if all([keeps(client) for keeps in self.all])]
+        return [client for client in clients if all([keeps(client) for keeps in self.by_option.values()])]
 
     def are_all_in(self, found: list[Paced]) -> bool:
         """Whether no other node can have a client that matches."""
-        return self.ids is not None and self.ids <= {client.id for client in found}
+        return bool(self.ids) and self.ids <= {client.id for client in found}
 
 
 def parse_filters(server: Server, words: list[bytes], *, skips_me: bool = False) -> Filters:
     """Parse filters; `skips_me` applies unless they have SKIPME. Raises CommandError with Valkey's text."""
     filters = Filters(skips_me)
+    ids: dict[bytes, list[bytes]] = {b"ID": [], b"NOT-ID": []}
     at = 0
     while at < len(words):
         option, values = words[at].upper(), _values(words, at)
@@ -60,11 +62,12 @@ def parse_filters(server: Server, words: list[bytes], *, skips_me: bool = False)
         elif make is None or not values or (option[:4] == b"NOT-" and option[4:] in _WITHOUT_NOT):
             raise CommandError(SYNTAX)
         else:
-            keeps = make(server, values)
-            filters.all.append(_negated(keeps) if option[:4] == b"NOT-" else keeps)
-            if option == b"ID":
-                filters.ids = {*map(int, values)}
+            given = ids.get(option, [])
+            given += values
+            keeps = make(server, given)
+            filters.by_option[option] = _negated(keeps) if option[:4] == b"NOT-" else keeps
         at += 1 + len(values)
+    filters.ids = {*map(int, ids[b"ID"])}
     return filters
 
 

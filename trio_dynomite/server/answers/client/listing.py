@@ -56,7 +56,7 @@ def client_kill(session: Session, args: list[bytes]) -> bytes | None:
     filters = parse_filters(server, args[2:], skips_me=True)
     found = filters.among(server, but=session if filters.skips_me else None)
     own = _kill(found, session)
-    if filters.ids is None or filters.are_all_in(found):
+    if not filters.ids or filters.are_all_in(found):
         return integer(own)
     send, call = server.engine.broadcasts.send_all, KillClients(args[2:])
     return ask_peers(session, send, call, lambda others: integer(own + sum(others)))
