@@ -6,7 +6,7 @@ from pathlib import Path
 
 from trio_dynomite.testing.local import LocalNode
 
-FIRST, LATEST = "538522e", "6469675"
+FIRST, SECOND, LATEST = "538522e", "6469675", "58b0701a"
 _ROOT = Path(__file__).parents[1]
 
 

@@ -11,7 +11,7 @@ from tests.integration.certificates import certify
 from tests.integration.cluster import ONE, QUORUM, Writers, assert_kept, client, key_led_by, set_all
 from tests.integration.conftest import MakeCluster
 from tests.integration.released_data import ENGINES, READS, WRITES, sections
-from tests.released import FIRST, LATEST, check_out, run_released
+from tests.released import FIRST, LATEST, SECOND, check_out, run_released
 from trio_dynomite.testing.local import LocalNode
 
 pytestmark = pytest.mark.integration
@@ -30,9 +30,10 @@ def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return code_of(FIRST, tmp_path_factory)
 
 
-@pytest.fixture(scope="module")
-def latest(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return code_of(LATEST, tmp_path_factory)
+@pytest.fixture(scope="module", params=[SECOND, LATEST])
+def later(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The directory of a later release's code."""
+    return code_of(request.param, tmp_path_factory)
 
 
 def run_this(node: LocalNode) -> None:
@@ -73,17 +74,17 @@ def test_nothing_is_lost_while_nodes_are_upgraded_one_by_one(
 
 
 @pytest.mark.parametrize("engine", ENGINES)
-def test_data_of_the_latest_release_opens_whole(
-    make_cluster: MakeCluster, latest: Path, tmp_path: Path, engine: str
+def test_data_of_later_releases_opens_whole(
+    make_cluster: MakeCluster, later: Path, tmp_path: Path, engine: str
 ) -> None:
     cluster = make_cluster({"dc1": [1]}, sections(engine, tmp_path), start=False)
     node = cluster["node1"]
-    run_released(node, latest)
+    run_released(node, later)
     cluster.start()
     for request in [*WRITES, ["COPY", "list", "copy", "DB", 3]]:
         assert not isinstance(node.command(*request), Exception), request
     before = node.info("dynomite")
-    assert "spanning_requests" not in node.info("stats"), "this is other code"
+    assert "acl_access_denied_db" not in node.info("stats"), "this is other code"
 
     assert node.stop() == 0
     run_this(node)

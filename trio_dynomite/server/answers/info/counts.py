@@ -49,6 +49,7 @@ def count_fields(server: Server) -> Fields:
         "acl_access_denied_cmd": denied[Reason.COMMAND],
         "acl_access_denied_key": denied[Reason.KEY],
         "acl_access_denied_channel": denied[Reason.CHANNEL],
+        "acl_access_denied_db": denied[Reason.DATABASE],
         "client_query_buffer_limit_disconnections": server.statistics.too_much_input,
         "client_output_buffer_limit_disconnections": server.statistics.cut_off,
         "requests_in_flight": engine.load.in_flight,
