@@ -211,6 +211,12 @@ class Store(Listing):
         """Where a list or a stream is best made before it is at a key."""
         return MEMORY
 
+    def sync_each_write(self, *, is_on: bool) -> None:
+        """Confirm only writes that are synced to disk, or return to the setting of the start.
+
+        It is only for a store with files of its own, which has started without that."""
+        raise NotImplementedError
+
     def freeze(self) -> None:
         """Prepare the garbage collector: the node is complete."""
 

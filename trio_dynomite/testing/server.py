@@ -153,6 +153,13 @@ class SimListingDriver(SimDriver):
     slot_of: Callable[[bytes], int]
     bundle_max: int = sys.maxsize
 
+    def syncing(self, *, is_always: bool) -> bytes:
+        """A request without an effect: the server's disk is not simulated."""
+        return self.notes()
+
+    def check_syncing(self, reply: Any) -> None:
+        """Accept the reply."""
+
     def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:
         """A request for several records."""
         return _request([b"records", *keys]), 1

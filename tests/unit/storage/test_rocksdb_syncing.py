@@ -91,6 +91,25 @@ async def test_always_is_safe_when_a_sync_that_began_later_has_ended(path: str) 
         assert store.figures()["rocksdb_commits_unsynced"] == 0
 
 
+async def test_a_store_that_started_without_always_can_sync_each_turn(path: str) -> None:
+    async with running(path, "none") as (store, slow):
+        slow.waits = False
+        for is_on, syncs in ((False, 0), (True, 2), (False, 2)):
+            store.sync_each_write(is_on=is_on)
+            for key in (b"a", b"b"):
+                keyspace(store).put(key, b"v")
+                store.commit()
+                store.commit()
+            assert slow.syncs == syncs
+
+        refusals: list[None] = []
+        store.on_refused, slow.failure = lambda: refusals.append(None), "Input/output error"
+        store.sync_each_write(is_on=True)
+        keyspace(store).put(b"c", b"v")
+        store.commit()
+        assert refusals, "before the replies of this turn are sent"
+
+
 async def test_a_turn_that_writes_nothing_waits_for_nothing(path: str) -> None:
     async with running(path, "always") as (store, slow):
         assert store.gate is not None

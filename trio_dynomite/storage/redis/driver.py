@@ -62,6 +62,14 @@ class RedisDriver:
         limit = (b"%d" % most,) if most else ()
         return bulk_array((b"FCALL_RO", _READ, b"4", *keys_of(key, self.slot_of(key)), *limit))
 
+    def syncing(self, *, is_always: bool) -> bytes:
+        """Return the request that sets `appendfsync`."""
+        return bulk_array((b"CONFIG", b"SET", b"appendfsync", b"always" if is_always else b"everysec"))
+
+    def check_syncing(self, reply: Reply) -> None:
+        """Raise ProtocolError if the reply is an error."""
+        value_in(reply, "set appendfsync")
+
     def size_in(self, reply: Reply) -> int:
         """Return the number in the reply, if it is one."""
         return int(reply[1:]) if reply[:1] == b":" else 0

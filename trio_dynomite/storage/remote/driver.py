@@ -281,6 +281,12 @@ class CalendarDriver(Driver, Protocol):
 class ListingDriver(CalendarDriver, Protocol):
     """For a kind of server that can list its keys."""
 
+    def syncing(self, *, is_always: bool) -> bytes:
+        """Return the request to sync the server's file before each reply, or each second."""
+
+    def check_syncing(self, reply: Reply) -> None:
+        """Raise ProtocolError unless the server has agreed."""
+
     def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:
         """Return a request for some keys that is cheaper than `read`, and its number of replies."""
 

@@ -56,6 +56,8 @@ class ListedStore(BatchedStore):
     """Names of the commands of the server's modules."""
     server_run: bytes = b""
     """The run of an external server. Another run may have begun from files that lack the last writes."""
+    _is_connected: bool = field(default=False, init=False)
+    _syncs_each_write: bool = field(default=False, init=False)
     partitioner: bytes = b""
     """The fingerprint of the partitioner by whose slots the server has the heads."""
     _waiting: dict[int, list[Look]] = field(factory=dict)
@@ -95,9 +97,18 @@ class ListedStore(BatchedStore):
 
     def begin(self, then: Callable[[], None]) -> None:
         """Read what the server has, and call `then`."""
+        self._is_connected = True
+        if self._syncs_each_write:
+            self.sync_each_write(is_on=True)
         if self.room is not None:
             self.ask(self.room.forcing_request(), self.room.note_forcing, lambda _: None)
         self.ask(self.driver.notes(), self.driver.noted, partial(self._begin, then))
+
+    def sync_each_write(self, *, is_on: bool) -> None:
+        """As in `Store`. The server gets the request before all later writes."""
+        self._syncs_each_write = is_on
+        if self._is_connected:
+            self.ask(self.driver.syncing(is_always=is_on), self.driver.check_syncing, lambda _: None)
 
     def _begin(self, then: Callable[[], None], notes: dict[bytes, bytes]) -> None:
         self.identity, self.members = notes.get(_IDENTITY, b""), notes.get(_MEMBERS, b"")

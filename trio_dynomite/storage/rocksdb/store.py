@@ -78,6 +78,9 @@ class RocksStore(Store):
     syncs: Syncs = field(factory=Syncs)
     on_commit: Callable[[], None] = lambda: None
     """Called when the gate has a commit to wait for."""
+    sync_now: Callable[[], None] = lambda: None
+    """Syncs all commits, and waits for that (`syncing.py`)."""
+    _syncs_in_turn: bool = False
     _look_s: float = 0.0
     _has_hidden: bool = False
     _has_numbered: bool = False
@@ -325,11 +328,13 @@ class RocksStore(Store):
         self._book.cache.keep(HEADS[slot] + key, own)
 
     def commit(self) -> None:
-        """Write the changes of the turn in one batch, without syncing, and begin to fetch what it lacked."""
+        """Write the changes of the turn in one batch, and begin to fetch what it lacked."""
         self._book.fetcher.end_turn()
         self._commit()
         if self.disk.abandoned is not None:
             raise self.disk.abandoned
+        if self._syncs_in_turn:
+            self.sync_now()
         self._book.fetcher.send()
         if self.disk.commits != self._looked_at:
             self._looked_at = self.disk.commits
@@ -377,6 +382,10 @@ class RocksStore(Store):
     def witness(self) -> int:
         """As in `Store`. It covers no write whose reply waits for a sync."""
         return self.disk.sequence if self.gate is None else self._synced_sequence
+
+    def sync_each_write(self, *, is_on: bool) -> None:
+        """As in `Store`. Open connections cannot get a gate, so each turn waits for its sync."""
+        self._syncs_in_turn = is_on
 
     def unsynced(self) -> int | None:
         """Begin a sync. Return the newest commit, or None if that needs none."""

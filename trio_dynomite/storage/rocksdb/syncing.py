@@ -8,6 +8,8 @@ survive a loss of power, RocksDB's log must also be synced:
 * `everysec`: each second, if there was a commit.
 * `none`: when the node stops.
 
+After `CONFIG SET appendfsync always`, each turn that writes waits for a sync instead.
+
 At any durability, a node also syncs the slots that it has copied, before their former owners delete them.
 
 A failed sync counts as a failed disk (`coordinator/limits/full_disk.py`). The node then acknowledges nothing
@@ -41,6 +43,9 @@ class Syncing:
     _wanted: trio.Event = field(factory=trio.Event)
     _callbacks: list[OnSaved] = field(factory=list)
 
+    def __attrs_post_init__(self) -> None:
+        self.store.sync_now = self._sync_in_turn
+
     async def run(self) -> None:
         """Sync when it is due, until cancelled."""
         durability = self.store.disk.tuning.durability
@@ -63,6 +68,17 @@ class Syncing:
         """Request a sync of all turns up to this one."""
         self._callbacks.append(on_synced)
         self.wake()
+
+    def _sync_in_turn(self) -> None:
+        store = self.store
+        if (number := store.unsynced()) is None:
+            return
+        began_s, failure = time.monotonic(), None
+        try:
+            store.disk.database.flush_wal(True)
+        except Exception as why:
+            failure = str(why)
+        store.synced(number, time.monotonic() - began_s, failure)
 
     async def _sync(self) -> None:
         """Sync all commits so far."""
