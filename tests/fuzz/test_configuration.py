@@ -9,7 +9,7 @@ import pytest
 import tomli
 
 from tests.fuzz.spoiling import fuzz, spoil
-from tests.unit.cli.migration.samples import RACK, REDIS, REDIS_TLS
+from tests.unit.cli.migration.samples import LISTED, RACK, REDIS, REDIS_TLS, REDIS_TUNED, USERS
 from trio_dynomite.cli.migration.converting import converted
 from trio_dynomite.config.load import load
 from trio_dynomite.errors import ConfigError, ConfigProblem, MigrationError
@@ -96,7 +96,15 @@ def test_so_does_what_comes_from_elsewhere(tmp_path: Path) -> None:
     fuzz(read, FROM_OUTSIDE, spoil_text)
 
 
-@pytest.mark.parametrize(("name", "text"), [("dynomite.yml", RACK), ("redis.conf", REDIS + REDIS_TLS)])
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("dynomite.yml", RACK),
+        ("redis.conf", REDIS + REDIS_TLS + REDIS_TUNED),
+        ("users.acl", USERS),
+        ("get.txt", LISTED),
+    ],
+)
 def test_conversion_gives_a_configuration_or_an_error(tmp_path: Path, name: str, text: str) -> None:
     source, target = tmp_path / name, tmp_path / "cluster.toml"
     (tmp_path / "cluster.secret").write_text("s" * 32)

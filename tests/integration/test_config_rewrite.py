@@ -140,8 +140,7 @@ def test_the_reply_says_what_will_be_otherwise(make_cluster: MakeCluster) -> Non
     node.command("CONFIG", "SET", "maxclients", 400, "slowlog-max-len", 5)
 
     assert node.command("CONFIG", "REWRITE") == (
-        b"OK, but at the next start TRIO_DYNOMITE__LIMITS__CLIENTS comes before the file; "
-        b"no setting keeps slowlog-max-len"
+        b"OK, but at the next start TRIO_DYNOMITE__LIMITS__CLIENTS comes before the file"
     )
     assert "clients = 400" in (cluster.directory / "cluster.toml").read_text(encoding="utf-8")
 

@@ -186,6 +186,15 @@ def test_a_server_that_is_nearly_full_takes_deletes_and_no_more(node: LocalNode)
     wait_until(lambda: _told(node, "memory.full", "memory.healed") == [1, 1], "it is told")
 
 
+def test_appendfsync_reaches_the_managed_server(node: LocalNode) -> None:
+    server = ServerSide(node)
+    with redis.Redis(port=node.port) as client:
+        for value in ("always", "everysec"):
+            assert client.config_set("appendfsync", value)
+            client.set("after", value)
+            assert server.redis.config_get("appendfsync") == {"appendfsync": value}
+
+
 def test_refused_write_keeps_the_storage_connection(node: LocalNode) -> None:
     """Full of a sudden, before anybody looked: who was writing does not know what became of it."""
     server = ServerSide(node)

@@ -118,6 +118,19 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{reason}",
             f"{_LOG} Correct the file, and send SIGHUP again.",
         ),
+        "parameters_ignored": Advice(
+            NOTICE,
+            "{name} is not as safe as a client has asked with CONFIG SET",
+            "{reason}",
+            "This notice ends when the parameter is set back, or the node restarts.",
+        ),
+        "events_overridden": Advice(
+            NOTICE,
+            "{name} publishes fewer key-space events than its file asks for",
+            "All nodes share notify-keyspace-events, and its last change in the running cluster wins.",
+            "Correct notifications.keyspace_events, or give all nodes the file's value:",
+            "CONFIG SET notify-keyspace-events {raw_reason}",
+        ),
         "name_conflicts": Advice(
             WARNING,
             "{name} has seen two nodes with one name",

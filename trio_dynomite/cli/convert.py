@@ -19,7 +19,9 @@ def add_arguments(parser: ArgumentParser) -> None:
     """Add the command's arguments."""
     parser.formatter_class = RawDescriptionHelpFormatter
     parser.epilog = _EXAMPLE
-    parser.add_argument("file", metavar="FILE", help="a dynomite.yml or a redis.conf")
+    parser.add_argument(
+        "file", metavar="FILE", help="a dynomite.yml, redis.conf or ACL file, or the output of CONFIG GET *"
+    )
     parser.add_argument(
         "--host",
         metavar="ADDRESS",

@@ -3,6 +3,7 @@
 from attrs import field, frozen
 
 ACCESS, USERS = "access", "users"
+Value = str | int | list[float]
 
 
 @frozen
@@ -11,7 +12,7 @@ class Edit:
 
     setting: str
     """Its name, for example `limits.clients`."""
-    value: str | int | None = field(repr=False)
+    value: Value | None = field(repr=False)
     """None: remove it from the file."""
 
 

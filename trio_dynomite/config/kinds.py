@@ -90,6 +90,10 @@ UserName = Annotated[str, "user name"]
 Password = Annotated[bytes, "password"]
 """As `access.passwords` keeps it: a password itself is in no setting."""
 Number = Annotated[int, "number"]
+Int32 = Annotated[int, "number of 31 bits"]
+Int64 = Annotated[int, "number of 63 bits"]
+Samples = Annotated[int, "samples"]
+OutputLimits = Annotated[str, "output limits"]
 Seeds = Annotated[SeedsFrom, "seeds"]
 Rules = Annotated[tuple[bytes, ...], "rules"]
 """Of access control, without passwords."""
@@ -284,6 +288,29 @@ def number(value: object) -> int:
     return found
 
 
+def within(least: int, most: int) -> Callable[[object], int]:
+    """Make the reader of a whole number within limits."""
+
+    def read(value: object) -> int:
+        if not least <= (found := integer(value)) <= most:
+            raise ValueError(f"must be from {least} to {most}, not {found}")
+        return found
+
+    return read
+
+
+def output_limits(value: object) -> str:
+    """Limits as for Redis's client-output-buffer-limit."""
+    try:
+        units.parse_output_limits(text(value))
+    except ValueError:
+        raise ValueError(
+            "must have a class (normal, replica or pubsub), a hard limit, a soft limit and seconds, such as"
+            f' "pubsub 32mb 8mb 60", not {quoted_value(value)}'
+        ) from None
+    return str(value)
+
+
 def rules(value: object) -> tuple[bytes, ...]:
     """Rules as after ACL SETUSER. Their passwords become hashes at once."""
     if not isinstance(value, str):
@@ -395,6 +422,10 @@ READERS: tuple[tuple[object, Callable[[object], object]], ...] = (
     (UserName, user_name),
     (Password, password),
     (Number, number),
+    (Int32, within(0, 2**31 - 1)),
+    (Int64, within(0, 2**63 - 1)),
+    (Samples, within(1, 64)),
+    (OutputLimits, output_limits),
     (Rules, rules),
     (Seeds, seeds),
 )

@@ -11,7 +11,7 @@ import tomlkit
 from tomlkit.exceptions import TOMLKitError
 from tomlkit.items import Array
 
-from trio_dynomite.config.edits import ACCESS, USERS, AnyEdit, UserEdit
+from trio_dynomite.config.edits import ACCESS, USERS, AnyEdit, UserEdit, Value
 
 _USER = r"\[\[\s*access\s*\.\s*users\s*\]\]"
 
@@ -109,7 +109,7 @@ def _insert(text: str, edit: AnyEdit) -> str:
     return "".join([*lines[:at], *new, *lines[at:]])
 
 
-def _line(key: str, value: str | int | None) -> str:
+def _line(key: str, value: Value | None) -> str:
     return f"{key} = {tomlkit.item(value).as_string()}\n"
 
 

@@ -16,6 +16,7 @@ from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.admin import Admin
 from trio_dynomite.config.gossip import Gossip
 from trio_dynomite.config.nodes import PORTS, NodeSettings, implied_shard_port, listening_address
+from trio_dynomite.config.observing import Latency, Notifications
 from trio_dynomite.config.rocksdb import RocksDB
 from trio_dynomite.config.security import NONE, Peers, Tls
 from trio_dynomite.config.sentinel import Sentinel
@@ -143,6 +144,10 @@ class Limits:
     """Users that there may be, those of the configuration among them."""
     client_output: kinds.Bytes = 64 * 2**20
     """Unsent reply bytes of a client above which its next commands wait."""
+    client_messages: kinds.OutputLimits = "normal 32mb 8mb 60 replica 256mb 64mb 60 pubsub 32mb 8mb 60"
+    """Unread messages above which a client is disconnected (Redis: client-output-buffer-limit)."""
+    tracked_keys: kinds.Int64 = 1_000_000
+    """Keys that are tracked for clients' caches (Redis: tracking-table-max-keys); 0: no limit."""
     requests_in_flight: kinds.Count = 100_000
     """Requests that a node works on at once."""
     request_bytes: kinds.Bytes = 256 * 2**20
@@ -157,6 +162,10 @@ class Limits:
     """Bytes that a node's keys may take (Redis: maxmemory); 0: no limit."""
     max_memory_policy: kinds.Policy = "noeviction"
     """Which keys go when they take more (Redis: maxmemory-policy)."""
+    max_memory_samples: kinds.Samples = 5
+    """Keys that are compared for each eviction (Redis: maxmemory-samples)."""
+    lfu_log_factor: kinds.Int32 = 10
+    lfu_decay_minutes: kinds.Int32 = 1
 
 
 @frozen(kw_only=True)
@@ -233,6 +242,8 @@ class Settings:
     rocksdb: RocksDB = field(factory=RocksDB)
     timeouts: Timeouts = field(factory=Timeouts)
     limits: Limits = field(factory=Limits)
+    notifications: Notifications = field(factory=Notifications)
+    latency: Latency = field(factory=Latency)
     hints: Hints = field(factory=Hints)
     repair: Repair = field(factory=Repair)
     gossip: Gossip = field(factory=Gossip)

@@ -18,7 +18,7 @@ from cattrs.errors import (
 )
 from cattrs.gen import make_dict_structure_fn
 
-from trio_dynomite.config import admin, kinds, levels, security, sentinel, servers
+from trio_dynomite.config import admin, kinds, levels, observing, security, sentinel, servers
 from trio_dynomite.config.sources import Place, Problem
 from trio_dynomite.model import Level
 from trio_dynomite.wording import quoted_value
@@ -100,6 +100,7 @@ def _make_converter() -> Converter:
         *servers.READERS,
         *security.READERS,
         *admin.READERS,
+        *observing.READERS,
         *sentinel.READERS,
     ):
         converter.register_structure_hook_func(_same(kind), _hook(read))

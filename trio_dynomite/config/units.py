@@ -36,6 +36,7 @@ _LONGER: Mapping[str, str] = {
     "tib": "tb",
 }
 """Other names of the units."""
+_CLIENTS = {"normal": "normal", "slave": "slave", "replica": "slave", "pubsub": "pubsub"}
 
 _PART = r"(\d+(?:\.\d+)?)\s*+([a-zA-Z]*)"
 _QUANTITY = re.compile(rf"\s*{_PART}\s*", re.ASCII)
@@ -66,6 +67,29 @@ def size_bytes(value: object) -> int:
     if amount != int(amount):
         raise ValueError(f"must be a whole number of bytes, not {quoted_value(value)}")
     return int(amount)
+
+
+def parse_size(text: str) -> int | None:
+    """Bytes as Redis's configuration writes them (64mb, 1k), or None."""
+    found = re.fullmatch(r"(\d{1,20})(b?|[kmg]b?)", text.lower(), re.ASCII)
+    return None if found is None else int(found[1]) * BYTES[found[2] or "b"]
+
+
+def parse_output_limits(text: str) -> dict[str, tuple[int, int, int]]:
+    """Read Redis's client-output-buffer-limit: for each class, two sizes and seconds.
+
+    Raises ValueError with Redis's text."""
+    words, limits = text.split(), {}
+    if len(words) % 4 or not words:
+        raise ValueError("Wrong number of arguments in buffer limit configuration.")
+    for name, *sizes, seconds in zip(words[::4], words[1::4], words[2::4], words[3::4], strict=True):
+        if name.lower() not in _CLIENTS:
+            raise ValueError("Invalid client class specified in buffer limit configuration.")
+        hard, soft = map(parse_size, sizes)
+        if hard is None or soft is None or not seconds.isdecimal():
+            raise ValueError("Error in hard, soft or soft_seconds setting in buffer limit configuration.")
+        limits[_CLIENTS[name.lower()]] = hard, soft, int(seconds)
+    return limits
 
 
 def written_ms(milliseconds: str | int) -> str | int:

@@ -28,6 +28,7 @@ from trio_dynomite.model import NodeState
 from trio_dynomite.node.engine_factory import build_engine, gossip_settings, in_memory
 from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.server.answers.client import listing
+from trio_dynomite.server.answers.config import reload
 from trio_dynomite.server.answers.info.command import info_for_script
 from trio_dynomite.server.answers.table import ANSWERS
 from trio_dynomite.server.lua import recall_libraries
@@ -153,6 +154,7 @@ def assemble(
         ANSWERS,
         info_for_script,
     )
+    reload.start(server)
     if not engine.store.capabilities.has_stamps:
         from trio_dynomite.node.passthrough.session import PassthroughSession  # few nodes need it
 

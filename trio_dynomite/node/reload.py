@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from enum import Enum
 from functools import partial
 
@@ -20,8 +20,8 @@ from trio_dynomite.logs import get_logger
 from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.protocol.replies import OK, error, simple
 from trio_dynomite.server.answers.config import rewrite
-from trio_dynomite.server.answers.config.parameters import parameters
-from trio_dynomite.server.answers.config.reload import PARAMETERS, put_in_force
+from trio_dynomite.server.answers.config.kept import PARAMETERS
+from trio_dynomite.server.answers.config.reload import missing_events, put_in_force
 from trio_dynomite.storage.last_run import boot_id
 from trio_dynomite.wording import quoted_value
 
@@ -52,8 +52,6 @@ class Reload:
     """Why the file, or a part of it, was refused the last time."""
     _has_begun: trio.Event = field(factory=trio.Event, init=False)
     """Set by the next run."""
-    _at_start: Mapping[str, bytes] = field(factory=dict, init=False)
-    """The node's parameters before CONFIG SET changed any."""
 
     def __attrs_post_init__(self) -> None:
         self.settings = self.started_with
@@ -62,8 +60,8 @@ class Reload:
         """Follow a node that starts, with the settings of the process's start."""
         self.node = node
         node.server.troubles.reasons["reload_failed"] = lambda: self._failure
+        node.server.troubles.reasons["events_overridden"] = lambda: missing_events(node.server, self.settings)
         put_in_force(node.server, self.started_with, self.settings)
-        self._at_start = parameters(node.server)
         if self.file is not None:
             node.server.users.file_id = self.file.access_id(boot_id() or socket.gethostname())
             node.server.rewrite = partial(self._rewrite, node, self.file)
@@ -114,18 +112,16 @@ class Reload:
         except UnicodeDecodeError:
             done(_refusal("the name of a user is not UTF-8, which the file must be"))
             return
-        lost = rewrite.without_setting(node.server, self._at_start)
         if edits:
-            node.services.nursery.start_soon(self._write, node, file, edits, lost, done)
+            node.services.nursery.start_soon(self._write, node, file, edits, done)
         else:
-            done(_reply(lost, {}))
+            done(OK)
 
     async def _write(
         self,
         node: NodeProcess,
         file: ConfigFile,
         edits: Sequence[AnyEdit],
-        lost: Sequence[str],
         done: Callable[[bytes], None],
     ) -> None:
         names = list(dict.fromkeys(edit.setting for edit in edits))
@@ -150,7 +146,7 @@ class Reload:
             read = [*names, *_USERS] if has_users else names
             self.settings = _with(self.settings, descriptors.fitted(now.of_node(self.name)), read)
             first = file.overridden()
-            reply = _reply(lost, {name: first[name] for name in names if name in first})
+            reply = _reply([first[name] for name in names if name in first])
             if has_users:  # the reply waits for the other nodes, so that they notice the next edit
                 node.hub.turn(lambda: rewrite.written(node.server, self.settings, lambda: done(reply)))
                 return
@@ -177,9 +173,7 @@ def _refusal(why: str) -> bytes:
     return error(f"ERR Rewriting config file: {why}")
 
 
-def _reply(lost: Sequence[str], overridden: Mapping[str, str]) -> bytes:
-    """OK; or OK and what will nevertheless be otherwise when the node starts again."""
-    notes = [f"{origin} comes before the file" for origin in overridden.values()]
-    if lost:
-        notes.append(f"no setting keeps {', '.join(lost)}")
+def _reply(origins: Sequence[str]) -> bytes:
+    """OK; or OK and the variables and options that will override what was written."""
+    notes = [f"{origin} comes before the file" for origin in origins]
     return simple(f"OK, but at the next start {'; '.join(notes)}") if notes else OK

@@ -16,6 +16,7 @@ from attrs import define, field
 
 from trio_dynomite.access.gate import acting
 from trio_dynomite.cluster.peers.broadcast import Entries, Topic
+from trio_dynomite.config.observing import EVENT_CLASSES
 from trio_dynomite.data.databases import is_hidden, split
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import KeyEvents, NotifyClasses
@@ -33,7 +34,7 @@ NOTIFY = b"notify"
 
 _CLASSES = "g$lshzxetdn"
 _ALL = frozenset("g$lshzxetd")
-_KNOWN = frozenset(_CLASSES + "KEmA")
+_KNOWN = frozenset(EVENT_CLASSES)
 _BY_NAME = {
     **dict.fromkeys(("del", "expire", "persist", "restore"), "g"),
     **dict.fromkeys(("rename_from", "rename_to", "copy_to", "move_from", "move_to"), "g"),

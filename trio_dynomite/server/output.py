@@ -5,19 +5,16 @@ Replies need no limit, because the server stops reading from a client that does 
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from attrs import field, frozen
 
+from trio_dynomite.config.units import parse_output_limits
 from trio_dynomite.server.modes import MONITORING, SUBSCRIBED
 
 if TYPE_CHECKING:
     from trio_dynomite.server.outbox import Outbox
-
-_UNITS = {"": 1, "b": 1, "k": 1000, "kb": 1 << 10, "m": 10**6, "mb": 1 << 20, "g": 10**9, "gb": 1 << 30}
-_CLASSES = {"normal": "normal", "slave": "slave", "replica": "slave", "pubsub": "pubsub"}
 
 
 @frozen
@@ -60,31 +57,8 @@ def class_of(session: Outbox) -> str:
 
 def parse_limits(text: bytes, now: Mapping[str, OutputLimit]) -> dict[str, OutputLimit]:
     """`now`, changed by a value of client-output-buffer-limit: class hard soft seconds… Raises ValueError."""
-    words = text.decode("utf-8", "replace").split()
-    if len(words) % 4 or not words:
-        raise ValueError("Wrong number of arguments in buffer limit configuration.")
-    limits = dict(now)
-    for name, *numbers in zip(words[::4], words[1::4], words[2::4], words[3::4], strict=True):
-        kind = _CLASSES.get(name.lower())
-        if kind is None:
-            raise ValueError("Invalid client class specified in buffer limit configuration.")
-        limits[kind] = _limit(*numbers)
-    return limits
-
-
-def _limit(hard: str, soft: str, seconds: str) -> OutputLimit:
-    sizes = [parse_size(hard), parse_size(soft)]
-    if None in sizes or not seconds.isdigit():
-        raise ValueError("Error in hard, soft or soft_seconds setting in buffer limit configuration.")
-    return OutputLimit(sizes[0] or 0, sizes[1] or 0, int(seconds))
-
-
-def parse_size(text: str) -> int | None:
-    """Bytes as Redis's configuration writes them (64mb, 1k), or None."""
-    found = re.fullmatch(r"(\d{1,20})([a-z]*)", text.lower())
-    if found is None or found[2] not in _UNITS:
-        return None
-    return int(found[1]) * _UNITS[found[2]]
+    given = parse_output_limits(text.decode("utf-8", "replace"))
+    return {**now, **{kind: OutputLimit(*numbers) for kind, numbers in given.items()}}
 
 
 def format_limits(limits: Mapping[str, OutputLimit]) -> str:

@@ -105,6 +105,8 @@ class Server:
     """Sessions that run the last commands of a client that has left."""
     config: dict[str, bytes] = field(factory=dict)
     """The values of CONFIG SET, which CONFIG GET returns."""
+    raised_levels: set[str] = field(factory=set)
+    """Of "read" and "write", those that a parameter of Redis has raised to DC_QUORUM."""
     modes: int = 0
     """What takes every session's commands off the short way (`modes`)."""
     databases: Databases = field(init=False)

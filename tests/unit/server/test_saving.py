@@ -68,7 +68,9 @@ async def test_a_failure_is_the_answer(subject: Subject, client: Client, tmp_pat
     assert facts(client, "persistence")["rdb_last_bgsave_status"] == "err"
 
 
-def test_durability_is_reported_by_redis_names_and_cannot_change(subject: Subject, client: Client) -> None:
+def test_durability_is_reported_by_redis_names_and_cannot_be_lowered(
+    subject: Subject, client: Client
+) -> None:
     assert client("CONFIG", "GET", "appendonly") == [b"appendonly", b"no"]
     rocksdb = RocksDB(durability="none")
     subject.server.settings = evolve(
@@ -76,8 +78,9 @@ def test_durability_is_reported_by_redis_names_and_cannot_change(subject: Subjec
     )
     assert client("CONFIG", "GET", "appendfsync") == [b"appendfsync", b"no"]
     assert client("CONFIG", "GET", "appendonly") == [b"appendonly", b"yes"]
-    assert "immutable" in client.error("CONFIG", "SET", "appendfsync", "always")
-    assert client("CONFIG", "SET", "appendfsync", "no") == b"OK"
+    subject.server.settings = evolve(subject.server.settings, rocksdb=RocksDB(durability="always"))
+    assert "immutable" in client.error("CONFIG", "SET", "appendfsync", "no")
+    assert client("CONFIG", "SET", "appendfsync", "always") == b"OK"
 
 
 def test_data_on_disk_needs_no_snapshot(subject: Subject, client: Client) -> None:

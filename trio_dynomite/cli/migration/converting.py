@@ -1,6 +1,6 @@
 """Run `trio-dynomite convert`: from a configuration file to the text of a checked `cluster.toml`."""
 
-from collections.abc import Callable
+import re
 from pathlib import Path
 from typing import Any
 
@@ -8,12 +8,20 @@ import tomli
 
 from trio_dynomite.cli.migration import dynomite_yml, redis_conf
 from trio_dynomite.cli.migration.draft import Draft
-from trio_dynomite.cli.migration.redis_lines import Configuration, text_of
+from trio_dynomite.cli.migration.plain_text import text_of
+from trio_dynomite.cli.migration.redis_lines import Configuration
+from trio_dynomite.cli.migration.yaml_pool import read_pool
 from trio_dynomite.config.load import settings_of
 from trio_dynomite.config.security import SECRET_LEAST
+from trio_dynomite.config.servers import NO_FILE
 from trio_dynomite.config.sources import Problem
 from trio_dynomite.errors import MigrationError
-from trio_dynomite.protocol.replies import bytes_of
+from trio_dynomite.server.answers.config.safety import Setup, unkept
+
+_COMMENT = re.compile(r"#.*")
+_POOL = re.compile(r"(?:---\s+)?[\w.-]+:[ \t]*\n")
+"""The start of a dynomite.yml."""
+_NODE = {"name": "node1", "rack": "rack1", "client_port": 1, "peer_port": 2}
 
 
 def converted(path: Path, host: str) -> Draft:
@@ -26,27 +34,12 @@ def converted(path: Path, host: str) -> Draft:
 
 
 def _draft(text: str, path: Path, host: str) -> Draft:
-    is_yaml = path.suffix in (".yml", ".yaml") or (
-        path.suffix != ".conf" and text.lstrip().startswith("dyn_o_mite:")
-    )
     try:
-        if is_yaml:
-            return dynomite_yml.convert(_yaml(text, path), path.name, host)
+        if path.suffix.lower() in (".yml", ".yaml") or _POOL.match(_COMMENT.sub("", text).lstrip()):
+            return dynomite_yml.convert(read_pool(text, path.name), path.name, host)
         return redis_conf.convert(Configuration.of(path, text), path.name, host)
-    except ValueError as error:  # a number that is none, or has thousands of digits
-        raise MigrationError(f"{path}: {error}") from None
-
-
-def _yaml(text: str, path: Path) -> Any:
-    try:
-        import yaml  # type: ignore[import-untyped,unused-ignore]
-    except ImportError:
-        raise MigrationError('dynomite.yml needs PyYAML: pip install "pyyaml>=6"') from None
-    load: Callable[..., Any] = yaml.load
-    try:
-        return load(bytes_of(text).decode(errors="replace"), Loader=yaml.BaseLoader)
-    except (yaml.YAMLError, RecursionError) as error:
-        raise MigrationError(f"{path}: {error}") from None
+    except ValueError:  # its message may quote a password
+        raise MigrationError(f"{path} has a number that is invalid or too long") from None
 
 
 def _checked(draft: Draft) -> Draft:
@@ -57,4 +50,18 @@ def _checked(draft: Draft) -> Draft:
         tree["peers"]["secret"] = "x" * SECRET_LEAST  # its file does not exist yet; `draft.todo` says so
     settings_of(tree, problems)
     draft.open = [f"{'.'.join(map(str, place))}: {message}" for place, message in problems]
+    draft.todo += _unkept(tree, draft)
     return draft
+
+
+def _unkept(tree: dict[str, Any], draft: Draft) -> list[str]:
+    """Describe what Redis has promised and the node does not. Problems in other sections do not hide it."""
+    part: dict[str, Any] = {
+        name: tree[name] for name in ("consistency", "storage", "timeouts") if name in tree
+    }
+    part["redis"] = {"append_only": tree.get("redis", {}).get("append_only", NO_FILE)}
+    part["peers"] = {"secret": "x" * SECRET_LEAST} if "peers" in tree else {}
+    settings = settings_of({**part, "nodes": [_NODE]}, []) if draft.promises else None
+    if settings is None:
+        return []
+    return unkept(draft.promises, Setup(settings, settings.consistency.read, settings.consistency.write, 1))

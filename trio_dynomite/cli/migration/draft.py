@@ -13,6 +13,7 @@ from trio_dynomite.config.security import MAKE_SECRET
 
 _SECRET = "cluster.secret"
 _WIDTH = 110
+_UNKNOWN = "Check the unknown settings at the end of the result. Correct any typo, and convert again."
 
 
 @frozen
@@ -40,6 +41,8 @@ class Draft:
     """Problems that `trio-dynomite check` would report."""
     todo: list[str] = field(factory=list)
     """Steps that the user must take before the first start."""
+    promises: dict[str, str] = field(factory=dict)
+    """The values of Redis's parameters that promise safety."""
 
     def put(self, name: str, value: Any, why: str) -> None:
         """Set `section.key`, and replace an earlier value."""
@@ -59,6 +62,12 @@ class Draft:
         """Note a line without a counterpart."""
         self.without.append((line, why))
 
+    def drop_unknown(self, line: str, product: str) -> None:
+        """Note a line that is not understood, and so may have been meant to protect something."""
+        self.drop(line, f"unknown to {product}, perhaps a typo. Values are left out: they may be passwords")
+        if _UNKNOWN not in self.todo:
+            self.todo.append(_UNKNOWN)
+
     def text(self) -> str:
         """The text of the file."""
         head = (
@@ -70,9 +79,9 @@ class Draft:
             text, *commands = step.splitlines()
             found.append("\n# ".join([_comment(f"TO DO: {text}"), *map(_plain, commands)]))
         for section in sorted(self.sections, key=list(KEYS).index):
-            found.append(_table(f"[{section}]", self.sections[section]))
-        found += [_table("[[access.users]]", user) for user in self.users]
-        found += [_table("[[nodes]]", node) for node in self.nodes]
+            found.append(table(f"[{section}]", self.sections[section]))
+        found += [table("[[access.users]]", user) for user in self.users]
+        found += [table("[[nodes]]", node) for node in self.nodes]
         found += [_reason(why, lines) for why, lines in self._reasons().items()]
         return "\n\n".join(found) + "\n"
 
@@ -83,7 +92,8 @@ class Draft:
         return found
 
 
-def _table(head: str, settings: list[Setting]) -> str:
+def table(head: str, settings: list[Setting]) -> str:
+    """The lines of a table in TOML."""
     return "\n".join([head, *map(_line, settings)])
 
 

@@ -13,6 +13,8 @@ from attrs import define
 
 from trio_dynomite.access.passwords import HASH_MARK, hashed
 from trio_dynomite.cli.migration.draft import Draft, Setting
+from trio_dynomite.cli.migration.plain_text import unknown, without_login
+from trio_dynomite.cli.migration.yaml_pool import Pool
 from trio_dynomite.config.addresses import is_loopback, is_wildcard
 from trio_dynomite.config.security import ALL, DATACENTERS, NONE, RACKS
 from trio_dynomite.config.units import written_ms
@@ -46,6 +48,13 @@ _REASONS: Mapping[str, str] = {
     "remote_peer_connections": "a node has one connection to each other node",
     "read_repairs_enabled": "replicas are always repaired",
 }
+_CONVERTED = (
+    *("listen", "dyn_listen", "stats_listen", "rack", "datacenter", "tokens", "dyn_seeds", "servers"),
+    *("dyn_seed_provider", "hash", "hash_tag", "read_consistency", "write_consistency", "timeout"),
+    *("max_msgs", "data_store", "redis_requirepass", "secure_server_option"),
+)
+_LISTS = ("dyn_seeds", "servers", "tokens")
+_ENGINES = {"0": "redis", "1": "memcached"}
 _SCOPES = {"none": NONE, "datacenter": DATACENTERS, "rack": RACKS, "all": ALL}
 _LEVELS = ("DC_ONE", "DC_QUORUM", "DC_SAFE_QUORUM", "DC_EACH_SAFE_QUORUM")
 _CLIENT, _PEER, _ADMIN = ("0.0.0.0", 8102), ("0.0.0.0", 8101), ("0.0.0.0", 22222)
@@ -62,20 +71,25 @@ class _Other:
     tokens: list[int]
 
 
-def convert(tree: Any, source: str, host: str) -> Draft:
-    """Convert the parsed YAML in `tree`; `host` is the address of the node that the file belongs to.
+def convert(pool: Pool, source: str, host: str) -> Draft:
+    """Convert the settings; `host` is the address of the node that the file belongs to.
 
     Raises MigrationError."""
-    if not isinstance(tree, dict) or len(tree) != 1 or not isinstance(next(iter(tree.values())), dict):
-        raise MigrationError(f"{source}: not a dynomite.yml: expected one name with settings below it")
-    ((name, pool),) = tree.items()
-    return _Conversion(Draft(source), dict(pool), host).run(str(name))
+    if pool.values.keys().isdisjoint([*_CONVERTED, *_REASONS]):
+        raise MigrationError(f"{source}: not a dynomite.yml: it has none of Dynomite's settings")
+    for key, value in pool.values.items():
+        is_known = key in _CONVERTED or key in _REASONS
+        if is_known and isinstance(value, list) and key not in _LISTS:
+            raise MigrationError(f"{pool.places[key]}: {key} takes one value, not a list")
+    return _Conversion(Draft(source), dict(pool.values), pool.places, host).run(pool.name)
 
 
 @define
 class _Conversion:
     draft: Draft
     pool: dict[str, Any]
+    """The settings that are not converted yet."""
+    places: Mapping[str, str]
     own_host: str
 
     def run(self, name: str) -> Draft:
@@ -87,20 +101,29 @@ class _Conversion:
         self._each("write_consistency", lambda value, line: self._level("write", value, line))
         self._each("timeout", lambda value, line: draft.put("timeouts.request", written_ms(value), line))
         self._each("max_msgs", lambda value, line: draft.put("limits.requests_in_flight", int(value), line))
-        is_memcached = str(pool.get("data_store", 0)) == "1"
-        engine = "memcached" if is_memcached else "redis"
+        if (engine := _ENGINES.get(pool.get("data_store", "0"))) is None:
+            raise self._refused("data_store")
         draft.put("storage.engine", engine, self._line("data_store") or "data_store: 0, Dynomite's default")
         pool.pop("data_store", None)
         self._server(engine)
         self._nodes()
         self._each("secure_server_option", self._security)
-        for key, value in pool.items():
-            reason = _REASONS.get(key, "unknown to Dynomite, perhaps a typo")
-            draft.drop(f"{key}: {value}", reason)
+        for key in pool:
+            if key in _REASONS:
+                draft.drop(self._line(key), _REASONS[key])
+            else:
+                draft.drop_unknown(unknown(self.places[key], key, [*_CONVERTED, *_REASONS]), "Dynomite")
         return draft
 
+    def _refused(self, key: str) -> MigrationError:
+        return MigrationError(f"{self.places[key]}: {key} has a value that Dynomite refuses")
+
+    def _list(self, key: str) -> list[str]:
+        value = self.pool.pop(key, "")
+        return value if isinstance(value, list) else [value] if value else []
+
     def _line(self, key: str) -> str:
-        return f"{key}: {self.pool[key]}" if key in self.pool else ""
+        return without_login(f"{key}: {self.pool[key]}") if key in self.pool else ""
 
     def _each(self, key: str, put: Callable[[Any, str], None]) -> None:
         """Call `put` with the value of a setting and its line, if the file contains it."""
@@ -110,9 +133,7 @@ class _Conversion:
             try:
                 put(value, line)
             except (TypeError, ValueError):
-                raise MigrationError(
-                    f"{self.draft.source}: {line} has a value that Dynomite refuses"
-                ) from None
+                raise self._refused(key) from None
 
     def _ring(self) -> None:
         draft = self.draft
@@ -135,8 +156,9 @@ class _Conversion:
     def _server(self, engine: str) -> None:
         """Note that each node starts its own server. Dynomite's may be too old, and is needed until the copy
         is done."""
-        for server in self.pool.pop("servers", None) or []:
-            address = str(server).partition(" ")[0].rpartition(":")[0]
+        for server in self._list("servers"):
+            server = without_login(server.partition(" ")[0])
+            address = server.rpartition(":")[0]
             copy = f"`trio-dynomite import {address}` copies the data of the old one"
             why = "memcached" if engine == "memcached" else "Redis or Valkey"
             more = "" if engine == "memcached" else f"; {copy}, or keep using it (docs/from-dynomite.md)"
@@ -157,12 +179,16 @@ class _Conversion:
         if admin[0]:
             self.draft.put("admin.host", admin[0], "the host in stats_listen")
         is_open = is_wildcard(peer[0]) or is_wildcard(client[0])
+        try:
+            tokens = _tokens(self.pool.pop("tokens", ""))
+        except ValueError:
+            raise self._refused("tokens") from None
         own = _Other(
             self.own_host if is_open else peer[0],
             peer[1],
             str(self.pool.pop("rack", "localrack")),
             str(self.pool.pop("datacenter", "localdc")),
-            _tokens(self.pool.pop("tokens", "")),
+            tokens,
         )
         self._provider()
         nodes = [own, *self._seeds()]
@@ -211,7 +237,8 @@ class _Conversion:
         text = str(self.pool.pop(key, f"{default[0]}:{default[1]}"))
         host, _, port = text.rpartition(":")
         if text.startswith("/") or not port.isdecimal():
-            self.draft.drop(f"{key}: {text}", f"nodes listen on TCP ports: {default[1]} is used instead")
+            line = without_login(f"{key}: {text}")
+            self.draft.drop(line, f"nodes listen on TCP ports: {default[1]} is used instead")
             return ("127.0.0.1", default[1]) if text.startswith("/") else default
         return host, int(port)
 
@@ -231,13 +258,13 @@ class _Conversion:
 
     def _seeds(self) -> list[_Other]:
         found = []
-        for seed in self.pool.pop("dyn_seeds", None) or []:
+        for number, seed in enumerate(self._list("dyn_seeds"), 1):
             try:
                 host, port, rack, datacenter, tokens = str(seed).partition(" ")[0].rsplit(":", 4)
                 found.append(_Other(host, int(port), rack, datacenter, _tokens(tokens)))
             except ValueError:
                 self.draft.drop(
-                    f"dyn_seeds: {seed}",
+                    f"{self.places['dyn_seeds']}: seed {number} of dyn_seeds",
                     "not in the format host:port:rack:datacenter:token; add this node by hand",
                 )
         return found

@@ -7,16 +7,22 @@ from collections.abc import Sequence
 from attrs import frozen
 
 from trio_dynomite.access.passwords import HASH_MARK, hashed
-from trio_dynomite.access.user import merged
+from trio_dynomite.access.user import Draft as UserDraft
+from trio_dynomite.access.user import User, merged
 from trio_dynomite.cli.migration.draft import Draft, Setting
 from trio_dynomite.cli.migration.redis_lines import Line
 from trio_dynomite.commands.table import named
-from trio_dynomite.errors import CommandError, MigrationError
+from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import bytes_of
 
 NAMES = frozenset(["user", "requirepass", "rename-command", "enable-debug-command", "acl-pubsub-default"])
 """The settings that are converted here."""
+_CHOICES = {
+    "acl-pubsub-default": ("allchannels", "resetchannels"),
+    "enable-debug-command": ("yes", "no", "local"),
+}
 _DEFAULT = "default"
+_OF_COMMANDS = (b"+", b"-")
 _ALL = [b"~*", b"&*", b"+@all"]
 
 
@@ -31,14 +37,22 @@ class Default:
 
 def convert(draft: Draft, lines: Sequence[Line], unread: Sequence[Line]) -> Default:
     """Add the users to `draft`. Returns how the default user logs in. Raises MigrationError."""
+    for line in lines:
+        if line.name in _CHOICES and line.value.lower() not in _CHOICES[line.name]:
+            raise line.refused("has a value that Redis refuses")
     channels = [line.words[0].lower() for line in lines if line.name == "acl-pubsub-default"]
     initial = [b"allchannels"] if channels[-1:] == ["allchannels"] else []
-    users = {line.words[0]: _rules(draft, line, initial) for line in lines if line.name == "user"}
+    users: dict[str, list[bytes]] = {}
+    for line in lines:
+        if line.name == "user":
+            if line.words[0] in users:
+                raise line.refused("has the name of an earlier user")
+            users[line.words[0]] = _rules(line, initial)
     password = next((bytes_of(line.words[0]) for line in lines[::-1] if line.name == "requirepass"), b"")
     forbidden = _forbidden(draft, lines)
     for line in unread:
         draft.todo.append(
-            f"`{line.text}` cannot be read here, and may have passwords and other settings. Convert again"
+            f"`{line.shown}` cannot be read here, and may have passwords and other settings. Convert again"
             " where it can. Until then, the default user is off."
         )
     if unread:
@@ -58,17 +72,35 @@ def convert(draft: Draft, lines: Sequence[Line], unread: Sequence[Line]) -> Defa
     return _default(users[_DEFAULT]) if _DEFAULT in users else Default(True, not password)
 
 
-def _rules(draft: Draft, line: Line, initial: list[bytes]) -> list[bytes]:
+def _rules(line: Line, initial: list[bytes]) -> list[bytes]:
     """The rules of a user. `initial` applies to a new user, to each selector, and after `reset`."""
     try:
         rules = merged(map(bytes_of, line.words[1:]))
     except CommandError:
-        raise MigrationError(f"{draft.source}: a selector of user {line.words[0]!r} has no end") from None
+        raise line.refused("has a selector without an end") from None
+    _check(line, rules)
     found = [*initial]
     for rule in rules:
         found.append(b"(" + b" ".join([*initial, rule[1:]]) if rule[:1] == b"(" else rule)
         found += initial if rule.lower() == b"reset" else []
     return found
+
+
+def _check(line: Line, rules: Sequence[bytes]) -> None:
+    """Refuse what is no rule, without a word of it: it may be a password.
+
+    `trio-dynomite check` names the commands that are unknown here."""
+    if line.words[0].startswith((">", "#")):
+        raise line.refused("has no name")
+    user = UserDraft(User(bytes_of(line.words[0])))
+    for number, rule in enumerate(rules, 1):
+        if rule[:1] in _OF_COMMANDS:
+            continue
+        others = [word for word in rule[1:-1].split() if word[:1] not in _OF_COMMANDS]
+        try:
+            user.apply(b"(%b)" % b" ".join(others) if rule[:1] == b"(" else rule)
+        except ValueError as why:
+            raise line.refused(f"has a mistake in rule {number}: {why}") from None
 
 
 def _forbidden(draft: Draft, lines: Sequence[Line]) -> list[bytes]:

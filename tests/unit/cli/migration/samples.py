@@ -45,3 +45,27 @@ tls-cert-file /etc/redis/redis.crt
 tls-key-file /etc/redis/redis.key
 tls-ca-cert-file /etc/redis/ca.crt
 """
+
+REDIS_TUNED = """\
+notify-keyspace-events Ex
+client-output-buffer-limit pubsub 64mb 8mb 60
+slowlog-log-slower-than 1500
+latency-tracking-info-percentiles 50 99.5
+min-replicas-to-write 1
+replica-priority 0
+lua-time-limit 9000
+"""
+
+USERS = """\
+user default off
+user shop on >it's ~shop:* +@read (~other +get)
+"""
+
+LISTED = """\
+ 1) "maxmemory"
+ 2) "1048576"
+ 3) "save"
+ 4) ""
+ 5) "port"
+ 6) "7001"
+"""

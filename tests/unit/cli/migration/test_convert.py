@@ -68,7 +68,7 @@ def test_an_invalid_seed_is_reported(tmp_path: Path) -> None:
     lines = ["dyn_o_mite:", "  servers:", "  -", "  dyn_seeds:", *[f"  - {seed}" for seed in seeds]]
     settings, text = convert(tmp_path, "dynomite.yml", "\n".join(lines))
     assert len(settings.members) == 1
-    assert [seed for seed in seeds if f"dyn_seeds: {seed}\n" not in text] == []
+    assert text.count("of dyn_seeds\n") == len(seeds)
 
 
 def test_every_key_of_dynomite_is_known(tmp_path: Path) -> None:
@@ -100,9 +100,9 @@ def test_every_key_of_dynomite_is_known(tmp_path: Path) -> None:
         ("dyn_o_mite: {", "line 1"),
         ("dyn_o_mite:\n  read_consistency: TWO", "has a value that Dynomite refuses"),
         ("dyn_o_mite:\n  secure_server_option: dc", "has a value that Dynomite refuses"),
-        ("dyn_o_mite:\n  tokens: 13$4", r"13\$4"),
-        ("dyn_o_mite:\n  listen: 0.0.0.0:" + "9" * 5000, "4300"),
-        ("dyn_o_mite: " + "[" * 500, "recursion"),
+        ("dyn_o_mite:\n  tokens: 13$4", "line 2: tokens has a value"),
+        ("dyn_o_mite:\n  listen: 0.0.0.0:" + "9" * 5000, "too long"),
+        ("dyn_o_mite: " + "[" * 500, "line 1: not a dynomite.yml"),
     ],
 )
 def test_invalid_dynomite_yml_is_refused(tmp_path: Path, text: str, message: str) -> None:

@@ -20,14 +20,15 @@ if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
 
 _HELP = (
-    "GET <pattern>",
-    "    Return parameters matching the glob-like <pattern> and their values.",
-    "SET <directive> <value>",
-    "    Set the configuration <directive> to <value>, until this node restarts, or for good with REWRITE.",
+    "GET <pattern> [<pattern> ...]",
+    "    Show this node's parameters whose names fit a pattern, in which * and ? are wildcards.",
+    "SET <name> <value> [<name> <value> ...]",
+    "    Change parameters until this node restarts. If one value is refused, nothing changes.",
+    "    All nodes share requirepass and notify-keyspace-events; the others are per node.",
     "RESETSTAT",
-    "    Reset statistics reported by the INFO command.",
+    "    Start this node's counters in INFO from zero.",
     "REWRITE",
-    "    Write what was changed at run time into the configuration file.",
+    "    Save the changed parameters and users in this node's cluster.toml.",
 )
 
 _UNKNOWN = "ERR Unknown option or number of arguments for CONFIG SET - "

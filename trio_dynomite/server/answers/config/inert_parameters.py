@@ -1,12 +1,13 @@
-"""Parameters of Redis and Valkey that have no effect here, with their defaults.
+"""Parameters of Redis and Valkey that have no setting here, with their defaults.
 
-Tools and test suites set them, so their values are validated and stored.
+Tools and test suites set them, so their values are validated and stored. They have no effect, except for some
+that promise safety (`safety.py`).
 """
 
 import re
 from collections.abc import Mapping
 
-from trio_dynomite.server.output import parse_size
+from trio_dynomite.config.units import parse_size
 
 INERT: Mapping[str, str] = {
     "active-defrag-cycle-max": "25",
@@ -176,7 +177,7 @@ def check(name: str, value: bytes) -> bytes:
         return _size(name, word)
     if default in ("yes", "no") and word not in ("yes", "no"):
         raise ValueError("argument must be 'yes' or 'no'")
-    if default.lstrip("-").isdigit() and re.fullmatch(r"-?[0-9]+", word) is None:
+    if default.lstrip("-").isdigit() and re.fullmatch(r"-?[0-9]{1,20}", word) is None:
         raise ValueError("argument couldn't be parsed into an integer")
     return value
 

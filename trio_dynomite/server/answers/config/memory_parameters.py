@@ -9,8 +9,8 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from trio_dynomite.config.kinds import POLICIES
+from trio_dynomite.config.units import parse_size
 from trio_dynomite.server.answers.answer import number_within
-from trio_dynomite.server.output import parse_size
 
 if TYPE_CHECKING:
     from trio_dynomite.server.server import Server

@@ -1,7 +1,7 @@
 """The parameters of a running node, under Redis's names where it has them.
 
-Most are fixed while a node runs. Some can be set: the consistency levels, the request timeout, and names that
-other Redis tools set and that have no effect here.
+Some are fixed while a node runs. Each that can be set has a setting (`kept.py`), or a counterpart with one
+(`safety.py`), or has no effect here.
 """
 
 from __future__ import annotations
@@ -15,12 +15,20 @@ from trio_dynomite import descriptors
 from trio_dynomite.access.passwords import hash_of
 from trio_dynomite.access.words import DEFAULT
 from trio_dynomite.config.checks import why_not_plain
+from trio_dynomite.config.units import parse_size
 from trio_dynomite.model import Level
 from trio_dynomite.server.answers.answer import is_cluster, number_within
 from trio_dynomite.server.answers.config.inert_parameters import INERT, check
 from trio_dynomite.server.answers.config.memory_parameters import MEMORY_SETTERS, memory_parameters
+from trio_dynomite.server.answers.config.safety import sync_setting
+from trio_dynomite.server.answers.config.safety_parameters import (
+    APPENDFSYNC,
+    SAFETY_SETTERS,
+    appendfsync_of,
+    set_level,
+)
 from trio_dynomite.server.notifications import format_classes, parse_classes
-from trio_dynomite.server.output import format_limits, parse_limits, parse_size
+from trio_dynomite.server.output import format_limits, parse_limits
 from trio_dynomite.server.permission import change_default, default_password
 
 if TYPE_CHECKING:
@@ -67,12 +75,12 @@ def _level(server: Server, kind: str, value: bytes) -> Level:
 
 def _set_read_level(server: Server, value: bytes) -> Act:
     level = _level(server, "read", value)
-    return lambda: server.set_levels(level, server.write_level)
+    return lambda: set_level(server, "read", level)
 
 
 def _set_write_level(server: Server, value: bytes) -> Act:
     level = _level(server, "write", value)
-    return lambda: server.set_levels(server.read_level, level)
+    return lambda: set_level(server, "write", level)
 
 
 def _set_request_timeout(server: Server, value: bytes) -> Act:
@@ -188,6 +196,7 @@ _SETTERS: Mapping[str, Callable[[Server, bytes], Act]] = {
     "request-timeout": _set_request_timeout,
     "requirepass": _set_password,
     **MEMORY_SETTERS,
+    **SAFETY_SETTERS,
 }
 """By name: validates a value and returns the function that sets it."""
 
@@ -239,7 +248,7 @@ def _live(server: Server) -> dict[str, str]:
         "write-consistency": server.write_level.name,
         **_tls_parameters(server),
         **memory_parameters(server),
-        **storage_parameters(server),
+        **_storage_parameters(server),
     }
 
 
@@ -273,7 +282,7 @@ def prepare(server: Server, name: str, value: bytes) -> Act:
     now = parameters(server)[name]
     if name in _SETTERS:
         return _SETTERS[name](server, value)
-    if name in INERT and name not in storage_parameters(server):
+    if name in INERT:
         kept = check(name, value)
         return lambda: server.config.update({name: kept})
     if value.lower() != now.lower():
@@ -281,16 +290,10 @@ def prepare(server: Server, name: str, value: bytes) -> Act:
     return lambda: None
 
 
-_APPENDFSYNC: Mapping[str, str] = {"always": "always", "everysec": "everysec", "none": "no"}
-
-
-def storage_parameters(server: Server) -> dict[str, str]:
-    """They are fixed while a node runs; none where nothing is on disk."""
+def _storage_parameters(server: Server) -> dict[str, str]:
+    """Return the values from the start of the node; none where it syncs no files."""
     settings = server.settings
-    if settings.storage.engine != "rocksdb":
+    if (setting := sync_setting(settings)) is None:
         return {}
-    return {
-        "appendfsync": _APPENDFSYNC[settings.rocksdb.durability],
-        "appendonly": "yes",
-        "dir": settings.storage.path,
-    }
+    own = {"appendonly": "yes", "dir": settings.storage.path} if settings.storage.engine == "rocksdb" else {}
+    return {APPENDFSYNC: appendfsync_of(setting[1]), **own}

@@ -5,60 +5,56 @@ Only differences to the file as it was read last are applied. Other changes by C
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from math import ceil
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from attrs import evolve, frozen
+from attrs import evolve
 
-from trio_dynomite.config import units
+from trio_dynomite.config import Settings
 from trio_dynomite.config.changes import Change, changes
 from trio_dynomite.data.stamp import cutoff_at
+from trio_dynomite.server.answers.config.kept import EVENTS, PARAMETERS, SET_AT_START, worded
 from trio_dynomite.server.answers.config.parameters import prepare
+from trio_dynomite.server.answers.config.safety import ALWAYS, sync_setting
+from trio_dynomite.server.answers.config.safety_parameters import APPENDFSYNC, appendfsync_of, without_effect
+from trio_dynomite.server.notifications import parse_classes
 from trio_dynomite.server.permission import after_change
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
-    from trio_dynomite.config import Access, Settings
+    from trio_dynomite.config import Access
     from trio_dynomite.server.server import Server
 
 _ACCESS = ("access.requirepass", "access.users")
 _ADMIN = ("admin.token", "admin.tokens", "admin.open_reads", "admin.open_changes")
 """The admin port looks at them with every request."""
+_SINCE_START = 1
+"""The timestamp of the file's classes of events. They reach a node whose file has none, and lose against
+every change in the running cluster."""
 
 
-@frozen
-class Parameter:
-    """A parameter of CONFIG SET with its setting."""
+def start(server: Server) -> None:
+    """Give a new server the parameters that it is not built with, and report those that it cannot honour."""
+    server.troubles.reasons["parameters_ignored"] = lambda: " ".join(without_effect(server))
+    settings = server.settings
+    defaults = Settings(nodes=settings.nodes)
+    for setting, parameter in SET_AT_START.items():
+        if (value := worded(settings, setting)) == worded(defaults, setting):
+            continue
+        if setting == EVENTS:
+            server.notifications.want(parse_classes(value.encode()), _SINCE_START)
+        else:
+            prepare(server, parameter.name, value.encode())()
 
-    name: str
-    worded: Callable[[Any], object]
-    """Its value, of the setting's."""
-    written: Callable[[str], str | int]
-    """Converts the parameter's value to the setting's."""
 
-
-def _milliseconds(seconds: float) -> int:
-    return round(seconds * 1000)
-
-
-PARAMETERS: Mapping[str, Parameter] = {
-    "consistency.read": Parameter("read-consistency", lambda level: level.name, str),
-    "consistency.write": Parameter("write-consistency", lambda level: level.name, str),
-    "limits.client_input": Parameter("client-query-buffer-limit", int, units.written_size),
-    "limits.clients": Parameter("maxclients", int, int),
-    "limits.max_memory": Parameter("maxmemory", int, units.written_size),
-    "limits.max_memory_policy": Parameter("maxmemory-policy", str, str),
-    "timeouts.idle": Parameter("timeout", ceil, lambda value: units.written_ms(int(value) * 1000)),
-    "timeouts.keepalive": Parameter("tcp-keepalive", ceil, lambda value: units.written_ms(int(value) * 1000)),
-    "timeouts.request": Parameter("request-timeout", _milliseconds, units.written_ms),
-}
-"""The parameters by setting."""
+def missing_events(server: Server, settings: Settings) -> str:
+    """Return the file's classes of events if the cluster's shared value lacks some of them, or ""."""
+    wanted = worded(settings, EVENTS)
+    return "" if parse_classes(wanted.encode()) <= server.notifications.letters else wanted
 
 
 def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[Change, str]]:
     """Apply what can change, and return all differences with the reason why each is not in effect, or ""."""
-    outcomes = []
+    outcomes, syncs = [], sync_setting(server.settings)
     _change_access(server, now.access)
     for change in changes(before, now):
         if change.setting in _ACCESS:
@@ -67,8 +63,15 @@ def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[
             _, _, name = change.setting.partition(".")
             admin = evolve(server.settings.admin, **{name: change.now})
             server.settings, why = evolve(server.settings, admin=admin), ""
+        elif change.setting == EVENTS:
+            server.notifications.want(parse_classes(change.now.encode()), _stamp(server.engine.roster))
+            server.notifications.share(lambda: None)
+            why = ""
         elif change.setting in PARAMETERS:
             why = _set_parameter(server, change)
+        elif syncs and change.setting == syncs[0] and change.now in (ALWAYS, syncs[1]):
+            prepare(server, APPENDFSYNC, appendfsync_of(change.now).encode())()
+            why = ""
         else:
             why = "it takes effect when the node is started again"
         outcomes.append((change, why))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from trio_dynomite.access.passwords import HASH_MARK
@@ -10,17 +10,14 @@ from trio_dynomite.access.user import User
 from trio_dynomite.access.users import Users
 from trio_dynomite.access.words import DEFAULT
 from trio_dynomite.config.edits import AnyEdit, Edit, UserEdit
-from trio_dynomite.server.answers.config.inert_parameters import INERT
+from trio_dynomite.server.answers.config.kept import EVENTS, PARAMETERS, event_classes, worded
 from trio_dynomite.server.answers.config.parameters import parameters
-from trio_dynomite.server.answers.config.reload import PARAMETERS
+from trio_dynomite.server.answers.config.safety import ALWAYS, sync_setting
+from trio_dynomite.server.answers.config.safety_parameters import APPENDFSYNC
 
 if TYPE_CHECKING:
     from trio_dynomite.config import Access, Settings
     from trio_dynomite.server.server import Server
-
-_PASSWORD = "requirepass"
-_SECOND_NAMES = "commandlog-"
-"""The prefix of Valkey's second names for the parameters of the slow log."""
 
 
 def edits(server: Server, settings: Settings) -> list[AnyEdit]:
@@ -34,22 +31,19 @@ def written(server: Server, settings: Settings, then: Callable[[], None]) -> Non
     server.share_users(then)
 
 
-def without_setting(server: Server, at_start: Mapping[str, bytes]) -> list[str]:
-    """Return the changed parameters that have no setting; `started` has all values at the start of the
-    node."""
-    known = {_PASSWORD, *(parameter.name for parameter in PARAMETERS.values())}
-    inert = INERT.keys() - {"latency-tracking"}
-    changed = [name for name, value in parameters(server).items() if value != at_start.get(name)]
-    return [name for name in changed if name not in known | inert and not name.startswith(_SECOND_NAMES)]
-
-
 def _settings(server: Server, settings: Settings) -> Iterator[Edit]:
     now = parameters(server)
     for setting, parameter in PARAMETERS.items():
-        section, _, key = setting.partition(".")
         value = now[parameter.name].decode()
-        if value != str(parameter.worded(getattr(getattr(settings, section), key))):
+        if setting == EVENTS:
+            value = event_classes(server.notifications.letters)
+        if value != worded(settings, setting):
             yield Edit(setting, parameter.written(value))
+    if APPENDFSYNC in server.config and (at_start := sync_setting(server.settings)):
+        setting, value = at_start
+        value = ALWAYS if now[APPENDFSYNC] == ALWAYS.encode() else value
+        if (setting, value) != sync_setting(settings):
+            yield Edit(setting, value)
 
 
 def _users(users: Users, access: Access) -> Iterator[AnyEdit]:
