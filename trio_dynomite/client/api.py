@@ -1,46 +1,55 @@
-"""The commands as methods, for clients and pipelines.
+"""The methods of all commands in one class, and its forms for each kind of caller."""
 
-`api.pyi` has their types. `_run` of each class decides whether a method returns an awaitable, returns the
-reply, or queues the command."""
+from typing import TYPE_CHECKING
 
-from collections.abc import Callable
-from typing import Any, Generic, NoReturn, TypeVar
+from trio_dynomite.client.methods.access import AccessMethods
+from trio_dynomite.client.methods.channels import ChannelMethods
+from trio_dynomite.client.methods.geo import GeoMethods
+from trio_dynomite.client.methods.hashes import HashMethods
+from trio_dynomite.client.methods.keys import KeyMethods
+from trio_dynomite.client.methods.lists import ListMethods
+from trio_dynomite.client.methods.scripting import ScriptMethods
+from trio_dynomite.client.methods.server import ServerMethods
+from trio_dynomite.client.methods.sets import SetMethods
+from trio_dynomite.client.methods.sorted_sets import SortedSetMethods
+from trio_dynomite.client.methods.streams import StreamMethods
+from trio_dynomite.client.methods.strings import StringMethods
+from trio_dynomite.client.spec import Awaiting, Blocking, Queueing, S
 
-from trio_dynomite.client.bit_field import BitField
-from trio_dynomite.client.commands import lookup
-from trio_dynomite.client.methods import Method, lines
-from trio_dynomite.client.spec import CHANGE_A_CONNECTION, UNIMPLEMENTED
+if TYPE_CHECKING:  # so that type checkers report a call of these as a mistake
 
-S = TypeVar("S", str, bytes)
+    class RefusedMethods:
+        """No methods."""
 
-
-class Commands(Generic[S]):
-    """A method for each line of `spec.py`."""
-
-    def _run(self, command: Any, words: Any, key: Any, convert: Any) -> Any:
-        raise NotImplementedError
-
-    def bitfield(self, key: Any, default_overflow: str | None = None) -> BitField:
-        """Collect operations on the integers in a string, until their `execute`."""
-        return BitField(self, key, default_overflow)
-
-
-for _name, _line in lines():
-    _method = Method(_name, _line)
-    _method.__set_name__(Commands, _name)
-    setattr(Commands, _name, _method)
+else:
+    from trio_dynomite.client.methods.refused import RefusedMethods
 
 
-def _refusing(name: str) -> Callable[..., NoReturn]:
-    def method(*arguments: Any, **options: Any) -> NoReturn:
-        if name in CHANGE_A_CONNECTION.split():
-            lookup(name.split("_"))  # raises DataError, which says what to use
-        raise NotImplementedError(f"as in redis-py, {name} is not implemented; use execute_command")
+class Commands(
+    StringMethods[S],
+    KeyMethods[S],
+    HashMethods[S],
+    ListMethods[S],
+    SetMethods[S],
+    SortedSetMethods[S],
+    GeoMethods[S],
+    StreamMethods[S],
+    ScriptMethods[S],
+    ChannelMethods[S],
+    AccessMethods[S],
+    ServerMethods[S],
+    RefusedMethods,
+):
+    """A method for each command."""
 
-    return method
+
+class AsyncCommands(Commands[S], Awaiting):
+    """Methods that are awaited."""
 
 
-for _name in [*UNIMPLEMENTED.split(), *CHANGE_A_CONNECTION.split()]:
-    setattr(Commands, _name, _refusing(_name))
+class SyncCommands(Commands[S], Blocking):
+    """Methods that block."""
 
-AsyncCommands = SyncCommands = PipelineCommands = Commands
+
+class PipelineCommands(Commands[S], Queueing):
+    """Methods that queue a command."""

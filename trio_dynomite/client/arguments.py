@@ -35,6 +35,19 @@ def unix_ms(when: Any) -> Any:
     return int(when.timestamp() * 1000) if isinstance(when, datetime) else when
 
 
+def expiry(
+    ex: Any, px: Any, exat: Any, pxat: Any, keepttl: bool = False, persist: bool = False
+) -> tuple[bytes, Any]:
+    """The option for the one of these four times that is given. It excludes the two flags."""
+    if keepttl or persist or (ex, px, exat, pxat).count(None) < 3:
+        one_of(ex=ex, px=px, exat=exat, pxat=pxat, keepttl=keepttl, persist=persist)
+    if ex is not None:
+        return b"EX", seconds(ex)
+    if px is not None:
+        return b"PX", milliseconds(px)
+    return (b"EXAT", unix(exat)) if exat is not None else (b"PXAT", unix_ms(pxat))
+
+
 def forever(timeout: float | None) -> float:
     """The timeout, or 0 for None: the servers take 0 for "forever"."""
     return timeout or 0
@@ -138,11 +151,6 @@ def area(
         raise DataError("GEOSEARCH needs a unit")
     centre = ["FROMLONLAT", longitude, latitude] if member is None else ["FROMMEMBER", member]
     return [*centre, *(["BYBOX", width, height, unit] if radius is None else ["BYRADIUS", radius, unit])]
-
-
-def either(condition: Any, then: str, otherwise: str) -> str:
-    """One of two words."""
-    return then if condition else otherwise
 
 
 def as_bit(value: Any) -> Any:
@@ -276,47 +284,34 @@ def _is_given(value: Any) -> bool:
     return value is not None and value is not False
 
 
-def one_of(**arguments: Any) -> tuple[()]:
+def one_of(**arguments: Any) -> None:
     """At most one of these is given."""
     given = [name for name, value in arguments.items() if value or (name in _VALUES and value is not None)]
     if len(given) > 1:
         raise DataError(f"{' and '.join(given)} exclude each other")
-    return ()
 
 
-def needs(**arguments: Any) -> tuple[()]:
+def needs(**arguments: Any) -> None:
     """The first argument is only given with the second."""
     (name, value), (other, other_value) = arguments.items()
     if _is_given(value) and not _is_given(other_value):
         raise DataError(f"{name} needs {other}")
-    return ()
 
 
-def together(**arguments: Any) -> tuple[()]:
-    """Both arguments are given, or none."""
-    return needs(**arguments) + needs(**dict(reversed(arguments.items())))
-
-
-def some(**arguments: Any) -> tuple[()]:
+def some(**arguments: Any) -> None:
     """The argument is not empty."""
     for name, value in arguments.items():
         if not value:
             raise DataError(f"needs {name.replace('_or_', ' or ')}")
-    return ()
 
 
-def triples(values: Sequence[Any]) -> tuple[()]:
+def triples(values: Sequence[Any]) -> None:
     """The values are longitudes, latitudes and names."""
     if len(values) % 3:
         raise DataError("GEOADD needs a longitude, a latitude and a name for each place")
-    return ()
 
 
-def groupable(patterns: Any, groups: bool) -> tuple[()]:
+def groupable(patterns: Any, groups: bool) -> None:
     """SORT has patterns if it is to group their values."""
     if groups and not patterns:
         raise DataError("groups needs patterns in get")
-    return ()
-
-
-count = len

@@ -4,7 +4,18 @@ from typing import Any, Self
 
 
 class BitField:
-    """Operations on the integers in one string. `execute` returns a result for each."""
+    """Operations on the integers in one string. `db.bitfield(key, default_overflow)` makes one.
+
+    Each takes a type such as "u8" or "i16", and the bit at which the integer begins; "#2" is the third
+    integer of that type. `execute` returns a result for each, and is awaited if the client's commands are.
+
+    Raises:
+        ResponseError: From `execute`, if a type or an offset is invalid.
+
+    Example:
+        >>> db.bitfield("levels").set("u8", 0, 250).incrby("u8", 0, 10, overflow="SAT").execute()
+        [0, 255]
+    """
 
     def __init__(self, client: Any, key: Any, default_overflow: str | None) -> None:
         self._client = client

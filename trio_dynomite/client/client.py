@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from copy import copy
 from time import monotonic
-from typing import Any, Self
+from typing import Any, Self, Unpack
 
 import hiredis
 
 from trio_dynomite.client import redis_cluster
-from trio_dynomite.client.api import AsyncCommands, S
+from trio_dynomite.client.api import AsyncCommands
 from trio_dynomite.client.calls import WHOLE, Batch, Call, Exchange, Request, Way
 from trio_dynomite.client.commands import COMMANDS, SETTINGS, WAITS, Command, lookup, newest_streams, split
 from trio_dynomite.client.converters import raw
@@ -25,7 +25,9 @@ from trio_dynomite.client.pipeline import AsyncPipeline
 from trio_dynomite.client.pool import Pool
 from trio_dynomite.client.pubsub import AsyncSubscription
 from trio_dynomite.client.scripts import AsyncScript
+from trio_dynomite.client.settings import LockSettings
 from trio_dynomite.client.shadow import Shadow
+from trio_dynomite.client.spec import S
 from trio_dynomite.client.statistics import statistics
 from trio_dynomite.client.telemetry import Tracer
 from trio_dynomite.client.topology import Address, Topology
@@ -56,10 +58,14 @@ class AsyncClient(AsyncCommands[S]):
     def at(
         self, level: str | Level | None = None, *, timeout: float | None = None, hedge: bool | None = None
     ) -> Self:
-        """A view of this client with another consistency level, deadline or hedging.
+        """A view of this client with another consistency level, timeout in seconds, or hedging.
 
         Arguments that are left out keep their present values. Views are cheap, and share the client's
-        connections."""
+        connections.
+
+        Raises:
+            DataError: There is no such level, or the timeout is not positive.
+        """
         view = copy(self)
         if level is not None:
             view._level = level_name(level)
@@ -103,9 +109,13 @@ class AsyncClient(AsyncCommands[S]):
         return self._extras.encoder
 
     async def execute_command(self, *words: Any, **options: Any) -> Any:
-        """Send any command, and return the server's reply unchanged.
+        """Send any command, word by word, and return the server's reply unchanged.
 
-        As in redis-py, the option NEVER_DECODE keeps bytes, and EMPTY_RESPONSE replaces an error."""
+        As in redis-py, the option NEVER_DECODE keeps bytes, and EMPTY_RESPONSE replaces an error.
+
+        Raises:
+            DataError: The command would change a connection that callers share, as SELECT does.
+        """
         if unknown := options.keys() - {"NEVER_DECODE", "EMPTY_RESPONSE", "keys"}:
             raise DataError(f"{min(unknown)} is no option of a command")
         request, view, convert = split(words), self, None
@@ -132,9 +142,15 @@ class AsyncClient(AsyncCommands[S]):
         watch_delay: float | None = None,
         shard_hint: Any = None,
     ) -> Any:
-        """Run `change`, which reads the watched keys and queues commands, until no watched key changes.
+        """Run `change` until no watched key changes meanwhile. Returns the replies of its transaction.
 
-        Returns the replies, or with `value_from_callable` the result of `change`."""
+        Args:
+            change: Gets a pipeline. It reads the keys, calls `multi`, and queues commands.
+            watches: The keys to watch.
+            value_from_callable: Return the result of `change` instead.
+            watch_delay: Seconds between two attempts.
+            shard_hint: Has no effect; redis-py has it.
+        """
         while True:
             async with self.pipeline(transaction=True) as queue:
                 try:
@@ -158,21 +174,25 @@ class AsyncClient(AsyncCommands[S]):
         sleep: float = 0.1,
         wait: float | None = None,
         renew: bool | None = None,
-        **others: Any,
+        **others: Unpack[LockSettings],
     ) -> AsyncLock:
-        """A lock for `async with`, at DC_QUORUM unless this view has another quorum level.
+        """A lock for `async with`, at DC_QUORUM unless this view has another quorum level. See `AsyncLock`.
 
         Args:
+            name: The key of the lock.
             ttl: Seconds until the lock expires if its holder stops renewing it; by default 10.
             sleep: Seconds between two attempts.
             wait: Seconds after which to give up; None waits forever.
             renew: Renew the lock while it is held; by default unless it has a `timeout`.
-            others: redis-py's arguments.
+            others: redis-py's arguments, such as `timeout` and `blocking_timeout`.
+
+        Raises:
+            DataError: `ttl` is below a millisecond, or `thread_local` is true.
         """
-        sure = self._at_quorum()
-        if (kind := others.pop("lock_class", None)) is not None:
-            return kind(sure, name, sleep=sleep, **others)  # type: ignore[no-any-return]
-        return make_lock(sure, name, ttl, sleep, wait, renew, **others)
+        sure, rest = self._at_quorum(), dict[str, Any](others)
+        if (kind := rest.pop("lock_class", None)) is not None:
+            return kind(sure, name, sleep=sleep, **rest)  # type: ignore[no-any-return]
+        return make_lock(sure, name, ttl, sleep, wait, renew, **rest)
 
     def _at_quorum(self) -> Self:
         return self if self._level not in ("", "DC_ONE") else self.at("DC_QUORUM")

@@ -8,9 +8,9 @@ have. `install` replaces redis-py's classes, for libraries that create their cli
 from __future__ import annotations
 
 import inspect
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache
-from typing import Any, Self
+from typing import Any, Self, Unpack
 from urllib.parse import parse_qsl
 from weakref import WeakValueDictionary
 
@@ -24,11 +24,14 @@ from redis.retry import Retry
 from trio_dynomite.client import errors
 from trio_dynomite.client.commands import COMMANDS, SETTINGS, STATEFUL, lookup, name_of, split
 from trio_dynomite.client.extras import VALUE_READS
-from trio_dynomite.client.options import NAMES, Options, from_text, make_options, parse_url
+from trio_dynomite.client.options import NAMES, Options, from_text, make_options, parse_url, unknown_setting
 from trio_dynomite.client.pipeline import of_whole
+from trio_dynomite.client.settings import File, Settings
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.sync import Pipeline as Queue
 from trio_dynomite.client.wire import as_key, decoded, packed
+
+__all__ = ["ConnectionPool", "OutcomeUnknown", "Pipeline", "Redis", "RedisSettings", "StrictRedis", "install"]
 
 if int(redis.__version__.partition(".")[0]) < 8:
     raise ImportError(f"{__name__} needs redis-py 8 or newer; {redis.__version__} is installed")
@@ -51,6 +54,39 @@ _RESUBSCRIBES = 50
 _LEVEL = "dyno_config:conn_consistency"
 _STATEFUL = STATEFUL | SETTINGS
 _LEAVE_NO_STATE = ("quit", "unwatch", "discard", "exec")
+
+
+class RedisSettings(Settings, total=False):
+    """The settings of `Redis`, as the type of a dict: those of `help(sync.Settings)`, and redis-py's others.
+
+    Example:
+        >>> from trio_dynomite.client.compat import Redis, RedisSettings
+        >>> settings: RedisSettings = {"socket_timeout": 10, "rack": "rack1"}
+        >>> with Redis.from_url("dyno://db1,db2", **settings) as client:
+        ...     client.ping()
+        True
+    """
+
+    connection_class: type
+    connection_pool: redis.ConnectionPool | None
+    host: str
+    port: int
+    path: File
+    unix_socket_path: File | None
+    socket_read_size: int
+    socket_type: int
+    legacy_responses: bool
+    parser_class: type
+    # Objects of redis-py
+    cache_config: object
+    cache_factory: object
+    command_packer: object
+    driver_info: object
+    event_dispatcher: object
+    maint_notifications_config: object
+    metadata_resolver: object
+    oss_cluster_maint_notifications_handler: object
+    redis_connect_func: Callable[..., object] | None
 
 
 class OutcomeUnknown(redis.ConnectionError):
@@ -171,6 +207,25 @@ def _shared(settings: dict[str, Any]) -> dict[str, Any]:
     return {"encoding_errors": "strict", **found, "db": int(found.get("db", 0))}
 
 
+@cache
+def _arguments_of(kind: type) -> frozenset[str] | None:
+    """The settings of a pool with these connections. None for a library's class, which may take any."""
+    bases: list[Any] = [base for base in kind.__mro__ if base.__module__ not in ("builtins", "abc", __name__)]
+    if not all(base.__module__.startswith("redis.") for base in bases):
+        return None
+    names = {name for base in [*bases, _REDIS, _POOL] for name in inspect.signature(base.__init__).parameters}
+    return frozenset(
+        names - {"self", "args", "kwargs", "connection_kwargs"} | RedisSettings.__optional_keys__
+    )
+
+
+def _refuse_unknown(kind: type, settings: Mapping[str, Any]) -> None:
+    """Raise DataError for a misspelled setting. redis-py notices it only if it makes a connection."""
+    known = _arguments_of(kind)
+    if known is not None and (unknown := settings.keys() - known):
+        raise unknown_setting(min(unknown), known)
+
+
 def _ssl_settings(options: Options) -> dict[str, Any]:
     """The settings for TLS of redis-py's connections."""
     files = (options.tls_ca or None, options.tls_cert or None, options.tls_key or None)
@@ -179,7 +234,22 @@ def _ssl_settings(options: Options) -> dict[str, Any]:
 
 
 class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
-    """A pool for `redis.Redis(connection_pool=…)`, whose connections go to any node that is up."""
+    """A pool for `redis.Redis(connection_pool=…)`, whose connections go to any node that is up.
+
+    Args:
+        connection_class, max_connections: As for redis-py's pool.
+        settings: Those of `RedisSettings`, and the arguments of the connection class.
+
+    Raises:
+        redis.DataError: A setting is unknown, or its value cannot be used.
+
+    Example:
+        >>> import redis
+        >>> from trio_dynomite.client.compat import ConnectionPool
+        >>> with redis.Redis.from_pool(ConnectionPool.from_url("dyno://db1,db2")) as client:
+        ...     client.ping()
+        True
+    """
 
     def __init__(
         self, connection_class: type = redis.Connection, max_connections: int | None = None, **settings: Any
@@ -190,6 +260,7 @@ class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
                 settings.pop(name, None)
         try:
             options, shared = settings.pop("dynomite", None), _shared(settings)
+            _refuse_unknown(connection_class, settings)
             if options is None:
                 shared["unix_socket_path"] = settings.get("path")
                 if issubclass(connection_class, redis.SSLConnection):
@@ -212,8 +283,12 @@ class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
         super().__init__(kind, max_connections, dynomite=options, **settings)
 
     @classmethod
-    def from_url(cls, url: str, **settings: Any) -> Self:
+    def from_url(cls, url: str, **settings: Unpack[RedisSettings]) -> Self:
         """A pool for the cluster that a URL names: redis-py's, or `dyno://` with several nodes."""
+        return cls._of(url, dict(settings))
+
+    @classmethod
+    def _of(cls, url: str, settings: dict[str, Any]) -> Self:
         if not url.startswith(_OWN_URLS):
             kind = {name: settings[name] for name in settings.keys() & {"connection_class"}}
             return cls(**{**settings, **parse_redis_url(url), **kind})  # type: ignore[no-untyped-call]
@@ -264,11 +339,28 @@ def _refuse_other_settings(pool: Any, given: Mapping[str, Any]) -> None:
 
 
 class Redis(_REDIS):  # type: ignore[misc,valid-type]
-    """redis-py's client on top of this package's."""
+    """redis-py's client on top of this package's. Its methods, results and exceptions are redis-py's.
 
-    def __init__(self, *args: Any, **settings: Any) -> None:
-        others = {name: settings.pop(name) for name in settings.keys() & _POOL_ARGUMENTS}
-        given = {**_ARGUMENTS.bind(self, *args, **settings).arguments, **others}
+    Args:
+        args: As for `redis.Redis`: host, port, db, password and so on. The host may be "db1,db2".
+        settings: redis-py's and this package's; see `help(RedisSettings)`.
+
+    Raises:
+        TypeError: A setting is unknown.
+        redis.DataError: The value of a setting cannot be used, or `from_url` gets an unknown one.
+        OutcomeUnknown: From a command, if a write was sent and its reply was lost.
+
+    Example:
+        >>> from trio_dynomite.client.compat import Redis
+        >>> with Redis.from_url("dyno://db1,db2", level="DC_QUORUM") as client:
+        ...     client.set("greeting", "hello"), client.get("greeting")
+        (True, b'hello')
+    """
+
+    def __init__(self, *args: Any, **settings: Unpack[RedisSettings]) -> None:
+        others = {name: value for name, value in settings.items() if name in _POOL_ARGUMENTS}
+        theirs = {name: value for name, value in settings.items() if name not in others}
+        given: dict[str, Any] = {**_ARGUMENTS.bind(self, *args, **theirs).arguments, **others}
         del given["self"]
         pool, is_single = given.pop("connection_pool", None), given.pop("single_connection_client", False)
         owns_pool = pool is None
@@ -284,7 +376,7 @@ class Redis(_REDIS):  # type: ignore[misc,valid-type]
         self.auto_close_connection_pool = owns_pool
 
     @classmethod
-    def from_url(cls, url: str, **settings: Any) -> Self:
+    def from_url(cls, url: str, **settings: Unpack[RedisSettings]) -> Self:
         """A client of the cluster that a URL names."""
         is_single = settings.pop("single_connection_client", False)
         client = cls(
@@ -340,7 +432,18 @@ StrictRedis = Redis
 
 
 class Pipeline(redis.client.Pipeline):
-    """redis-py's pipeline, whose commands go to the nodes that have their keys."""
+    """redis-py's pipeline, whose commands go to the nodes that have their keys. `Redis.pipeline` makes one.
+
+    Raises:
+        redis.WatchError: A watched key has changed, so nothing was executed.
+        OutcomeUnknown: A write may or may not have run.
+
+    Example:
+        >>> from trio_dynomite.client.compat import Redis
+        >>> with Redis.from_url("dyno://db1,db2") as client:
+        ...     client.pipeline().set("stock", 10).decr("stock").execute()
+        [True, 9]
+    """
 
     def __init__(self, client: Redis, transaction: bool | None, shard_hint: Any) -> None:
         is_transaction = transaction is None or transaction

@@ -5,9 +5,45 @@
 
 from trio_dynomite.errors import DynomiteError
 
+__all__ = [
+    "AuthenticationError",
+    "ClientError",
+    "ConnectionError",
+    "DataError",
+    "DynomiteError",
+    "ExecAbortError",
+    "LockError",
+    "LockLost",
+    "LockNotOwnedError",
+    "NoPermissionError",
+    "NoScriptError",
+    "OutOfMemoryError",
+    "OutcomeUnknown",
+    "ReadOnlyError",
+    "RedisError",
+    "ResponseError",
+    "TimeoutError",
+    "WatchError",
+]
+
 
 class ClientError(DynomiteError):
-    """The base class of all errors of the client."""
+    """The base class of all errors of the client.
+
+    Example:
+        >>> from trio_dynomite.client import errors
+        >>> db.set("name", "Ada")
+        True
+        >>> try:
+        ...     db.incr("name")
+        ... except errors.OutcomeUnknown:  # before ConnectionError, which is its base class
+        ...     print("read the key before you repeat this")
+        ... except errors.ConnectionError:
+        ...     print("nothing was sent, so try again")
+        ... except errors.ResponseError as error:
+        ...     print(error)
+        ERR value is not an integer or out of range
+    """
 
     position = 0
     """The number of the command, from 1, that made a server discard a transaction; otherwise 0."""
@@ -56,7 +92,7 @@ class ReadOnlyError(ResponseError):
 
 
 class DataError(ClientError, ValueError):
-    """An argument is of a type that cannot be sent, or two arguments exclude each other."""
+    """An argument or a setting is unknown or has a wrong type, or two exclude each other."""
 
 
 class WatchError(ClientError):

@@ -88,12 +88,22 @@ def _checked(ttl: float) -> float:
 
 
 class AsyncLock:
-    """A lock. `async with` acquires and releases it. While it is held, it is renewed three times in its
-    `ttl`.
+    """A lock for the whole cluster. `db.lock(name)` makes one, and describes the arguments.
 
-    A disconnected holder may not know yet that another client has acquired the lock. Therefore send `token`,
+    `async with` acquires and releases it. While it is held, it is renewed three times in its `ttl`. A
+    disconnected holder may not know yet that another client has acquired the lock. Therefore send `token`,
     which grows with each acquisition, to the resource that the lock protects, and reject smaller tokens
-    there."""
+    there.
+
+    Raises:
+        LockError: When the block begins, if another client still holds the lock after `wait` seconds.
+        LockLost: When the block ends, if the lock has expired or was taken away.
+
+    Example:
+        >>> async with db.lock("report", ttl=10, wait=5) as held:
+        ...     print(held.token, await db.lock("report").acquire(blocking=False))
+        1 False
+    """
 
     def __init__(
         self,

@@ -5,13 +5,16 @@ from __future__ import annotations
 import codecs
 import os
 import ssl
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
+from difflib import get_close_matches
+from numbers import Real
 from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 from attrs import evolve, field, fields, frozen
 
 from trio_dynomite.client.errors import DataError
+from trio_dynomite.client.settings import CredentialProvider, IgnoredSettings
 from trio_dynomite.client.topology import Address, Topology
 from trio_dynomite.model import Level
 
@@ -70,7 +73,7 @@ def _encoding_name(name: str) -> str:
 
 @frozen(kw_only=True)
 class Options:
-    """Settings of a client."""
+    """Settings of a client, checked and converted. `settings.Settings` describes those that users give."""
 
     seeds: tuple[Address, ...] = ()
     """Any nodes of the cluster; they report the others."""
@@ -78,51 +81,34 @@ class Options:
     """URLs of token maps, which list the nodes and their tokens. Use them if the nodes do not report
     these."""
     admin_token: str = field(default="", repr=False)
-    """Sent with requests for a token map, if the admin port needs one for reading."""
     partitioner: str = "murmur"
-    """The hash function of a token map."""
     hash_tag: str = ""
-    """The two characters around the hashed part of a key, unless the map contains them."""
     node_port: int = PORT
-    """The client port of the nodes, unless the map contains it."""
     db: int = 0
     username: str = ""
     password: str = field(default="", repr=False)
     credential_provider: Any = field(default=None, repr=False, hash=False)  # it may be unhashable
-    """Its `get_credentials` returns (password,) or (username, password) for each new connection."""
     client_name: str = ""
     resp: int = 3
     """The version of the protocol. Only `compat` uses version 2."""
     on_connect: tuple[tuple[str, bytes], ...] = ()
     """Requests for each new connection, each with what it sets."""
     rack: str = field(factory=_environment("LOCAL_RACK", "EC2_AVAILABILITY_ZONE"))
-    """Where this program runs: reads prefer nodes in the same rack."""
     datacenter: str = field(factory=_environment("LOCAL_DATACENTER", "EC2_REGION"))
     level: str = field(default="", converter=level_name)
-    """The consistency level of reads and writes; empty for the servers' setting."""
     timeout: float = field(default=5.0, converter=checked_timeout)
-    """Seconds after which a call ends in any case. Blocking commands add their own timeout."""
     connect_timeout: float = field(default=2.0, converter=checked_timeout)
     hedge: bool = field(default=False, converter=is_yes)
-    """Ask a second replica when a read takes longer than 95 % of the others."""
     decode_responses: bool = field(default=False, converter=is_yes)
     encoding: str = field(default="utf-8", converter=_encoding_name)
     encoding_errors: str = "surrogateescape"
-    """How to decode replies that are not valid text. The default allows encoding them again without loss."""
     refresh: float = 10.0
-    """Seconds between two requests for the topology."""
     silence: float = 0.4
-    """Seconds without data after which a node with overdue replies is avoided."""
     topology: Topology | None = None
-    """A fixed topology, for nodes that do not report theirs: `topology.of_tokens` reads Dynomite's token
-    map."""
     compress: int = 0
-    """Compress values of at least this many bytes; 0 disables compression."""
     cache: int = 0
-    """Cache the values of this many keys until a server reports a change; 0 disables the cache."""
     tls: bool = field(default=False, converter=is_yes)
     tls_ca: str = ""
-    """A file of trusted certificate authorities; empty for those of the machine."""
     tls_cert: str = ""
     tls_key: str = ""
     tls_verify: bool = field(default=True, converter=is_yes)
@@ -151,11 +137,19 @@ _REDIS_NAMES = {
     "errors": "encoding_errors",
 }
 """redis-py's names for the same settings."""
-_MEANINGLESS = (
-    "max_connections health_check_interval retry retry_on_timeout retry_on_error socket_keepalive "
-    "socket_keepalive_options single_connection_client protocol lib_name lib_version"
-)
-"""Settings of redis-py that this client does not need. They are accepted and ignored."""
+_LOGIN = (str, bytes, int), "text"  # YAML makes a number of a password that has only digits
+_FILE = (str, bytes, os.PathLike), "a path"
+_TYPES: dict[str, tuple[tuple[type, ...], str]] = {
+    **dict.fromkeys(["db", "node_port", "compress", "cache", "refresh", "silence"], ((Real,), "a number")),
+    **dict.fromkeys(["timeout", "connect_timeout"], ((Real,), "a positive number of seconds")),
+    **dict.fromkeys(["hedge", "decode_responses", "tls", "tls_verify"], ((int, str), "True or False")),
+    **dict.fromkeys(["username", "password", "client_name", "admin_token"], _LOGIN),
+    **dict.fromkeys(["tls_ca", "tls_cert", "tls_key", "unix_socket_path"], _FILE),
+    "level": ((str, Level), "the name of a consistency level"),
+    "topology": ((Topology,), "a Topology, as from of_tokens"),
+    "credential_provider": ((CredentialProvider,), "an object with the method get_credentials"),
+}
+"""The types with which a setting works, and their description. All other settings are text."""
 
 
 def make_options(host: str, port: int, settings: Mapping[str, Any]) -> Options:
@@ -163,7 +157,9 @@ def make_options(host: str, port: int, settings: Mapping[str, Any]) -> Options:
     others."""
     settings = dict(settings)
     path = settings.pop("unix_socket_path", None)
-    seeds = ((os.fspath(path), 0),) if path else tuple(_address(part, port) for part in host.split(","))
+    if path:
+        return Options(seeds=((os.fspath(_checked("unix_socket_path", path)), 0),), **_known(settings))
+    seeds = tuple(_address(part, port) for part in _checked("host", host).split(","))
     return Options(seeds=seeds, **_known(settings))
 
 
@@ -174,7 +170,7 @@ def parse_url(url: str, settings: Mapping[str, Any], *, url_wins: bool = False) 
     `dyno+http://host:8080/path` is the URL of a token map; without a path, that of Dynomite's manager.
     `settings` win over the URL, except over its database, or with `url_wins`."""
     # Recent versions of `urlsplit` refuse an address in brackets beside other hosts.
-    head = url.partition("?")[0]
+    head = _checked("url", url).partition("?")[0]
     parts = urlsplit(head.replace("[", "%5B").replace("]", "%5D") + url[len(head) :])
     if parts.scheme not in _SCHEMES:
         raise DataError(f"the URL begins with none of {', '.join(f'{scheme}://' for scheme in _SCHEMES)}")
@@ -208,6 +204,8 @@ def _address(text: str, port: int) -> Address:
     host, colon, number = text.strip().rpartition(":")
     if not colon or text.endswith("]") or (":" in host and not host.endswith("]")):
         host, number = text.strip(), str(port)
+    if number == str(port) and not number.isdecimal():
+        raise DataError(f"the setting port must be a whole number, not {port!r}")
     if not host or not number.isdecimal():
         raise DataError(f"{text!r} is no address; write host, host:port or [address]:port")
     return host.strip("[]"), int(number)
@@ -219,19 +217,34 @@ def _known(settings: Mapping[str, Any]) -> dict[str, Any]:
         own = _REDIS_NAMES.get(name, name)
         if own == "protocol" and value not in (None, 2, 3, "2", "3"):
             raise DataError(f"protocol={value!r} does not exist; use 2 or 3")
-        if own in _MEANINGLESS.split():
+        if own in IgnoredSettings.__optional_keys__:
             continue
         if own == "ssl_cert_reqs":
-            own, value = "tls_verify", value not in (None, "none", ssl.CERT_NONE)
-        if own == "ssl_check_hostname":
-            continue  # a certificate that is verified must always name its host
+            found["tls_verify"] = value not in (None, "none", ssl.CERT_NONE)
+            continue
         if own not in NAMES:
-            raise DataError(f"{name!r} is no setting of a client; there are {', '.join(sorted(NAMES))}")
-        if isinstance(value, str) and type(NAMES[own].default) in (int, float):
-            value = from_text(own, value, where="") if value else None
+            raise unknown_setting(name, NAMES)
+        if isinstance(value, str | bytes) and type(NAMES[own].default) in (int, float):
+            value = from_text(own, os.fsdecode(value), where="") if value else None
         if value is not None:
-            found[own] = value
+            found[own] = _checked(name, value)
     return found
+
+
+def unknown_setting(name: str, names: Collection[str]) -> DataError:
+    """The error for a setting that is not among these."""
+    similar = get_close_matches(name, [*names, *_REDIS_NAMES], n=1, cutoff=0.75)
+    if similar and similar != [name]:
+        return DataError(f"{name!r} is no setting of a client; did you mean {similar[0]!r}?")
+    return DataError(f"{name!r} is no setting of a client; there are {', '.join(sorted(names))}")
+
+
+def _checked(name: str, value: Any) -> Any:
+    """The value of a setting. Raises DataError for a wrong type, without the value: it may be a secret."""
+    types, wanted = _TYPES.get(_REDIS_NAMES.get(name, name), ((str,), "text"))
+    if not isinstance(value, types):
+        raise DataError(f"the setting {name} must be {wanted}, not {type(value).__name__}")
+    return value
 
 
 def from_text(name: str, text: str, where: str = " in the URL") -> Any:

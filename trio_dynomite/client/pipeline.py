@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Self
 import hiredis
 
 from trio_dynomite.client import redis_cluster
-from trio_dynomite.client.api import PipelineCommands, S
+from trio_dynomite.client.api import PipelineCommands
 from trio_dynomite.client.calls import TRANSACTION, Request, Way, first_error
 from trio_dynomite.client.commands import SETTINGS, WATCH, Command, lookup, split
 from trio_dynomite.client.errors import (
@@ -25,6 +25,7 @@ from trio_dynomite.client.errors import (
 )
 from trio_dynomite.client.extras import Item
 from trio_dynomite.client.link import Link
+from trio_dynomite.client.spec import S
 from trio_dynomite.client.wire import as_key, pack, packed
 
 if TYPE_CHECKING:
@@ -37,10 +38,23 @@ _CROSSSLOT = (
 
 
 class AsyncPipeline(PipelineCommands[S]):
-    """Queues commands until `execute`, which returns their replies in order.
+    """Queues commands until `execute`, which returns their replies in order. `db.pipeline()` makes one.
 
-    Each node gets its commands in one piece. With `transaction` they are executed atomically. In a Redis
-    Cluster, all their keys must then have the same `{tag}`."""
+    The method of a command returns the pipeline, and its result comes from `execute`. Only between `watch`
+    and `multi` does it run at once. Each node gets its commands in one piece. With `transaction=True` they
+    are executed atomically. In a Redis Cluster, all their keys must then have the same `{tag}`.
+
+    Raises:
+        ResponseError: From `execute`, for the first command that failed. The others may have run.
+        WatchError: A watched key has changed, so nothing was executed.
+        OutcomeUnknown: A write may or may not have run.
+
+    Example:
+        >>> async with db.pipeline(transaction=True) as queue:
+        ...     replies = await queue.set("stock", 10).decr("stock").execute()
+        >>> replies
+        [True, 9]
+    """
 
     _link: Link | None = None
     """The reserved connection while keys are watched. `__del__` needs it, also without `__init__`."""

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, Generic, Self
 
 from attrs import frozen
 
-from trio_dynomite.client.api import S
 from trio_dynomite.client.calls import ALARM, Call
 from trio_dynomite.client.errors import TEMPORARY, ClientError, ConnectionError, TimeoutError, of_reply
 from trio_dynomite.client.link import Link, State
+from trio_dynomite.client.spec import S
 from trio_dynomite.client.wire import as_key, packed
 
 if TYPE_CHECKING:
@@ -26,13 +26,23 @@ _MESSAGES = ("message", "pmessage", "smessage")
 
 @frozen
 class Message(Generic[S]):
-    """A published message, or a gap: messages may be missing before this point."""
+    """A published message, or a gap: messages may be missing before this point.
+
+    Attributes:
+        type: `message`, `pmessage`, `smessage` or `gap`.
+        channel, data: Where it was published, and what. None in a gap.
+        pattern: The pattern by which a `pmessage` was received.
+
+    Example:
+        >>> with db.subscribe(patterns=("news.*",)) as news:
+        ...     receivers = db.publish("news.sport", "goal")
+        ...     news.next_message(timeout=5)
+        Message(type='pmessage', channel=b'news.sport', data=b'goal', pattern=b'news.*')
+    """
 
     type: str
-    """`message`, `pmessage`, `smessage` or `gap`."""
     channel: S | None
     data: S | None
-    """None in a gap."""
     pattern: S | None = None
 
     @property
@@ -42,7 +52,22 @@ class Message(Generic[S]):
 
 
 class AsyncSubscription(Generic[S]):
-    """A subscription with a connection of its own. Iterate over it for the messages."""
+    """A subscription with a connection of its own. `db.subscribe(*channels, patterns=…)` makes one.
+
+    Iterate over it for each `Message`. If its node fails, it moves to another, and delivers a gap.
+
+    Raises:
+        NoPermissionError: The user may not use a channel.
+        TimeoutError: No node confirmed the subscription in time.
+
+    Example:
+        >>> async with db.subscribe("news") as news:
+        ...     receivers = await db.publish("news", "hello")
+        ...     async for message in news:
+        ...         print(message.channel, message.data)
+        ...         break
+        b'news' b'hello'
+    """
 
     def __init__(
         self, client: AsyncClient[S], channels: tuple[Any, ...] = (), patterns: tuple[Any, ...] = ()

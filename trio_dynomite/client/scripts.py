@@ -10,7 +10,20 @@ from trio_dynomite.client.errors import NoScriptError
 
 
 class AsyncScript:
-    """A script that is called with keys and arguments."""
+    """A Lua script that is sent only to nodes that lack it. `db.register_script(source)` makes one.
+
+    A call takes `keys` and `args`, which the script sees as KEYS and ARGV, and optionally another `client`
+    or a pipeline.
+
+    Raises:
+        ResponseError: The script has failed, or has returned an error.
+        OutcomeUnknown: The reply was lost, so the script may or may not have run.
+
+    Example:
+        >>> add = db.register_script("return redis.call('INCRBY', KEYS[1], ARGV[1])")
+        >>> await add(keys=["total"], args=[5])
+        5
+    """
 
     def __init__(self, client: Any, script: str | bytes) -> None:
         self._client = client

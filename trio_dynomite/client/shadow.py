@@ -47,12 +47,26 @@ class _Line:
 
 
 class Shadow:
-    """Copies writes to a second cluster. Only the first one answers reads."""
+    """Copies writes to a second cluster. `db.write_also_to(other, share)` makes one.
+
+    Only the first cluster answers reads. No caller waits for the second, and its errors are never raised.
+
+    Attributes:
+        share: The share of keys that are copied, from 0 to 1. It may be changed at any time.
+        written, failed: How many copies have succeeded, and how many have not.
+
+    Example:
+        >>> from trio_dynomite.client.sync import Dynomite
+        >>> with Dynomite.from_url("dyno://new1,new2") as other:
+        ...     shadow = db.write_also_to(other, share=0.1)
+        ...     shadow.share = 1.0
+        ...     db.rpush("jobs", "a"), other.blpop("jobs", timeout=5)
+        (1, (b'jobs', b'a'))
+    """
 
     def __init__(self, client: Any, share: float) -> None:
         self.client = client
         self.share = share
-        """The share of keys that are copied, from 0 to 1. It may be changed at any time."""
         self.written = self.failed = 0
         self._lines: dict[tuple[Pool, int], _Line] = {}
 

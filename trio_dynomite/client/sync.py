@@ -9,9 +9,10 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from copy import copy
-from typing import Any, Generic, Literal, Self, overload
+from typing import Any, Generic, Literal, Self, Unpack, overload
 
-from trio_dynomite.client.api import PipelineCommands, S, SyncCommands
+from trio_dynomite.client.api import PipelineCommands, SyncCommands
+from trio_dynomite.client.bit_field import BitField
 from trio_dynomite.client.client import AsyncClient
 from trio_dynomite.client.core import Core
 from trio_dynomite.client.errors import WatchError
@@ -20,11 +21,25 @@ from trio_dynomite.client.options import Options, make_options, parse_url
 from trio_dynomite.client.pipeline import AsyncPipeline
 from trio_dynomite.client.pubsub import AsyncSubscription, Message
 from trio_dynomite.client.scripts import AsyncScript
+from trio_dynomite.client.settings import HostSettings, LockSettings, Settings, UrlSettings
 from trio_dynomite.client.shadow import Shadow
+from trio_dynomite.client.spec import S
 from trio_dynomite.client.thread_io import ThreadIO
 from trio_dynomite.client.topology import Address
 from trio_dynomite.client.wire import Encoder
 from trio_dynomite.model import Level
+
+__all__ = [
+    "BitField",
+    "Dynomite",
+    "Lock",
+    "Message",
+    "Pipeline",
+    "Script",
+    "Settings",
+    "Shadow",
+    "Subscription",
+]
 
 
 def _iterate(io: ThreadIO, iterator: Any) -> Iterator[Any]:
@@ -37,18 +52,43 @@ def _iterate(io: ThreadIO, iterator: Any) -> Iterator[Any]:
 
 
 class Dynomite(SyncCommands[S]):
-    """A client of a cluster. Threads may share it."""
+    """A client of a cluster, whose commands block. Threads may share it. `with` or `close` closes it.
+
+    Args:
+        host: One node or several, as "db1,db2:9000". The client learns the others from them.
+        port: The port of those that name none.
+        db: The number of the database.
+        password: The password of `username`, or of the default user.
+        decode_responses: Return `str` instead of `bytes`.
+        settings: `rack`, `level`, `timeout`, `tls` and more; see `help(Settings)`.
+
+    Raises:
+        DataError: A setting is unknown, or its value cannot be used.
+        ConnectionError: No node can be reached when the block begins, or for a command.
+        AuthenticationError: The nodes refuse the login.
+
+    Each command may also raise ResponseError if a node refuses it, TimeoutError if a read gets no reply, and
+    OutcomeUnknown if a write gets none. All these are in `trio_dynomite.client.errors`.
+
+    Example:
+        >>> from trio_dynomite.client.sync import Dynomite
+        >>> with Dynomite.from_url("dyno://db1,db2", decode_responses=True) as db:
+        ...     db.set("greeting", "hello", ex=60)
+        ...     db.get("greeting")
+        True
+        'hello'
+    """
 
     @overload
     def __init__(
         self: Dynomite[str],
         host: str = ...,
         port: int = ...,
-        db: int = ...,
-        password: str | None = ...,
+        db: int | None = ...,
+        password: str | bytes | None = ...,
         *,
         decode_responses: Literal[True],
-        **settings: Any,
+        **settings: Unpack[HostSettings],
     ) -> None: ...
 
     @overload
@@ -56,20 +96,25 @@ class Dynomite(SyncCommands[S]):
         self: Dynomite[bytes],
         host: str = ...,
         port: int = ...,
-        db: int = ...,
-        password: str | None = ...,
-        **settings: Any,
+        db: int | None = ...,
+        password: str | bytes | None = ...,
+        *,
+        decode_responses: bool = ...,
+        **settings: Unpack[HostSettings],
     ) -> None: ...
 
     def __init__(
         self,
         host: str = "localhost",
         port: int = 8102,
-        db: int = 0,
-        password: str | None = None,
-        **settings: Any,
+        db: int | None = 0,
+        password: str | bytes | None = None,
+        *,
+        decode_responses: bool = False,
+        **settings: Unpack[HostSettings],
     ) -> None:
-        self._set_up(make_options(host, port, {"db": db, "password": password, **settings}))
+        named = {"db": db, "password": password, "decode_responses": decode_responses}
+        self._set_up(make_options(host, port, {**named, **settings}))
 
     def _set_up(self, options: Options) -> None:
         self._io = ThreadIO(options)
@@ -77,17 +122,28 @@ class Dynomite(SyncCommands[S]):
 
     @overload
     @classmethod
-    def from_url(cls, url: str, *, decode_responses: Literal[True], **settings: Any) -> Dynomite[str]:
+    def from_url(  # type: ignore[overload-overlap]  # a variable counts as False
+        cls, url: str, *, decode_responses: Literal[True], **settings: Unpack[UrlSettings]
+    ) -> Dynomite[str]:
         """Return a client whose replies are text."""
 
     @overload
     @classmethod
-    def from_url(cls, url: str, **settings: Any) -> Dynomite[bytes]:
+    def from_url(cls, url: str, **settings: Unpack[Settings]) -> Dynomite[bytes]:
         """Return a client whose replies are bytes."""
 
     @classmethod
-    def from_url(cls, url: str, **settings: Any) -> Dynomite[Any]:
-        """A client of the cluster that a URL names."""
+    def from_url(cls, url: str, **settings: Unpack[Settings]) -> Dynomite[Any]:
+        """A client of the cluster that a URL names, such as `dyno://user:password@db1,db2:8102/0?rack=a`.
+
+        Args:
+            url: `dyno://` or `redis://`; `dynos://` or `rediss://` for TLS; `unix:///path` for a socket; or
+                `dyno+http://` for a token map. Its parameters are settings.
+            settings: See `help(Settings)`. They win over the URL, except over its database.
+
+        Raises:
+            DataError: The URL or a setting is wrong.
+        """
         return cls._of(parse_url(url, settings))
 
     @classmethod
@@ -121,7 +177,14 @@ class Dynomite(SyncCommands[S]):
     def at(
         self, level: str | Level | None = None, *, timeout: float | None = None, hedge: bool | None = None
     ) -> Self:
-        """A view of this client with another consistency level, deadline or hedging."""
+        """A view of this client with another consistency level, timeout in seconds, or hedging.
+
+        Arguments that are left out keep their present values. Views are cheap, and share the client's
+        connections.
+
+        Raises:
+            DataError: There is no such level, or the timeout is not positive.
+        """
         view = copy(self)
         view._client = self._client.at(level, timeout=timeout, hedge=hedge)
         return view
@@ -135,11 +198,11 @@ class Dynomite(SyncCommands[S]):
         return self._client.stats()
 
     def write_also_to(self, other: Dynomite[Any], share: float = 1.0) -> Shadow:
-        """Copy writes to a second cluster, for this share of all keys."""
+        """Copy writes to a second cluster, for this share of all keys. See `Shadow`."""
         return self._client.write_also_to(other._client, share)
 
     def trace(self, provider: Any = None) -> None:
-        """Trace every command with OpenTelemetry."""
+        """Trace every command with OpenTelemetry. Without `provider`, the global one is used."""
         self._client.trace(provider)
 
     def get_encoder(self) -> Encoder:
@@ -161,7 +224,13 @@ class Dynomite(SyncCommands[S]):
         return bool(self.exists(name))
 
     def execute_command(self, *words: Any, **options: Any) -> Any:
-        """Send any command, and return the server's reply unchanged."""
+        """Send any command, word by word, and return the server's reply unchanged.
+
+        As in redis-py, the option NEVER_DECODE keeps bytes, and EMPTY_RESPONSE replaces an error.
+
+        Raises:
+            DataError: The command would change a connection that callers share, as SELECT does.
+        """
         return self._io.run(self._client.execute_command(*words, **options))
 
     def pipeline(self, transaction: bool = False, shard_hint: Any = None) -> Pipeline[S]:
@@ -176,9 +245,15 @@ class Dynomite(SyncCommands[S]):
         watch_delay: float | None = None,
         shard_hint: Any = None,
     ) -> Any:
-        """Run `change`, which reads the watched keys and queues commands, until no watched key changes.
+        """Run `change` until no watched key changes meanwhile. Returns the replies of its transaction.
 
-        Returns the replies, or with `value_from_callable` the result of `change`."""
+        Args:
+            change: Gets a pipeline. It reads the keys, calls `multi`, and queues commands.
+            watches: The keys to watch.
+            value_from_callable: Return the result of `change` instead.
+            watch_delay: Seconds between two attempts.
+            shard_hint: Has no effect; redis-py has it.
+        """
         while True:
             with self.pipeline(transaction=True) as queue, suppress(WatchError):
                 if watches:
@@ -195,9 +270,21 @@ class Dynomite(SyncCommands[S]):
         sleep: float = 0.1,
         wait: float | None = None,
         renew: bool | None = None,
-        **others: Any,
+        **others: Unpack[LockSettings],
     ) -> Lock:
-        """A lock for `with`, at DC_QUORUM unless this view has another quorum level."""
+        """A lock for `with`, at DC_QUORUM unless this view has another quorum level. See `Lock`.
+
+        Args:
+            name: The key of the lock.
+            ttl: Seconds until the lock expires if its holder stops renewing it; by default 10.
+            sleep: Seconds between two attempts.
+            wait: Seconds after which to give up; None waits forever.
+            renew: Renew the lock while it is held; by default unless it has a `timeout`.
+            others: redis-py's arguments, such as `timeout` and `blocking_timeout`.
+
+        Raises:
+            DataError: `ttl` is below a millisecond, or `thread_local` is true.
+        """
         if (kind := others.pop("lock_class", None)) is not None:
             return kind(self.at(self._client._at_quorum()._level), name, sleep=sleep, **others)  # type: ignore[no-any-return]
         return Lock(self._io, self._client.lock(name, ttl, sleep=sleep, wait=wait, renew=renew, **others))
@@ -236,7 +323,23 @@ class Dynomite(SyncCommands[S]):
 
 
 class Pipeline(PipelineCommands[S]):
-    """`pipeline.AsyncPipeline` for threads."""
+    """Queues commands until `execute`, which returns their replies in order. `db.pipeline()` makes one.
+
+    The method of a command returns the pipeline, and its result comes from `execute`. Only between `watch`
+    and `multi` does it run at once. Each node gets its commands in one piece. With `transaction=True` they
+    are executed atomically. In a Redis Cluster, all their keys must then have the same `{tag}`.
+
+    Raises:
+        ResponseError: From `execute`, for the first command that failed. The others may have run.
+        WatchError: A watched key has changed, so nothing was executed.
+        OutcomeUnknown: A write may or may not have run.
+
+    Example:
+        >>> with db.pipeline(transaction=True) as queue:
+        ...     replies = queue.set("stock", 10).decr("stock").execute()
+        >>> replies
+        [True, 9]
+    """
 
     def __init__(self, io: ThreadIO, inner: AsyncPipeline[S]) -> None:
         self._io = io
@@ -300,7 +403,20 @@ class Pipeline(PipelineCommands[S]):
 
 
 class Script:
-    """`scripts.AsyncScript` for threads."""
+    """A Lua script that is sent only to nodes that lack it. `db.register_script(source)` makes one.
+
+    A call takes `keys` and `args`, which the script sees as KEYS and ARGV, and optionally another `client`
+    or a pipeline.
+
+    Raises:
+        ResponseError: The script has failed, or has returned an error.
+        OutcomeUnknown: The reply was lost, so the script may or may not have run.
+
+    Example:
+        >>> add = db.register_script("return redis.call('INCRBY', KEYS[1], ARGV[1])")
+        >>> add(keys=["total"], args=[5])
+        5
+    """
 
     def __init__(self, client: Dynomite[Any], script: str | bytes) -> None:
         self._client = client
@@ -318,7 +434,22 @@ class Script:
 
 
 class Lock:
-    """`locks.AsyncLock` for threads."""
+    """A lock for the whole cluster. `db.lock(name)` makes one, and describes the arguments.
+
+    `with` acquires and releases it. While it is held, it is renewed three times in its `ttl`. A
+    disconnected holder may not know yet that another client has acquired the lock. Therefore send `token`,
+    which grows with each acquisition, to the resource that the lock protects, and reject smaller tokens
+    there.
+
+    Raises:
+        LockError: When the block begins, if another client still holds the lock after `wait` seconds.
+        LockLost: When the block ends, if the lock has expired or was taken away.
+
+    Example:
+        >>> with db.lock("report", ttl=10, wait=5) as held:
+        ...     print(held.token, db.lock("report").acquire(blocking=False))
+        1 False
+    """
 
     def __init__(self, io: ThreadIO, inner: AsyncLock) -> None:
         self._io = io
@@ -369,7 +500,22 @@ class Lock:
 
 
 class Subscription(Generic[S]):
-    """`pubsub.AsyncSubscription` for threads."""
+    """A subscription with a connection of its own. `db.subscribe(*channels, patterns=…)` makes one.
+
+    Iterate over it for each `Message`. If its node fails, it moves to another, and delivers a gap.
+
+    Raises:
+        NoPermissionError: The user may not use a channel.
+        TimeoutError: No node confirmed the subscription in time.
+
+    Example:
+        >>> with db.subscribe("news") as news:
+        ...     receivers = db.publish("news", "hello")
+        ...     for message in news:
+        ...         print(message.channel, message.data)
+        ...         break
+        b'news' b'hello'
+    """
 
     def __init__(self, io: ThreadIO, inner: AsyncSubscription[S]) -> None:
         self._io = io

@@ -1,6 +1,6 @@
 """Spans for OpenTelemetry and metrics for Prometheus.
 
-Both need packages: `pip install "trio-dynomite[telemetry]"`.
+Spans need a package: `pip install "trio-dynomite[telemetry]"`.
 """
 
 from __future__ import annotations
@@ -12,6 +12,8 @@ from typing import Any
 from trio_dynomite.client.errors import ResponseError
 from trio_dynomite.client.statistics import EVENTS
 from trio_dynomite.client.topology import Address
+
+__all__ = ["Metrics"]
 
 
 class Tracer:
@@ -53,9 +55,24 @@ class Tracer:
 
 
 class Metrics:
-    """A collector for a Prometheus registry: `REGISTRY.register(Metrics(db))`.
+    """A collector for a Prometheus registry: latencies by command, events, and which nodes are up.
 
-    It reads the client's statistics when it is scraped, and costs nothing otherwise."""
+    It reads the client's statistics when it is scraped, and costs nothing otherwise.
+
+    Args:
+        client: A `Dynomite` for Trio, asyncio or threads.
+        name: The prefix of the metrics. Each client in one registry needs its own.
+
+    Example:
+        >>> from prometheus_client import CollectorRegistry
+        >>> from trio_dynomite.client.telemetry import Metrics
+        >>> registry = CollectorRegistry()
+        >>> registry.register(Metrics(db))
+        >>> db.incr("visits")
+        1
+        >>> registry.get_sample_value("dynomite_client_command_seconds_count", {"command": "incrby"}) == 1
+        True
+    """
 
     def __init__(self, client: Any, name: str = "dynomite_client") -> None:
         self._client = client

@@ -1,11 +1,6 @@
 """A cluster for tests: the code of real nodes in this process, behind real sockets. It starts immediately.
 
-    with FakeCluster() as cluster, Dynomite.from_url(cluster.url) as db:
-        cluster.kill("node1")
-        assert db.get("key") is None
-
-Every driver and any other client can connect. Nodes can be killed, paused and restarted, and replies can be
-lost, to test how a program handles that.
+Nodes can be killed, paused and restarted, and replies can be lost, to test how a program handles that.
 """
 
 from __future__ import annotations
@@ -19,6 +14,8 @@ from time import monotonic, time_ns
 from typing import Self, TypeVar
 
 from trio_dynomite.client.simulated import SimulatedCluster, SimulatedConnection
+
+__all__ = ["FakeCluster"]
 
 _HOST = "127.0.0.1"
 _STEP_S = 0.002
@@ -47,8 +44,23 @@ class _Client:
 class FakeCluster:
     """Nodes `node1`, `node2`…, each in its own rack (`rack1`…) with a full copy of the data.
 
-    `partitioner` is the nodes' setting `cluster.partitioner`: Redis Cluster's slots, or one of Dynomite's
-    hash functions."""
+    They run inside `with`, in a thread of this process. Any client can connect, by `url` or `addresses`.
+
+    Args:
+        nodes: How many there are.
+        partitioner: Their setting `cluster.partitioner`: Redis Cluster's slots, or one of Dynomite's hash
+            functions.
+
+    Example:
+        >>> from trio_dynomite.client.sync import Dynomite
+        >>> from trio_dynomite.client.testing import FakeCluster
+        >>> with FakeCluster() as cluster, Dynomite.from_url(cluster.url, level="DC_QUORUM") as db:
+        ...     db.set("key", "value")
+        ...     cluster.kill("node1")
+        ...     db.get("key")
+        True
+        b'value'
+    """
 
     def __init__(self, nodes: int = 3, partitioner: str = "slots") -> None:
         self._listeners: dict[int, tuple[str, socket.socket]] = {}

@@ -19,6 +19,8 @@ from trio_dynomite.model import Node
 from trio_dynomite.topology.partitioner import SLOT_COUNT, make, redis_slot
 from trio_dynomite.topology.view import View
 
+__all__ = ["Address", "Topology", "of_tokens"]
+
 Address = tuple[str, int]
 """Host and port. For a Unix socket, its path and 0."""
 
@@ -36,7 +38,14 @@ NOWHERE = Location()
 
 @frozen(kw_only=True)
 class Topology:
-    """The nodes of each key."""
+    """The nodes of each key. `of_tokens` makes one, for a client's setting `topology`.
+
+    Example:
+        >>> from trio_dynomite.client.topology import of_tokens
+        >>> row = {"token": "0", "hostname": "db1", "port": 8102, "rack": "a", "dc": "east"}
+        >>> of_tokens([row]).nodes_of(b"key")
+        (('db1', 8102),)
+    """
 
     ranges: tuple[tuple[int, tuple[Address, ...]], ...]
     """Runs of places with the same nodes: their count, and the nodes, primary first."""
@@ -177,6 +186,9 @@ def of_tokens(
         hash_tag: Two characters, unless the map contains them.
         datacenter: The datacenter of the primaries; by default that of the first node.
         tls: Use the ports for TLS, and prefer host names, which certificates contain, to addresses.
+
+    Raises:
+        DataError: The map contains no nodes.
     """
     data: Any = json.loads(described) if isinstance(described, str | bytes) else described
     rows = list(_servers(data, port) if isinstance(data, Mapping) else _hosts(data, port, tls=tls))

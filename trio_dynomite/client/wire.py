@@ -22,14 +22,13 @@ def packed(words: Any) -> bytes:
     """Encode a caller's request. Raises DataError when a word cannot be sent."""
     # hiredis gets no numbers: it crashes the process if a signal handler raises an exception in their `repr`.
     for word in words:
-        if word.__class__ not in _TEXT:
-            words = [one if one.__class__ in _TEXT else _plain(one) for one in words]
+        if type(word) not in _TEXT:
+            words = [one if type(one) in _TEXT else _plain(one) for one in words]
             break
     try:
-        data: bytes = hiredis.pack_command(tuple(words))
+        return hiredis.pack_command(tuple(words))
     except UnicodeEncodeError:
         return packed([_plain(word) for word in words])
-    return data
 
 
 def _plain(word: Any) -> bytes:

@@ -10,7 +10,8 @@ from typing import Any
 import pytest
 import redis
 
-from trio_dynomite.client.methods import lines
+from trio_dynomite.client.api import Commands
+from trio_dynomite.client.methods.refused import RefusedMethods
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.testing import FakeCluster
 
@@ -182,7 +183,9 @@ def test_results_are_redis_pys(clients: tuple[Any, ...], decodes: bool) -> None:
 
 def test_every_method_has_redis_pys_arguments() -> None:
     different = []
-    for name, _ in lines():
+    for name in sorted({*dir(Commands)} - {*dir(RefusedMethods)}):
+        if name.startswith("_"):
+            continue
         if not hasattr(redis.Redis, name):
             different.append(f"redis-py has no {name}")
             continue
