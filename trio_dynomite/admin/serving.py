@@ -1,7 +1,8 @@
 """Serving HTTP: Hypercorn's connections, each of them limited, on a socket that listens.
 
 Hypercorn's own `serve` takes any number of connections, and at the end it waits for clients that do not
-read. So its connections are made here, over streams that give such clients up.
+read. So its connections are made here, over streams that give such clients up. That needs
+Hypercorn's internals, so `pyproject.toml` allows only the versions that have passed our tests.
 """
 
 from __future__ import annotations
