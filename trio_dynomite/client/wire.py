@@ -26,7 +26,7 @@ def packed(words: Any) -> bytes:
             words = [one if type(one) in _TEXT else _plain(one) for one in words]
             break
     try:
-        return hiredis.pack_command(tuple(words))
+        return hiredis.pack_command(tuple(words))  # type: ignore[no-any-return]
     except UnicodeEncodeError:
         return packed([_plain(word) for word in words])
 

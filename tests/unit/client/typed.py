@@ -8,6 +8,7 @@ from typing import assert_type
 
 import trio_dynomite.client as on_trio
 from trio_dynomite.client import aio, compat, sync
+from trio_dynomite.client.commands import Word
 
 
 def results_on_threads() -> None:
@@ -50,3 +51,13 @@ def wrong_settings() -> None:
     on_trio.Dynomite.from_url("dyno://db", levle="DC_ONE")  # type: ignore[call-overload]
     compat.Redis(levle="DC_ONE")  # type: ignore[call-arg]
     compat.Redis.from_url("dyno://db", compress="yes")  # type: ignore[arg-type]
+
+
+class Counting(sync.Dynomite[bytes]):
+    """A program's subclass can replace a method, and call the original."""
+
+    reads = 0
+
+    def get(self, name: Word) -> bytes | None:
+        self.reads += 1
+        return super().get(name)
