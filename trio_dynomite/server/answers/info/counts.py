@@ -13,6 +13,14 @@ if TYPE_CHECKING:
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.statistics.tallies import Tally
 
+_DENIALS = {
+    "auth": Reason.AUTH,
+    "cmd": Reason.COMMAND,
+    "key": Reason.KEY,
+    "channel": Reason.CHANNEL,
+    "db": Reason.DATABASE,
+}
+
 
 def count_fields(server: Server) -> Fields:
     """# Stats."""
@@ -45,11 +53,7 @@ def count_fields(server: Server) -> Fields:
         "tracking_total_prefixes": len(server.tracking.prefixes),
         "total_error_replies": server.statistics.tallies.error_replies,
         "unexpected_error_replies": 0,
-        "acl_access_denied_auth": denied[Reason.AUTH],
-        "acl_access_denied_cmd": denied[Reason.COMMAND],
-        "acl_access_denied_key": denied[Reason.KEY],
-        "acl_access_denied_channel": denied[Reason.CHANNEL],
-        "acl_access_denied_db": denied[Reason.DATABASE],
+        **{f"acl_access_denied_{name}": denied[reason] for name, reason in _DENIALS.items()},
         "client_query_buffer_limit_disconnections": server.statistics.too_much_input,
         "client_output_buffer_limit_disconnections": server.statistics.cut_off,
         "requests_in_flight": engine.load.in_flight,
