@@ -80,6 +80,9 @@ def _restore_cells(body: Cells, made: int, elements: list[bytes], cells: list[Re
 
 def removes_more_than(body: Any, operation: Sequence[Any], most: int) -> bool:
     """Whether the inverse of a trim or removal would read more than `most` elements, or a whole group."""
+    if operation[0] in (b"add", b"trim"):  # hot: XADD with MAXLEN
+        last = operation[-1]
+        return last is not None and any(islice(body.entries.irange(None, decode(last)), most, None))
     match operation:
         case [b"keep", start, stop]:
             return bool(start + len(body) - stop > most)
@@ -87,8 +90,6 @@ def removes_more_than(body: Any, operation: Sequence[Any], most: int) -> bool:
             return len(body.groups[name].consumers[consumer].pending) > most
         case [b"remove", indexes]:
             return not are_removed_singly(indexes, len(body))
-        case [b"add" | b"trim", *_, bytes(last)]:
-            return any(islice(body.entries.irange(None, decode(last)), most, None))
     return bool(operation[0] == b"drop")
 
 
@@ -98,13 +99,13 @@ def inverse_of(body: ListBody | StreamBody, operation: Sequence[Any]) -> Operati
         return _list_operations(body, operation)
     match operation:
         case [b"add", entry_id, _, last]:
-            return [[_ENTRIES, [(entry_id, None)]], *_of_entries(body, _trimmed(body, last))]
+            return inverse_of_add(body, entry_id, last)
         case [b"trim", last]:
-            return _of_entries(body, _trimmed(body, last))
+            return [[_ENTRIES, _trimmed(body, last)], _of_counters(body)]
         case [b"delete", ids]:
-            return _of_entries(body, map(decode, ids))
+            return [[_ENTRIES, [(one, body.entries.get(decode(one))) for one in ids]], _of_counters(body)]
         case [b"setid", *_]:
-            return _of_entries(body, ())
+            return [_of_counters(body)]
         case [b"group", name, *_]:
             return _of_group(body, name, None, ())
         case [b"see", name, consumer, *_]:
@@ -116,6 +117,12 @@ def inverse_of(body: ListBody | StreamBody, operation: Sequence[Any]) -> Operati
         case [b"ack", name, ids]:
             return _of_group(body, name, None, map(decode, ids))
     raise AssertionError(f"the operation {operation[0]!r} on streams has no inverse")
+
+
+def inverse_of_add(body: StreamBody, entry_id: bytes, last: bytes | None) -> Operations:
+    """Return the inverse of adding an entry, and of the trim up to `last` that follows."""
+    added = (entry_id, None)
+    return [[_ENTRIES, [added] if last is None else [added, *_trimmed(body, last)]], _of_counters(body)]
 
 
 def take_back(body: Any, inverse: Operations) -> None:
@@ -136,7 +143,7 @@ def _list_operations(body: ListBody, operation: Sequence[Any]) -> Operations:
         case [b"push", left, values]:
             return [[b"pop", left, len(values)]]
         case [b"pop", left, count]:
-            return _put_back(body, count, size) if left else _put_back(body, 0, size - count)
+            return [[b"push", left, body.slice(0, count)[::-1] if left else body.slice(size - count, size)]]
         case [b"keep", start, stop]:
             return _put_back(body, start, stop)
         case [b"set", index, _]:
@@ -156,14 +163,14 @@ def _put_back(body: ListBody, start: int, stop: int) -> Operations:
     return [[b"push", left, values] for left, values in ends if values]
 
 
-def _trimmed(body: StreamBody, last: bytes | None) -> Iterable[int]:
-    return () if last is None else list(body.entries.irange(None, decode(last)))
+def _trimmed(body: StreamBody, last: bytes) -> list[tuple[bytes, Any]]:
+    """Return the entries up to the id `last`, as `_ENTRIES` has them."""
+    return [(encode(one), body.entries.get(one)) for one in list(body.entries.irange(None, decode(last)))]
 
 
-def _of_entries(body: StreamBody, ids: Iterable[int]) -> Operations:
-    """Return the inverse of any change to these entries, and to the counters."""
-    entries = [(encode(entry_id), body.entries.get(entry_id)) for entry_id in ids]
-    return [[_ENTRIES, entries], [b"setid", encode(body.last_id), body.added, encode(body.max_deleted_id)]]
+def _of_counters(body: StreamBody) -> list[Any]:
+    """Return the operation that restores the counters."""
+    return [b"setid", encode(body.last_id), body.added, encode(body.max_deleted_id)]
 
 
 def _restore_entries(body: StreamBody, entries: list[tuple[bytes, Sequence[bytes] | None]]) -> None:

@@ -14,7 +14,7 @@ from attrs import define, field
 from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.data.stamp import NODE_BITS, pack, unpack
 from trio_dynomite.protocol.frames import decode_body, encode_body
-from trio_dynomite.storage.inverses import Operations, inverse_of, removes_more_than
+from trio_dynomite.storage.inverses import Operations, inverse_of, inverse_of_add, removes_more_than
 from trio_dynomite.storage.patches import Patches
 
 Step: TypeAlias = tuple[int, int, Operations]
@@ -41,10 +41,13 @@ class Rewinds:
         """Return the inverse of the next operation, for `after`; None if none is kept."""
         if key not in self.steps and (not (key in self.patches or len(body) >= _LONG) or is_hidden(key)):
             return None
-        if operation[0] == b"pop":  # its result saves reading the elements twice
+        name = operation[0]
+        if name == b"pop":  # its result saves reading the elements twice
             return [] if operation[2] <= _REMOVED_MAX else None
-        if operation[0] == b"push":  # hot: LPUSH
+        if name == b"push":  # hot: LPUSH
             return [[b"pop", operation[1], len(operation[2])]]
+        if name == b"add" and operation[3] is None:  # hot: XADD
+            return inverse_of_add(body, operation[1], None)
         return None if removes_more_than(body, operation, _REMOVED_MAX) else inverse_of(body, operation)
 
     def after(

@@ -1,7 +1,12 @@
 """The inverses of unsettled operations lead back, and cost little."""
 
+import pytest
+
+from trio_dynomite.data.entry_id import encode
 from trio_dynomite.data.sequence import ListBody
 from trio_dynomite.data.stamp import TICK
+from trio_dynomite.data.stream import StreamBody
+from trio_dynomite.storage.inverses import take_back
 from trio_dynomite.storage.patches import Patches
 from trio_dynomite.storage.rewinds import Rewinds
 
@@ -42,3 +47,19 @@ def test_large_inverses_stay_in_memory() -> None:
     restarted.load(rewinds.packed([([b"k", b"small"], 1)]))
     assert restarted.steps == {b"small": rewinds.steps[b"small"]}
     assert reachable(rewinds, 2) == [1]
+
+
+@pytest.mark.parametrize("cut", [None, encode(3), encode(5000)], ids=["no trim", "some", "itself too"])
+def test_a_stored_inverse_takes_back_an_added_entry_and_its_trim(cut: bytes | None) -> None:
+    body, rewinds, restarted = StreamBody(), Rewinds(Patches(), steps={b"k": []}), Rewinds(Patches())
+    for number in range(1, 10):
+        body.add(encode(number), [b"f", b"%d" % number], None)
+    body.delete([encode(5)])
+    before, operation = body.pack(), [b"add", encode(5000), [b"f", b"new"], cut]
+    inverse = rewinds.before(b"k", body, operation)
+    assert inverse is not None
+    rewinds.after(b"k", TICK, 2 * TICK, inverse, operation, body.apply(operation))
+    restarted.load(rewinds.packed([([b"k"], 1)]))
+    [(_, _, stored)] = restarted.way_back(b"k", 2 * TICK)
+    take_back(body, stored)
+    assert body.pack() == before
