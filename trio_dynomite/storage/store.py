@@ -551,6 +551,7 @@ class Store(Listing):
 
     def restore(self, slot: int, key: bytes, record: Record, before: int) -> None:
         """Like `set`, with a record that was at `key` earlier in this turn, or whose body was rewound."""
+        self.patches.undo(key, record[STAMP])
         self.set(slot, key, record, before)
 
     def lend(self, slot: int, key: bytes, record: Record) -> Record | None:

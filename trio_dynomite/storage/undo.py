@@ -16,7 +16,7 @@ from attrs import define, field
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.effect import cut
 from trio_dynomite.data.merge import refresh_value
-from trio_dynomite.data.record import COUNTS, STAMP
+from trio_dynomite.data.record import COUNTS
 from trio_dynomite.storage.inverses import Replaced
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
@@ -114,7 +114,6 @@ class Undo:
         before = store.digest_here(slot, key)
         for inverse in reversed(replaced.inverses):
             inverse()
-        store.patches.undo(key, record[STAMP])
         store.restore(
             slot, key, refresh_value(record) if isinstance(record[COUNTS], Cells) else record, before
         )

@@ -142,9 +142,13 @@ class CatchUp:
         self.cost += reader.work * CELL_BYTES
         return Lack(self.key, stamp, body.kind, ranges, self.is_urgent)
 
+    def _left_by(self, delta: Delta) -> list[Range]:
+        """Return the ranges that an answer has not compared, or has divided."""
+        return [*self._asked[delta.compared :], *delta.deeper]
+
     def only_looks(self, delta: Delta) -> bool:
         """Whether taking this answer changes no record, since more steps follow."""
-        is_left = bool(self._ranges or self._asked[delta.compared :] or delta.deeper)
+        is_left = bool(self._ranges or self._left_by(delta))
         return delta.record is None or (delta.compared > 0 and is_left)
 
     def ends_with(self, delta: Delta) -> bool:
@@ -155,7 +159,7 @@ class CatchUp:
 
     def take(self, delta: Delta) -> bool:
         """Process the answer to the last question. Return whether this node lacks nothing more."""
-        self._ranges += [*self._asked[delta.compared :], *delta.deeper]
+        self._ranges += self._left_by(delta)
         if delta.record is None:
             return False
         theirs = unpack_record(delta.record)
@@ -205,7 +209,6 @@ class CatchUp:
         for _, parent, inverse in self._way_back:
             take_back(record[COUNTS], inverse)
             stamp = parent
-        store.patches.undo(self.key, stamp)
         store.restore(slot, self.key, (stamp, *record[1:]), before)
 
     def _take_cells(self, theirs: Record) -> bool:

@@ -97,7 +97,7 @@ class CellsRevert(CatchUp):
 
     def note(self, delta: Delta) -> None:
         """Keep the peer's cells, and the elements whose cells differ here."""
-        self._ranges += [*self._asked[delta.compared :], *delta.deeper]
+        self._ranges += self._left_by(delta)
         if delta.record is None:
             return
         own, theirs = self._own(), unpack_record(delta.record) if delta.compared else ABSENT

@@ -159,6 +159,10 @@ class Unsettled:
     def _since(self, route: Route) -> int:
         return max(route.ready_clock, self.doubts.terms.last_settled(route))
 
+    def _first_since(self, route: Route) -> int:
+        """Return a clock before all unsettled writes of a route."""
+        return queue[0].since if (queue := self._pending.get(route)) else self._since(route)
+
     def _send_missing(self, route: Route, peer: Peer) -> None:
         """Send a replica the batches that it may lack. So it has all earlier ones if it acknowledges one.
 
@@ -413,7 +417,7 @@ class Unsettled:
         route = self.table.of_key(key)
         clocks = [doubt.since for doubt in self.doubts.open if key in doubt.keys]
         if self.is_writing(route):
-            clocks.append(queue[0].since if (queue := self._pending.get(route)) else self._since(route))
+            clocks.append(self._first_since(route))
         return min(clocks, default=None)
 
     @property
@@ -426,7 +430,7 @@ class Unsettled:
             queue = self._pending.get(route, deque())
             unsent = [one for one in (route.batch, route.direct) if one.guarded or (queue and one.effects)]
             if queue or unsent:
-                since = queue[0].since if queue else self._since(route)
+                since = self._first_since(route)
                 last = [one.effects for one in unsent] or [queue[-1].effects]
                 doubt = Doubt.on(route, _doubtful(queue, unsent), since, max(map(newest_clock, last)))
                 doubt.is_one_queue = len(unsent) == 1 or not (unsent or queue[-1].batch.origin)

@@ -381,7 +381,7 @@ class RemoteStore(Store):
         """As in `Store`. A stream is written whole, because the server adds entries only at its end."""
         if type(record[COUNTS]) is StreamBody:
             record[COUNTS].shelf = MEMORY
-        self.set(slot, key, record, before)
+        super().restore(slot, key, record, before)
 
     def lend(self, slot: int, key: bytes, record: Record) -> Any:
         """As in `Store`."""

@@ -313,7 +313,7 @@ class RocksStore(Store):
 
     def restore(self, slot: int, key: bytes, record: Record, before: int) -> None:
         """As in `Store`."""
-        self.set(slot, key, record, before)
+        super().restore(slot, key, record, before)
         if self._book.replaced:
             self._book.replaced.pop(id(record[COUNTS]), None)
 
