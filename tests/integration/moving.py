@@ -1,19 +1,22 @@
 """Real servers with random work, and their contents, for the tests of `import` and `export`."""
 
+import json
 import os
+import signal
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from random import Random
 from typing import Any
 
 import redis
 
+from tests.integration import forking
 from tests.servers import binary_of, listens
 from trio_dynomite.commands.dump.dump import decode
-from trio_dynomite.testing.local import HOST, wait_until
+from trio_dynomite.testing.local import HOST, LocalCluster, wait_until
 
 Contents = dict[tuple[int, bytes], tuple[Any, int]]
 """(database, key) → the value and its expiry time."""
@@ -21,6 +24,11 @@ HOUR_MS = 3_600_000
 SOON_MS = 2500
 """The longest of the short times to live."""
 TTLS_MS = [*range(1, SOON_MS, 100), *[HOUR_MS] * 25]
+HIDDEN = tuple(
+    word for name in ("psync", "sync", "replconf", "config") for word in ("--rename-command", name, "")
+)
+"""The options of a server that refuses what hosted services refuse."""
+HOSTED = (*HIDDEN, "--notify-keyspace-events", "EA")
 
 
 def plain(port: int, database: int = 0) -> Any:
@@ -44,6 +52,25 @@ def serving(kind: str, folder: Path, port: int, *options: str) -> Iterator[Any]:
                 yield client
         finally:
             server.kill()
+
+
+def following(port: int, cluster: LocalCluster, *flags: str) -> AbstractContextManager[forking.Command]:
+    """A running `import --follow`."""
+    addresses = f"{HOST}:{port}", f"{HOST}:{cluster['node1'].port}"
+    return forking.running("import", "--follow", "--json", *flags, *addresses)
+
+
+def outcome_of(running: forking.Command) -> Any:
+    """The next result that it prints."""
+    line = running.stdout.readline()
+    assert line, running.finish().stderr
+    return json.loads(line)
+
+
+def stop(running: forking.Command) -> tuple[int, Any]:
+    """Its exit code and its last result after Ctrl-C."""
+    running.process.send_signal(signal.SIGINT)
+    return running.process.wait(), outcome_of(running)
 
 
 def contents(port: int, databases: int) -> Contents:
@@ -100,6 +127,9 @@ def command(rng: Random, *, has_databases: bool, ttls_ms: Sequence[int] = TTLS_M
         ["INCRBYFLOAT", key("number"), 1],
         ["RPUSH", key("list"), item, item + 1],
         ["RPOPLPUSH", key("list"), key("list")],
+        ["LTRIM", key("list"), rng.randrange(2), rng.choice([-2, 20])],
+        ["SMOVE", key("set"), key("set"), item],
+        ["ZPOPMIN", key("zset")],
         ["SORT", key("list"), "BY", f"{{{tag}}}number:*", "STORE", key("list")],
         ["SADD", key("set"), item, item + 1],
         ["SPOP", key("set")],

@@ -4,12 +4,11 @@ For a longer search, FOLLOW_SEEDS gives the number of runs, and FOLLOW_SERVERS t
 spaces: kinds of `tests/servers.py`, or paths of programs.
 """
 
-import json
 import os
 import signal
 import time
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -19,9 +18,20 @@ import redis
 from redis.exceptions import AskError, MovedError
 
 from tests.clusters import PatientCluster
-from tests.integration import forking
 from tests.integration.forking import Command
-from tests.integration.moving import HOUR_MS, SOON_MS, command, contents, differences, plain, serving
+from tests.integration.moving import (
+    HOSTED,
+    HOUR_MS,
+    SOON_MS,
+    command,
+    contents,
+    differences,
+    following,
+    outcome_of,
+    plain,
+    serving,
+    stop,
+)
 from tests.servers import REDIS, VALKEY, HoldPorts
 from trio_dynomite.testing.local import HOST, LocalCluster, wait_until
 
@@ -30,6 +40,7 @@ pytestmark = pytest.mark.integration
 SEEDS = range(int(os.environ.get("FOLLOW_SEEDS", "1")))
 SERVERS = os.environ.get("FOLLOW_SERVERS", "").split()
 BACKLOG = ("--repl-backlog-size", "16mb")
+MODES = pytest.mark.parametrize("mode", [BACKLOG, HOSTED], ids=["replica", "events"])
 SLIDING = [
     "RPUSH session begun",
     "HSET cart kept 1 renewed 1",
@@ -47,21 +58,6 @@ def cluster() -> Iterator[LocalCluster]:
         yield cluster
 
 
-def following(port: int, cluster: LocalCluster) -> AbstractContextManager[Command]:
-    return forking.running(
-        "import", "--follow", "--json", f"{HOST}:{port}", f"{HOST}:{cluster['node1'].port}"
-    )
-
-
-def outcome_of(running: Command) -> Any:
-    return json.loads(running.stdout.readline())
-
-
-def stop(running: Command) -> tuple[int, Any]:
-    running.process.send_signal(signal.SIGINT)
-    return running.process.wait(), outcome_of(running)
-
-
 def disturb(rng: Random, running: Command, servers: list[Any], work: Callable[[], None]) -> None:
     """Work during the snapshot, while the import stands still for longer than keys live, and afterwards."""
     work()
@@ -76,19 +72,21 @@ def disturb(rng: Random, running: Command, servers: list[Any], work: Callable[[]
         work()
         time.sleep(SOON_MS / 5000)
     rng.choice(servers).execute_command("CLIENT", "KILL", "TYPE", "replica")
+    rng.choice(servers).execute_command("CLIENT", "KILL", "TYPE", "pubsub")
     running.process.send_signal(signal.SIGCONT)
     work()
     time.sleep(SOON_MS / 1000)  # so that nothing expires during the comparison
 
 
+@MODES
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("kind", SERVERS or [VALKEY])
 def test_a_server_is_followed(
-    kind: str, seed: int, cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
+    kind: str, seed: int, mode: tuple[str, ...], cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
     rng, (port,) = Random(seed), hold_ports(1)
     cluster["node1"].command("FLUSHALL")
-    with serving(kind, tmp_path, port, *BACKLOG) as first, plain(port, 1) as second:
+    with serving(kind, tmp_path, port, *mode) as first, plain(port, 1) as second:
 
         def work() -> None:
             for _ in range(250):
@@ -102,9 +100,10 @@ def test_a_server_is_followed(
             outcome_of(killed)
         former = contents(cluster["node1"].port, 2)
         work()
-        with following(port, cluster) as running:
+        with following(port, cluster, "--replace") as running:
             disturb(rng, running, [first], work)
-            assert stop(running)[0] == 0
+            code, last = stop(running)
+            assert code == 0, last
         there, here = contents(port, 2), contents(cluster["node1"].port, 2)
         # Before Redis 7, replicas get times to live instead of expiry times.
         tolerance_ms = 0 if first.execute_command("COMMAND", "INFO", "PEXPIRETIME")[0] else 1500
@@ -137,15 +136,16 @@ def move_slot(slot: int, old: Any, new: Any, work: Callable[[], None]) -> None:
         each.execute_command("CLUSTER", "SETSLOT", slot, "NODE", new_id)
 
 
+@MODES
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("kind", SERVERS or [REDIS])
 def test_a_redis_cluster_is_followed_while_it_is_resharded(
-    kind: str, seed: int, cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
+    kind: str, seed: int, mode: tuple[str, ...], cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
     rng, ports = Random(seed), hold_ports(2)
     cluster["node1"].command("FLUSHALL")
     with ExitStack() as stack:
-        options = ("--cluster-enabled", "yes", "--cluster-allow-replica-migration", "no", *BACKLOG)
+        options = ("--cluster-enabled", "yes", "--cluster-allow-replica-migration", "no", *mode)
         servers = [stack.enter_context(serving(kind, tmp_path / str(port), port, *options)) for port in ports]
         for number, server in enumerate(servers):
             server.execute_command("CLUSTER", "ADDSLOTS", *range(number * 8192, (number + 1) * 8192))
@@ -169,7 +169,8 @@ def test_a_redis_cluster_is_followed_while_it_is_resharded(
         work()
         with following(ports[0], cluster) as running:
             disturb(rng, running, servers, work)
-            assert stop(running)[0] == 0
+            code, last = stop(running)
+            assert code == 0, last
         there = contents(ports[0], 1) | contents(ports[1], 1)
         tolerance_ms = 0 if servers[0].execute_command("COMMAND", "INFO", "PEXPIRETIME")[0] else 1500
     assert len(there) > 10

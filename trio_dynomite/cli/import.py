@@ -18,8 +18,9 @@ Examples:
 Passwords can also be in the environment: SOURCE_PASSWORD, TARGET_PASSWORD.
 Keys replace those of the same name, so an interrupted import can be repeated.
 
-Exit codes: 0 everything was copied and found equal, 1 some keys were refused or differ, or a followed source
-still changes, 2 wrong usage, or the source or the cluster cannot be used, 130 interrupted.
+Exit codes: 0 everything was copied and found equal, 1 some keys were refused or differ, a followed source
+still changes, or --follow has replaced what another client had written in the cluster, 2 wrong usage, or the
+source or the cluster cannot be used, 130 interrupted.
 """
 
 
@@ -42,7 +43,17 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--follow",
         action="store_true",
-        help="then copy every change, as a replica does, until stopped",
+        help="then copy every change until stopped",
+    )
+    parser.add_argument(
+        "--scan",
+        action="store_true",
+        help="with --follow: use SCAN and key-space events, even if the source accepts a replica",
+    )
+    parser.add_argument(
+        "--replace",
+        action="store_true",
+        help="with --follow: the cluster's keys are from an earlier import, so replacing them loses nothing",
     )
     parser.add_argument(
         "--cut", action="store_true", help="the append-only file may end within a command, as after a crash"

@@ -3,5 +3,6 @@
 Every source returns the items of `entries.py`: keys with their values, in the format of DUMP. `rdb_file.py`
 and `aof_file.py` read files without I/O, and `backups.py` those of a cluster. `server.py`, `scan.py` and
 `replica.py` read from running servers. `target.py` writes to a cluster, and `comparison.py` checks the
-result. `following.py` applies later changes.
+result. Later changes come from `replication.py` and `following.py`, or from `watching.py` where the source
+accepts no replica. Both write through `replacing.py`, which reports what other clients lose.
 """

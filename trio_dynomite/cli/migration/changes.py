@@ -7,7 +7,6 @@ change that is late can find its key or a field expired, although it existed whe
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from math import inf
 
 from attrs import define, field
@@ -16,11 +15,11 @@ from trio_dynomite.cli.migration.entries import Entry, field_expiries
 from trio_dynomite.cli.migration.recorded import Words, with_fixed_expiry
 from trio_dynomite.commands import databases
 from trio_dynomite.commands.row import Gather, Row
-from trio_dynomite.data.databases import name_of, split
+from trio_dynomite.data.databases import name_of
 from trio_dynomite.topology.partitioner import make
 
 SLOT_OF = make("slots", "{}").slot
-_DRIFT_MS = 1000
+DRIFT_MS = 1000
 """How far the clock of a node may be ahead of the cluster's time."""
 _NEVER_SENT = (b"RESTORE", b"COPY", b"MSETEX", b"SORT")
 """Their expiry times are not tracked, or they read keys that they do not name."""
@@ -41,7 +40,7 @@ class Change:
     written: list[bytes]
     """The keys that the command may change."""
     can_be_sent: bool = False
-    """Whether the cluster gives the same result as the source, if it has the same values."""
+    """Whether the cluster gives the source's result for the same values. Otherwise, its keys are copied."""
     expires_ms: int | None = None
     """The expiry time that it sets."""
     is_relative: bool = False
@@ -50,16 +49,24 @@ class Change:
     """The cluster must have executed it by this time."""
 
     @property
-    def is_deletion(self) -> bool:
-        """Whether it deletes its key."""
-        return self.words[0] in _DELETIONS
+    def moves_group(self) -> bool:
+        """Whether it can advance a group of a stream. Servers record XREADGROUP as such commands."""
+        return self.words[0] == b"XCLAIM" or [word.upper() for word in self.words[:2]] == [
+            b"XGROUP",
+            b"SETID",
+        ]
+
+    @property
+    def overwritten(self) -> bytes | None:
+        """The key in which it can drop the writes of other clients unseen."""
+        name = self.words[0]
+        is_store = len(self.keys) > 1 and name not in (b"MOVE", b"PFMERGE")
+        return self.written[-1] if self.written and (is_store or name == b"LSET") else None
 
     @property
     def replaces(self) -> bool:
         """Whether its result is independent of what its key was before."""
-        if self.words[0] == b"SET":
-            return not any(word.upper() in _CONDITIONS for word in self.words[3:])
-        return self.is_deletion
+        return self.words[0] == b"SET" and not any(word.upper() in _CONDITIONS for word in self.words[3:])
 
 
 def changes_of(row: Row, words: Words, database: int, end: int, now_ms: int) -> list[Change]:
@@ -72,14 +79,18 @@ def changes_of(row: Row, words: Words, database: int, end: int, now_ms: int) -> 
         row, named = databases.named(row, words, database, int)
         keys = row.keys(named)
         written = {Gather.READS: [], Gather.ALL_BUT_FIRST: keys[:1], Gather.ALL_BUT_LAST: keys[-1:]}
-        # Keys of several slots may be on several nodes, which run a pipeline in any order.
-        is_one = len(keys) == 1 or (row.gather is Gather.NO and len(set(map(SLOT_OF, keys))) == 1)
-        can_be_sent = is_one and words[0] not in _NEVER_SENT
+        # Servers record INCRBYFLOAT like this, which would drop the increments of other clients.
+        may_count = words[0] == b"SET" and b"KEEPTTL" in map(bytes.upper, words[3:])
+        can_be_sent = words[0] not in _NEVER_SENT and not may_count
         fixed, time_ms, is_relative = with_fixed_expiry(words, now_ms)
         changed = written.get(row.gather, keys)
         return [Change(end, database, fixed, keys, changed, can_be_sent, time_ms, is_relative)]
     names = [[name_of(database, part[1])] for part in parts]
-    return [Change(end, database, part, keys, keys, True) for part, keys in zip(parts, names, strict=True)]
+    # A deletion is not sent: it may be an expiry or an eviction, or a move to another server.
+    return [
+        Change(end, database, part, keys, keys, part[0] == b"SET")
+        for part, keys in zip(parts, names, strict=True)
+    ]
 
 
 @define(eq=False)
@@ -96,7 +107,7 @@ class Deadlines:
             return inf
         # HDEL is how the source reports expired fields, and has the same result if they are gone already.
         tables = [self._keys] if change.words[0] == b"HDEL" else [self._keys, self._fields]
-        return min([table.get(key, inf) for table in tables for key in change.keys]) - _DRIFT_MS
+        return min([table.get(key, inf) for table in tables for key in change.keys]) - DRIFT_MS
 
     def note_change(self, change: Change) -> None:
         """Note a change that is sent to the cluster."""
@@ -133,8 +144,3 @@ class Deadlines:
         """Note a key that is deleted."""
         self._keys.pop(key, None)
         self._fields.pop(key, None)
-
-    def flush(self, is_flushed: Callable[[int], bool]) -> None:
-        """Forget all keys of some databases."""
-        for key in [key for key in (*self._keys, *self._fields) if is_flushed(split(key)[0])]:
-            self.forget(key)

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import json
 import signal
+import sqlite3
 from argparse import Namespace
 from collections.abc import Callable
-from contextlib import aclosing
+from contextlib import aclosing, closing
 from math import inf
 from pathlib import Path
 
@@ -18,8 +19,10 @@ from trio_dynomite.cli.migration.arguments import file_of, ignored_in, source_op
 from trio_dynomite.cli.migration.backups import backups_at, merged
 from trio_dynomite.cli.migration.comparison import Sample
 from trio_dynomite.cli.migration.copying import Copy, in_pieces
-from trio_dynomite.cli.migration.files import mapped, opened
-from trio_dynomite.cli.migration.following import Follower, Following
+from trio_dynomite.cli.migration.files import opened
+from trio_dynomite.cli.migration.following import Following
+from trio_dynomite.cli.migration.groups import report_skipped
+from trio_dynomite.cli.migration.ledger import Ledger
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.outcome import (
     COMPLETE,
@@ -34,10 +37,12 @@ from trio_dynomite.cli.migration.outcome import (
     described,
     state,
 )
-from trio_dynomite.cli.migration.rdb_file import RdbFile, verify
-from trio_dynomite.cli.migration.replica import Replica
+from trio_dynomite.cli.migration.replacing import Replacer
+from trio_dynomite.cli.migration.replica import NoReplicaError
+from trio_dynomite.cli.migration.replication import Replication
 from trio_dynomite.cli.migration.scan import Running
-from trio_dynomite.cli.migration.server import now_ms
+from trio_dynomite.cli.migration.server import WITH_EXPIRETIME, now_ms
+from trio_dynomite.cli.migration.watching import Watcher
 from trio_dynomite.client.options import Options
 from trio_dynomite.errors import ConfigError, DamagedFile, MigrationError
 from trio_dynomite.wording import counted
@@ -50,7 +55,9 @@ _CLOSE_S = 2.0
 """With a shorter delay, the cluster counts as up to date."""
 _UP_TO_DATE = "The cluster is up to date. Switch your applications to it, then stop this command."
 _INCOMPLETE = "The cluster is up to date, except for the keys above. Changes follow until this command stops."
-_LOOK_S = 0.05
+_BY_EVENTS = "It is followed by SCAN and key-space events instead: each changed key is copied as a whole"
+_TTL_MS = 100
+"""By how much two readings of an expiry time can differ at a server that returns only the time to live."""
 Print = Callable[[str], object]
 
 
@@ -60,6 +67,8 @@ def run(options: Namespace, print_line: Print, print_error: Print) -> int:
         path = file_of(options.source)
         if path is not None and options.follow:
             raise MigrationError(f"{options.source} is a file: only a running server can be followed")
+        if (options.scan or options.replace) and not options.follow:
+            raise MigrationError("--scan and --replace need --follow: without it, an import always does both")
         work = _Import(options, path, print_line, print_error)
         trio.run(work.run)
     except DamagedFile as error:
@@ -67,6 +76,9 @@ def run(options: Namespace, print_line: Print, print_error: Print) -> int:
         return UNUSABLE
     except (MigrationError, ConfigError, OSError) as error:  # the last: no room for temporary files
         print_error(str(error))
+        return UNUSABLE
+    except sqlite3.Error as error:
+        print_error(f"the temporary copy of the data cannot be written: {error}; TMPDIR chooses its folder")
         return UNUSABLE
     if work.is_interrupted:
         print_error(f"interrupted after {counted(work.written, 'key')}; run the same command to start again")
@@ -84,16 +96,16 @@ class _Import:
     is_interrupted: bool = True
     written: int = 0
     stop: trio.Event = field(factory=trio.Event)
-    is_following: bool = False
     may_stop: bool = False
     """Whether a signal ends the copy in order: all keys are copied, and only changes follow."""
-    followers: list[Follower] = field(factory=list)
+    feed: Replication | Watcher | None = None
+    """What copies the changes, once all keys are copied."""
 
     async def run(self) -> None:
         """Run the import. Raises MigrationError and ConfigError."""
         to = self._noted(target_options(self.options.target))
         async with open_nursery() as nursery, target.opened(to, self.print_error) as cluster:
-            copy = Copy(cluster, Sample(max(self.options.sample, 0)))
+            copy = Copy(cluster, cluster.put, Sample(max(self.options.sample, 0)))
             nursery.start_soon(self._stop_at_signals, nursery.cancel_scope)
             log_every_s = LOG_EVERY_S if self.options.follow else 0.0
             nursery.start_soon(Progress(lambda: self._line(copy), log_every_s).run)
@@ -118,7 +130,7 @@ class _Import:
         return options
 
     def _line(self, copy: Copy) -> str:
-        return self._status().line() if self.is_following else state(copy.read, copy.expected, copy.began_s)
+        return _status(self.feed).line() if self.feed else state(copy.read, copy.expected, copy.began_s)
 
     def _print(self, outcome: Outcome | FollowStatus) -> None:
         self.is_complete = self.is_complete and outcome.is_complete
@@ -145,29 +157,35 @@ class _Import:
         self._print(await copy.compare(None, None))
 
     async def _follow(self, copy: Copy, source: Running) -> None:
-        """Copy the snapshots of all primaries, then every change until a stop signal."""
+        """Copy all keys, then every change until a stop signal."""
         if source.is_storage:
             raise MigrationError("a node writes to this server, so it cannot be followed: leave out --follow")
-        shared = Following(source, copy.target)
-        await shared.note_present_keys()
+        tolerance_ms = _TTL_MS * any(server.version < WITH_EXPIRETIME for server in source.servers)
+        with closing(Ledger()) as ledger:
+            replacer = Replacer(copy.target, ledger, self.print_error, tolerance_ms)
+            await replacer.note_present_keys(are_imported=self.options.replace)
+            copy.put = replacer.put
+            if not self.options.scan:
+                try:
+                    return await self._follow_by(Replication(Following(source, replacer)), copy)
+                except NoReplicaError as error:
+                    if copy.read or self.feed:
+                        raise
+                    self.print_error(f"{error}".rstrip(" .") + f". {_BY_EVENTS}")
+            return await self._follow_by(Watcher(Following(source, replacer)), copy)
+
+    async def _follow_by(self, feed: Replication | Watcher, copy: Copy) -> None:
+        source = feed.shared.source
         async with open_nursery() as nursery:
-            for server in source.servers:
-                replica = Replica(server)
-                self.followers.append(Follower(replica, shared))
-                await nursery.start(replica.run)
-                with mapped(Path(replica.snapshot.name)) as data:
-                    verify(data)
-                    await copy.run(in_pieces(self.followers[-1].noting(RdbFile(data))))
-                replica.delete_snapshot()
-            # Before any change is applied, the cluster must equal the snapshots, however busy the source is.
+            await feed.copy(nursery, copy)
+            # Before any change is applied, the cluster must equal what was read, however busy the source is.
             outcome = await copy.compare(copy.sizes, None)
-            for follower in self.followers:
-                nursery.start_soon(follower.run)
-            self.is_following = True
+            nursery.start_soon(feed.run)
+            self.feed = feed
             began_s = -inf
             while trio.current_time() - began_s > _CLOSE_S:  # more has arrived meanwhile
                 began_s = trio.current_time()
-                await self._catch_up(source)
+                await _catch_up(feed)
             self.may_stop = True
             self._print(outcome)
             if not self.options.json:
@@ -176,50 +194,29 @@ class _Import:
                 await source.check_primaries()
                 with trio.move_on_after(_CHECK_S):
                     await self.stop.wait()
-            await self._finish(shared)
+            await self._finish(feed)
             nursery.cancel_scope.cancel()
 
-    async def _finish(self, shared: Following) -> None:
+    async def _finish(self, feed: Replication | Watcher) -> None:
         """Copy the last changes, until the source is at rest."""
-        await self._catch_up(shared.source)
+        shared = feed.shared
+        if isinstance(feed, Watcher):
+            feed.compare_soon()
+        await _catch_up(feed)
         until, writes = trio.current_time() + _LAST_S, -1
         while writes != shared.writes and trio.current_time() < until:
             writes = shared.writes
             await trio.sleep(_REST_S)
-            await self._catch_up(shared.source)
+            await _catch_up(feed)
         is_changing = writes != shared.writes
+        for name in list(shared.streams):
+            await report_skipped(shared.replacer, name)
         await shared.target.check_evictions()
         # What has arrived since then is later than the end.
-        status = evolve(self._status(), behind_bytes=0, behind_seconds=0.0)
+        status = evolve(_status(feed), behind_bytes=0, behind_seconds=0.0, is_changing=is_changing)
         refusals = ReportedKey.all_of(shared.target.refused)
-        self._print(evolve(status, refusals=refusals, is_changing=is_changing))
-
-    async def _catch_up(self, source: Running) -> None:
-        """Wait for all changes that the sources have made until now. Raises MigrationError."""
-        ends, failure = [], ""
-        for follower in self.followers:
-            try:
-                await follower.replica.check()
-                ends.append(await follower.replica.ask_offset())
-            except MigrationError as error:  # what has arrived is applied all the same
-                ends.append(follower.replica.received)
-                failure = str(error)
-        with trio.move_on_after(_LAST_S if failure else inf):
-            while not all(map(Follower.has_reached, self.followers, ends)):
-                await trio.sleep(_LOOK_S)
-        if failure:
-            raise MigrationError(f"the last changes of the source may be missing in the cluster: {failure}")
-        await source.check_primaries()
-
-    def _status(self) -> FollowStatus:
-        shared = self.followers[0].shared
-        return FollowStatus(
-            changes=shared.changes,
-            copied_whole=shared.copied,
-            behind_bytes=sum([follower.replica.behind for follower in self.followers]),
-            behind_seconds=max([follower.replica.behind_s for follower in self.followers]),
-            refused=len(shared.target.refused),
-        )
+        overwrites = ReportedKey.all_of(shared.replacer.overwritten)
+        self._print(evolve(status, refusals=refusals, overwrites=overwrites))
 
     async def _stop_at_signals(self, scope: trio.CancelScope) -> None:
         with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
@@ -228,3 +225,21 @@ class _Import:
                     self.stop.set()
                 else:
                     scope.cancel()
+
+
+async def _catch_up(feed: Replication | Watcher) -> None:
+    """Wait for all changes that the source has made until now. Raises MigrationError."""
+    await feed.catch_up()
+    await feed.shared.source.check_primaries()
+
+
+def _status(feed: Replication | Watcher) -> FollowStatus:
+    shared, (behind_bytes, behind_s) = feed.shared, feed.behind
+    return FollowStatus(
+        changes=shared.changes,
+        copied_whole=shared.copied,
+        behind_bytes=behind_bytes,
+        behind_seconds=behind_s,
+        refused=len(shared.target.refused),
+        overwritten=len(shared.replacer.overwritten),
+    )

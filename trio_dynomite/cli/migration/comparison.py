@@ -59,6 +59,33 @@ def is_same(one: Digest, other: Digest) -> bool:
     return one[0] == other[0] and abs(one[1] - other[1]) <= _DEADLINES_MS
 
 
+def is_alike(
+    one: Entry | None, other: Entry | None, at_ms: int, tolerance_ms: int, *, is_exact: bool = False
+) -> bool:
+    """Whether two values of a key are equal at a time, when some of their parts have expired.
+
+    With `is_exact`, the consumers of a stream count, too, and so does its encoding."""
+    if one and other and one.payload == other.payload and one.expires_ms == other.expires_ms:
+        return True
+    values = [_left_at(entry, at_ms, is_exact=is_exact) for entry in (one, other)]
+    if one and other and values[0] is not None and abs(one.expires_ms - other.expires_ms) > tolerance_ms:
+        return False
+    return values[0] == values[1]
+
+
+def _left_at(entry: Entry | None, at_ms: int, *, is_exact: bool) -> object:
+    """What is left of a value at a time; None if nothing."""
+    if entry is None or 0 < entry.expires_ms <= at_ms:
+        return None
+    try:
+        kind, value = loaded = decode(entry.payload)
+    except CommandError:
+        return entry.payload
+    if kind == "hash":
+        return sorted([timed for timed in value if not 0 < timed[2] <= at_ms]) or None
+    return entry.payload if kind == "stream" and is_exact else _in_order(loaded)
+
+
 @define(eq=False)
 class Sample:
     """A random sample of the copied keys. All keys have the same chance."""

@@ -15,7 +15,7 @@ from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.outcome import Database, Outcome, ReportedKey
 from trio_dynomite.cli.migration.server import Size
-from trio_dynomite.cli.migration.target import Target
+from trio_dynomite.cli.migration.target import Put, Target
 
 _KEYS, _BYTES = 500, 1 << 20
 """The most keys and bytes in one batch. A single key may be larger."""
@@ -28,6 +28,7 @@ class Copy:
     """The state of a copy."""
 
     target: Target
+    put: Put
     sample: Sample
     expected: int = 0
     """The number of keys at the source, as far as it is known."""
@@ -46,7 +47,7 @@ class Copy:
         async with open_nursery() as nursery, aclosing(pieces):  # type: ignore[type-var]
             async for items in pieces:
                 for entries in batches(await self._keys_of(items)):
-                    await self.target.begin(nursery, entries)
+                    await self.target.begin(nursery, self.put, entries)
 
     async def _keys_of(self, items: Sequence[Item]) -> list[Entry]:
         """The entries to write. Loads libraries, and skips expired keys."""

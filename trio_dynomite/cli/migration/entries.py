@@ -37,6 +37,11 @@ class Library:
 
     code: bytes
 
+    @property
+    def title(self) -> bytes:
+        """Its first line, which names it in reports."""
+        return self.code.partition(b"\n")[0]
+
 
 @frozen
 class Unreadable:

@@ -1,9 +1,10 @@
 """Apply the changes of a running source to the cluster.
 
-Commands are sent as they are. Therefore commutative changes, of a counter or a set, merge with the writes of
-applications that use the cluster already. Whenever the result is in doubt, the keys are copied as a whole
-instead: the command was refused, its outcome is unknown, or a key may have expired (`changes.py`). The copy
-includes all changes up to the offset at which it was read, so these are skipped.
+Commands are sent as they are, or with the elements that they have removed (`removals.py`). Therefore they
+merge with the writes of applications that use the cluster already. Whenever the result is in doubt, the keys
+are copied as a whole instead (`replacing.py`): the command was refused, its outcome is unknown, or a key may
+have expired (`changes.py`). The copy includes all changes up to the offset at which it was read, so these are
+skipped.
 
 The primaries of a Redis Cluster send their changes in no common order. If two of them have had a slot, none
 of its changes is sent any more: each causes a copy from the primary that has the key now.
@@ -13,15 +14,19 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import suppress
+from functools import partial
+from typing import Any
 
 import trio
-from attrs import define, field
+from attrs import define, evolve, field
 
 from trio_dynomite.cli.migration.changes import SLOT_OF, Change, Deadlines, changes_of
-from trio_dynomite.cli.migration.copying import batches
 from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
+from trio_dynomite.cli.migration.ledger import Ledger
 from trio_dynomite.cli.migration.rdb_file import RdbFile
 from trio_dynomite.cli.migration.recorded import Words, translated
+from trio_dynomite.cli.migration.removals import by_value
+from trio_dynomite.cli.migration.replacing import Replacer, held_in, swap
 from trio_dynomite.cli.migration.replica import Replica
 from trio_dynomite.cli.migration.scan import Running, keys_of
 from trio_dynomite.cli.migration.server import Server, is_error
@@ -31,16 +36,19 @@ from trio_dynomite.commands.scripting.shebang import library_name
 from trio_dynomite.commands.table import find
 from trio_dynomite.data.databases import name_of, split
 from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.replies import bulk
 from trio_dynomite.protocol.stored_requests import read_request
 
 _SENT_AT_ONCE, _COPIED_AT_ONCE = 500, 100
 _RECENT_S = 1.0
-"""A duration is counted from now if the source gave it at most so long ago."""
-_IGNORED = frozenset([b"PING", b"REPLCONF", b"MULTI", b"EXEC", b"TRIMSLOTS"])
+"""A change of this age counts as made now: its duration starts now, and it is later than other writes."""
+_IGNORED = frozenset([b"PING", b"REPLCONF", b"MULTI", b"EXEC", b"TRIMSLOTS", b"CLUSTER"])
 """Commands that change no keys of the source. The commands of a transaction are executed one by one."""
 _MESSAGES = frozenset([b"PUBLISH", b"SPUBLISH", b"SCRIPT"])
 """Commands that are passed on, but are no data."""
 _EXPIRATIONS = frozenset([b"DEL", b"UNLINK", b"HDEL"])
+_OVERTAKEN = "replaced by a delayed SET although another client had written it in the cluster"
+_TRIMMED = "XTRIM has also removed entries that another client had added in the cluster"
 _SCRIPT = (
     "the source replicates scripts instead of their effects, so only their declared keys were copied;"
     " start again after DEBUG lua-always-replicate-commands 1 there"
@@ -52,7 +60,7 @@ class Following:
     """What the followers of all servers of a source share. Its methods raise MigrationError."""
 
     source: Running
-    target: Target
+    replacer: Replacer
     deadlines: Deadlines = field(factory=Deadlines)
     lock: trio.Lock = field(factory=trio.Lock)
     """One follower writes at a time, so that no copy of a key replaces a later one."""
@@ -60,16 +68,21 @@ class Following:
     writes: int = 0
     """The changes that cannot have been expirations."""
     copied: int = 0
+    streams: set[bytes] = field(factory=set)
+    """The names of the streams whose groups have advanced."""
     _owners: dict[int, Server | None] = field(factory=dict)
     """The server that has each slot; None if several have had it."""
-    _libraries: set[bytes] = field(factory=set)
+    _libraries: dict[bytes, Library] = field(factory=dict)
 
-    async def note_present_keys(self) -> None:
-        """Doubt the keys that the cluster has before the copy: the source may have deleted them since."""
-        for database in await self.target.used_databases():
-            async for keys in self.target.keys(database):
-                for key in keys:
-                    self.deadlines.doubt(name_of(database, key))
+    @property
+    def target(self) -> Target:
+        """The cluster."""
+        return self.replacer.target
+
+    @property
+    def ledger(self) -> Ledger:
+        """What the import has written there."""
+        return self.replacer.ledger
 
     def is_only_at(self, server: Server, key: bytes) -> bool:
         """Note that a server has a key's slot, and return whether no other has had it."""
@@ -87,21 +100,24 @@ class Following:
     def note_library(self, library: Library) -> None:
         """Note a library that is copied."""
         with suppress(CommandError):  # the cluster refuses it, too
-            self._libraries.add(library_name(library.code)[0])
+            self._libraries[library_name(library.code)[0]] = library
 
     async def copy_libraries(self) -> None:
-        """Load the present libraries of the source, and delete those that it had before."""
+        """Load the libraries that the source has changed, and delete those that it no longer has."""
         items, former = await self.source.libraries(), self._libraries
-        self._libraries = set()
+        self._libraries = {}
         for item in items:
             if isinstance(item, Unreadable):
                 self.target.refuse(item.database, item.key, item.reason)
                 self._libraries = former
                 return
             self.note_library(item)
-        await self.target.execute(0, [("FUNCTION", "DELETE", name) for name in former - self._libraries])
+        await self.target.execute(
+            0, [("FUNCTION", "DELETE", name) for name in former.keys() - self._libraries]
+        )
         # A function may have moved from a later library to an earlier one.
-        libraries = [item for item in items if isinstance(item, Library)]
+        kept = [one for one in former.values() if (0, one.title) not in self.target.refused]
+        libraries = [item for item in items if isinstance(item, Library) and item not in kept]
         for library in [library for library in libraries if not await self.target.load(library)]:
             await self.target.load(library)
 
@@ -114,7 +130,8 @@ class Follower:
     shared: Following
     _has_begun: bool = False
     _database: int = 0
-    _batch: list[Change] = field(factory=list)
+    _batch: list[tuple[Change, bytes]] = field(factory=list)
+    """Changes of one key each that are in the ledger, with their replies there, and are yet to be sent."""
     _to_copy: set[bytes] = field(factory=set)
     """Keys to copy as a whole before the next changes are read."""
     _known: dict[bytes, int] = field(factory=dict)
@@ -156,6 +173,7 @@ class Follower:
             async with self.shared.lock:
                 end = await self._carry_out()
                 await self._copy()
+                self.shared.ledger.settle()
             self.replica.applied = end
             self._known = {key: offset for key, offset in self._known.items() if offset > end}
 
@@ -164,7 +182,7 @@ class Follower:
         at, base = 0, self.replica.applied
         while (request := read_request(self._unread, at)) is not None:
             words, at = translated(request[0]), request[1]
-            if not words or words[0] in _IGNORED or words[:2] == [b"CLUSTER", b"SYNCSLOTS"]:
+            if not words or words[0] in _IGNORED:
                 continue
             if words[0] == b"SELECT":
                 self._database = int(words[1])
@@ -172,11 +190,7 @@ class Follower:
             self.shared.changes += 1
             self.shared.writes += words[0] not in _EXPIRATIONS and words[0] not in _MESSAGES
             for change in await self._changes_of(words, base + at):
-                if len(self._batch) == _SENT_AT_ONCE or (
-                    self._batch and self._batch[0].database != change.database
-                ):
-                    await self._send()
-                self._plan(change)
+                await self._apply(change)
         await self._send()
         del self._unread[:at]
         return base + at
@@ -199,8 +213,22 @@ class Follower:
         names = [name_of(self._database, key) for key in keys]
         return [Change(end, self._database, words, names, names)]
 
-    def _plan(self, change: Change) -> None:
-        """Add a change to the batch, unless a whole copy of its keys includes it, or will."""
+    async def _apply(self, change: Change) -> None:
+        """Send a change, now or with the batch, unless a whole copy of its keys includes it, or will."""
+        if not self._may_be_sent(change):
+            return
+        try:
+            parts = by_value(change.words, partial(self.shared.ledger.ask, change.database))
+            if parts is None:
+                await self._add(change)
+            for words in parts or []:
+                keys = [name_of(change.database, words[1])]
+                await self._add(evolve(change, words=words, keys=keys, written=keys))
+        except CommandError:  # the ledger cannot execute it, so a node cannot either
+            self._to_copy.update(change.written)
+
+    def _may_be_sent(self, change: Change) -> bool:
+        """Whether the cluster would give the source's result. If not, the keys are copied as a whole."""
         shared = self.shared
 
         def has_later(key: bytes) -> bool:
@@ -208,31 +236,79 @@ class Follower:
 
         is_own = all([shared.is_only_at(self.replica.server, key) for key in change.keys])
         if all(map(has_later, change.written)):
-            return
+            return False
         change.until_ms = shared.deadlines.until_ms(change)
         if (
             not (change.can_be_sent and is_own)
             or any(has_later(key) or split(key) in shared.target.refused for key in change.keys)
+            or not shared.replacer.present.isdisjoint(change.keys)  # the source may have deleted it since
             or change.end <= self._blind_until
             or change.until_ms <= shared.target.now_ms
             or (change.is_relative and self.replica.age_s(change.end) > _RECENT_S)
-            or (change.is_deletion and shared.source.is_cluster)  # the key may only have moved
         ):
             self._to_copy.update(change.written)
+            return False
+        return True
+
+    async def _add(self, change: Change) -> None:
+        """Add a change to the batch, or send it alone. Raises CommandError."""
+        shared, batch = self.shared, self._batch
+        # Keys of several slots may be on several nodes, which run a pipeline in any order.
+        is_alone = len(change.keys) > 1 or change.overwritten is not None
+        if is_alone or len(batch) == _SENT_AT_ONCE or (batch and batch[0][0].database != change.database):
+            await self._send()
+        if not self._to_copy.isdisjoint(change.keys):
+            self._to_copy.update(change.written)
+        elif is_alone:
+            await self._send_alone(change)
         else:
+            if change.moves_group:
+                shared.streams.add(change.keys[0])
+            # Of two SETs, the later remains. After a delay, that may be one in the cluster.
+            if change.replaces and self.replica.age_s(change.end) > _RECENT_S:
+                change = evolve(change, words=[*change.words, b"GET"])
+            self._batch.append((change, shared.ledger.run(change, shared.target.now_ms)))
             shared.deadlines.note_change(change)
-            self._batch.append(change)
 
     async def _send(self) -> None:
         batch, self._batch, target = self._batch, [], self.shared.target
         if not batch:
             return
-        replies = await target.attempt(batch[0].database, [change.words for change in batch])
-        now_ms = target.now_ms
-        for change, reply in zip(batch, replies, strict=True):
-            has_failed = isinstance(reply, ClientError) or change.until_ms <= now_ms
-            if has_failed or not self._to_copy.isdisjoint(change.keys):
-                self._to_copy.update(change.written)
+        replies = await target.attempt(batch[0][0].database, [change.words for change, _ in batch])
+        now_ms, failed = target.now_ms, set()
+        outcomes: dict[bytes, list[bool]] = {}
+        for (change, expected), reply in zip(batch, replies, strict=True):
+            (name,) = change.keys
+            outcomes.setdefault(name, []).append(not isinstance(reply, ClientError))
+            if isinstance(reply, ClientError) or change.until_ms <= now_ms:
+                failed.add(name)
+            elif name not in failed and (why := _loss_in(change.words, reply, expected)):
+                self.shared.replacer.report(*split(name), why)
+        for name in failed:
+            self.shared.ledger.doubt_last(name, outcomes[name])
+        self._to_copy |= failed
+
+    async def _send_alone(self, change: Change) -> None:
+        """Send a change of several keys, or one that overwrites a key. Raises CommandError."""
+        shared, replacer, database = self.shared, self.shared.replacer, change.database
+        before = {name: shared.ledger.get(name) for name in change.written}
+        shared.ledger.run(change, shared.target.now_ms)
+        shared.deadlines.note_change(change)
+        if (name := change.overwritten) is None:
+            (reply,) = await shared.target.attempt(database, [change.words])
+            has_run = not isinstance(reply, ClientError) and reply != 0  # MOVE has found its key there
+        else:
+            key, others = split(name)[1], [split(other)[1] for other in change.keys if other != name]
+            check = partial(replacer.check, database, key, new=shared.ledger.get(name), own=[before[name]])
+            check(await replacer.read(database, key))  # in case that the reply gets lost
+            words = [b"RENAME", *change.words[1:]] if change.words[0] == b"RENAMENX" else change.words
+            (reply,) = await shared.target.attempt(database, [swap([key, *others], words)])
+            if has_run := not isinstance(reply, ClientError):
+                check(held_in(database, key, reply))
+        if not has_run or change.until_ms <= shared.target.now_ms:
+            for name, entry in before.items():
+                shared.ledger.doubt_since(name, entry)
+            self._to_copy.update(change.written)
 
     async def _without_keys(self, words: Words) -> None:
         await self._send()
@@ -242,28 +318,14 @@ class Follower:
         elif name == b"SWAPDB":
             await self._copy_databases([int(word) for word in words[1:]])
         elif name in (b"FLUSHALL", b"FLUSHDB"):
-            await self._flush(name)
+            await self._copy_databases(shared.target.databases if name == b"FLUSHALL" else [self._database])
         elif name not in (b"EVAL", b"EVALSHA"):
             (reply,) = await shared.target.attempt(self._database, [words])
             if isinstance(reply, ClientError) and name not in _MESSAGES:
                 shared.target.refuse(self._database, b" ".join(words[:2]), f"not carried out: {reply}")
 
-    async def _flush(self, name: bytes) -> None:
-        shared, target = self.shared, self.shared.target
-
-        def is_flushed(database: int) -> bool:
-            return name == b"FLUSHALL" or database == self._database
-
-        # A primary of a Redis Cluster has flushed only its own keys.
-        replies = [] if shared.source.is_cluster else await target.execute(self._database, [[name]])
-        if not replies or isinstance(replies[0], ClientError):
-            await self._copy_databases(list(filter(is_flushed, target.databases)))
-            return
-        shared.deadlines.flush(is_flushed)
-        self._known = {key: offset for key, offset in self._known.items() if not is_flushed(split(key)[0])}
-
     async def _copy_databases(self, databases: Sequence[int]) -> None:
-        """Copy all keys that the server or the cluster has in these databases."""
+        """Copy all keys that the server has or had in these databases. Those of other clients stay."""
         for database in databases:
             async for keys in self._keys_on_both_sides(database):
                 self._to_copy.update([name_of(database, key) for key in keys])
@@ -272,7 +334,7 @@ class Follower:
 
     async def _keys_on_both_sides(self, database: int) -> AsyncIterator[list[bytes]]:
         shared, server = self.shared, self.replica.server
-        async for keys in shared.target.keys(database):
+        for keys in shared.replacer.unseen(database):
             yield [key for key in keys if shared.may_be_at(server, key)]
         await server.inspect()
         if database in server.databases:
@@ -291,21 +353,29 @@ class Follower:
         self._to_copy.clear()
 
     async def _copy_some(self, database: int, keys: Sequence[bytes]) -> None:
-        shared, entries, gone = self.shared, [], []
+        shared = self.shared
+        values: dict[bytes, Entry | None] = {}
         for reading in await shared.source.read_at_offset(self.replica.server, database, keys):
             name, item = name_of(database, reading.key), reading.item
             if all([shared.is_only_at(server, name) for server in (reading.server, self.replica.server)]):
                 self._known[name] = reading.offset
             if isinstance(item, Entry):
                 shared.deadlines.note_entry(item)
-                entries.append(item)
+                values[reading.key] = item
             elif item is not None:
                 shared.target.refuse(database, item.key, item.reason)
             else:
-                gone.append(reading.key)
+                values[reading.key] = None
                 shared.deadlines.forget(name)
                 if reading.server.facts.get("role") == "slave":  # it hides keys by its own clock
                     shared.deadlines.doubt(name)
-        for batch in batches(entries):
-            await shared.target.put(batch)
-        await shared.target.delete(database, gone)
+        await shared.replacer.replace(database, values)
+
+
+def _loss_in(words: Words, reply: Any, expected: bytes) -> str:
+    """What the cluster's reply shows to be lost, compared with the ledger's encoded reply; or ""."""
+    if words[0] == b"XTRIM" and reply > int(expected[1:]):
+        return _TRIMMED
+    if words[0] == b"SET" and words[3:][-1:] == [b"GET"] and reply not in (None, words[2]):
+        return "" if bulk(reply) == expected else _OVERTAKEN
+    return ""

@@ -18,7 +18,7 @@ from trio_dynomite.data.stream import StreamBody
 
 Words = list[bytes | int | str]
 
-_LARGE_BYTES = 1 << 12
+LARGE_BYTES = 1 << 12
 """Shorter payloads have few elements."""
 _ELEMENTS = 500
 _WORDS = 4 * _ELEMENTS
@@ -41,7 +41,7 @@ def steps_of(entry: Entry) -> Steps | None:
     """The commands that create this key. None if it is small, so that RESTORE can be used.
 
     Raises CommandError if a large value cannot be decoded."""
-    if len(entry.payload) < _LARGE_BYTES or entry.payload[0] == STRING:
+    if len(entry.payload) < LARGE_BYTES or entry.payload[0] == STRING:
         return None
     kind, value = decode(entry.payload)
     if kind not in _MAKERS or len(value) <= _ELEMENTS:

@@ -17,7 +17,7 @@ COMPLETE, DIFFERENT, UNUSABLE, INTERRUPTED = 0, 1, 2, 130
 LOG_EVERY_S = 10.0
 _EVERY_S = 0.25
 _CLEAR = "\r\x1b[K"
-_SHOWN = 100
+SHOWN = 100
 """The most keys that are listed as text. `--json` lists all."""
 
 
@@ -85,13 +85,16 @@ class FollowStatus:
     behind_seconds: float
     refused: int
     refusals: list[ReportedKey] = field(factory=list)
+    overwritten: int = 0
+    """Keys that were replaced or deleted although another client had written them in the cluster."""
+    overwrites: list[ReportedKey] = field(factory=list)
     is_changing: bool = False
     """Whether applications still wrote to the source at the end."""
 
     @property
     def is_complete(self) -> bool:
-        """Whether all changes are applied."""
-        return not (self.behind_bytes or self.refused or self.is_changing)
+        """Whether all changes are applied, and no write is lost."""
+        return not (self.behind_bytes or self.refused or self.overwritten or self.is_changing)
 
     def line(self) -> str:
         """One line of text."""
@@ -100,13 +103,14 @@ class FollowStatus:
         if self.is_changing:
             state = "the source still changes, and the cluster lacks these changes"
         refused = f"; {self.refused:,} refused" if self.refused else ""
-        return f"{counted(self.changes, 'change')} copied; {state}{refused}"
+        lost = f"; {counted(self.overwritten, 'key')} lost writes of the cluster" if self.overwritten else ""
+        return f"{counted(self.changes, 'change')} copied; {state}{refused}{lost}"
 
 
 def described(outcome: Outcome | FollowStatus) -> str:
     """The result as text."""
     if isinstance(outcome, FollowStatus):
-        return "\n".join([outcome.line(), *named(outcome.refusals)])
+        return "\n".join([outcome.line(), *named(outcome.refusals), *named(outcome.overwrites)])
     rate = outcome.keys / max(outcome.seconds, 0.001)
     lines = [f"{counted(outcome.keys, 'key')} copied in {span(outcome.seconds)} ({rate:,.0f} a second)"]
     if outcome.libraries:
@@ -135,9 +139,9 @@ def named(keys: list[ReportedKey]) -> list[str]:
     """A line for each key, as far as there is room."""
     lines = [
         clean(f"  {one.key[:100]} (database {one.database}){f': {one.reason}' * bool(one.reason)}")
-        for one in keys[:_SHOWN]
+        for one in keys[:SHOWN]
     ]
-    return lines if len(keys) <= _SHOWN else [*lines, f"  and {len(keys) - _SHOWN:,} more: --json lists all"]
+    return lines if len(keys) <= SHOWN else [*lines, f"  and {len(keys) - SHOWN:,} more: --json lists all"]
 
 
 @define(eq=False)

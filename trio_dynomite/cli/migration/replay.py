@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from random import Random
 
-from attrs import define, field
+from attrs import define, evolve, field
 
 from trio_dynomite.cli.migration.entries import Entry, Item, Library
 from trio_dynomite.cli.migration.recorded import with_fixed_expiry
@@ -118,7 +118,17 @@ class Replay:
                 stream.change(b"see", name, NOBODY, 0, None)
                 stream.change(b"claim", name, NOBODY, [encode(entry_id)], 0, [count])
 
-    def _run(self, words: list[bytes]) -> None:
+    def reply(self, database: int, words: list[bytes]) -> bytes:
+        """Execute a command on keys, with a fixed expiry time. Returns its reply. Raises CommandError."""
+        self.database = database
+        return self._run(words)
+
+    def entry(self, name: bytes) -> Entry | None:
+        """The value of a key, if no databases were swapped."""
+        value = payload_of(self.keyspace, name)
+        return None if value is None else Entry(*split(name), value, self.keyspace.expires_ms(name))
+
+    def _run(self, words: list[bytes]) -> bytes:
         row, keyspace = lookup(words), self.keyspace
         if row.handler is None or row.name.startswith(("eval", "fcall")):
             raise CommandError(f"ERR {row.name} cannot be executed during an import")
@@ -136,16 +146,15 @@ class Replay:
             keyspace.expire(key, expires_ms)
         if reply[:1] == b"-":
             raise CommandError(reply[1:].strip().decode(errors="replace"))
+        return reply
 
     def items(self) -> Iterator[Item]:
         """The resulting keys and libraries."""
         yield from self.libraries.values()
         numbers = {kept: number for number, kept in self._swapped.items()}
         for name in self._names():
-            kept, key = split(name)
-            value = payload_of(self.keyspace, name)
-            if value is not None:
-                yield Entry(numbers.get(kept, kept), key, value, self.keyspace.expires_ms(name))
+            if entry := self.entry(name):
+                yield evolve(entry, database=numbers.get(entry.database, entry.database))
 
     def _names(self) -> Iterator[bytes]:
         for slot in self.keyspace.store.records:

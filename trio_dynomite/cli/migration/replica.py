@@ -1,13 +1,14 @@
 """Replicate from a server: receive a snapshot, then every change.
 
-The data goes to temporary files first, since a server disconnects replicas that read too slowly. Once a
-second the replica reports the applied offset, so that the server's INFO shows the replication lag.
+The data goes to temporary files first, since a server keeps in memory what a replica has not read. The server
+must not rely on this replica in any way: see `presence.py`.
 """
 
 from __future__ import annotations
 
 import tempfile
 from bisect import bisect_left
+from collections.abc import Callable
 from contextlib import aclosing
 from math import inf
 from typing import IO
@@ -16,18 +17,27 @@ import trio
 from attrs import define, field
 
 from trio_dynomite.cli.migration.nursery import open_nursery
-from trio_dynomite.cli.migration.server import PATIENCE_S, LostError, Server, facts_in
+from trio_dynomite.cli.migration.presence import HOST, PORT, Presence, has_minimum
+from trio_dynomite.cli.migration.server import PATIENCE_S, LostError, Server, facts_in, is_error
+from trio_dynomite.commands.dump.export import Request
 from trio_dynomite.errors import MigrationError
 
 _ACK_S = 1.0
-_MARK_S = 0.25
+_LOOK_S = 0.1
 _AGAIN_S = 1.0
 _SNAPSHOTS_MAX = 3
 _NOT_YET = (b"-LOADING", b"-NOMASTERLINK", b"-BUSY")
 _VALKEY = "9.1.0"
+"""Valkey 9 takes a replica without a version for an old one, and cannot send it fields that expire."""
+_OLD_VALKEY = "7.2.0"
+"""CLUSTER SETSLOT fails unless all later replicas confirm it. So the version changes after the snapshot."""
 _WITH_REPLICATION_ID = (4, 0)
 _MARK_SIZE = 40
 _PIECE = 1 << 20
+
+
+class NoReplicaError(MigrationError):
+    """A server accepts no replica, as at hosted services."""
 
 
 @define(eq=False)
@@ -61,6 +71,7 @@ class Replica:
 
     server: Server
     """For requests. The replication has a connection of its own."""
+    warn: Callable[[str], object]
     snapshot: IO[bytes] = field(factory=tempfile.NamedTemporaryFile)
     spool: Spool = field(factory=Spool)
     history: str = ""
@@ -71,6 +82,11 @@ class Replica:
     """The offset up to which all changes are applied."""
     news: trio.Event = field(factory=trio.Event)
     """Set when data arrives."""
+    _presence: Presence = field(factory=Presence)
+    _wanted: int = 0
+    """The offset up to which it receives even while it is in the server's way."""
+    _connection: trio.CancelScope = field(factory=trio.CancelScope)
+    _ack: Request = ()
     _rest: bytes = b""
     _marks: list[tuple[int, float]] = field(factory=list)
     """Offsets of the server, each with the last time at which it had got no further."""
@@ -90,9 +106,14 @@ class Replica:
         return trio.current_time() - self._marks[max(0, bisect_left(self._marks, (end,)) - 1)][1]
 
     async def ask_offset(self) -> int:
-        """Ask how much the server has written, which may not have arrived yet."""
+        """Ask how much the server has written, which may not have arrived yet, but will."""
         asked_s = trio.current_time()
-        facts = facts_in(await self.server.call("INFO", "replication"))
+        offset = self._mark(facts_in(await self.server.call("INFO", "replication")), asked_s)
+        self._wanted = max(self._wanted, offset)
+        return offset
+
+    def _mark(self, facts: dict[str, str], asked_s: float) -> int:
+        """Note the offset in INFO, and return it."""
         if self.history not in (facts.get("master_replid", self.history), facts.get("master_replid2")):
             raise self._too_late()
         offset = int(facts["master_repl_offset"])
@@ -119,27 +140,64 @@ class Replica:
         """Receive until cancelled. Reports to have started when the snapshot is complete."""
         with self.snapshot, self.spool.file:
             async with open_nursery() as nursery:
+                nursery.start_soon(self._watch)
                 await nursery.start(self._stay_connected)
                 task_status.started()
-                while True:
-                    await self.ask_offset()
-                    await trio.sleep(_MARK_S)
+
+    @property
+    def _is_in_the_way(self) -> bool:
+        """Whether the server must not have this replica now. It counts none that waits for a snapshot."""
+        presence = self._presence
+        is_counted = presence.lacks_replicas and bool(self.history)
+        return (presence.is_stopping or is_counted) and self.received >= self._wanted
+
+    async def _watch(self) -> None:
+        """Keep the server from relying on this replica."""
+        server, presence = self.server, self._presence
+        while True:
+            asked_s, history = trio.current_time(), self.history
+            facts = facts_in(await server.call("INFO", "server") + await server.call("INFO", "replication"))
+            offset = self._mark(facts, asked_s) if history else 0
+            lacked_replicas, was_stuck = presence.lacks_replicas, presence.is_stuck
+            presence.note(facts, await server.settings("min-slaves-*") if has_minimum(facts) else {})
+            if presence.is_stopping or not lacked_replicas:
+                self._wanted = max(self._wanted, offset)
+            if presence.lacks_replicas and not lacked_replicas:
+                self.warn(
+                    f"{server.name} has too few replicas for min-replicas-to-write. The import stays away"
+                    " until it has enough, so that it is not counted as one"
+                )
+            if presence.is_stuck and not was_stuck:
+                await self._abort_failover()
+            if self._is_in_the_way:
+                self._connection.cancel()
+            await trio.sleep(_LOOK_S)
+
+    async def _abort_failover(self) -> None:
+        (reply,) = await self.server.read(("FAILOVER", "ABORT"))
+        end = (
+            f"Run FAILOVER ABORT there, which it refuses us: {reply}" if is_error(reply) else "It is aborted"
+        )
+        self.warn(f"{self.server.name} has begun a FAILOVER, but has no replica that can take over. {end}")
 
     async def _stay_connected(self, *, task_status: trio.TaskStatus[None]) -> None:
         lost_s, snapshots = inf, 0
         while True:
+            while self._is_in_the_way:
+                await trio.sleep(_LOOK_S)
             try:
-                async with aclosing(Server(self.server.options)) as server:
-                    if await self._begin(server):
-                        task_status.started()
-                    lost_s = inf
-                    await self._receive(server)
+                with trio.CancelScope() as self._connection:
+                    async with aclosing(Server(self.server.options)) as server:
+                        if await self._begin(server):
+                            task_status.started()
+                        lost_s = inf
+                        await self._receive(server)
             except LostError as error:
                 snapshots += not self.history
                 if snapshots == _SNAPSHOTS_MAX:
                     raise MigrationError(
                         f"{error}, {snapshots} times during its snapshot: see its log, and its"
-                        " client-output-buffer-limit for replicas"
+                        " client-output-buffer-limit for replicas. --scan needs no snapshot"
                     ) from None
                 lost_s = min(lost_s, trio.current_time())
                 if self.history and trio.current_time() - lost_s > PATIENCE_S:
@@ -148,8 +206,7 @@ class Replica:
 
     async def _begin(self, server: Server) -> bool:
         """Request everything, or the missed changes. Returns whether a snapshot was received."""
-        # Valkey 9 takes a replica without a version for an old one, and cannot send it fields that expire.
-        await server.ask(("REPLCONF", "capa", "eof", "capa", "psync2"), ("REPLCONF", "version", _VALKEY))
+        await self._introduce(server)
         wanted = (self.history, self.received + 1) if self.history else ("?", -1)
         self._rest, asked_s = b"", trio.current_time()
         await server.send(("PSYNC", *wanted))
@@ -159,7 +216,7 @@ class Replica:
             self.history = rest[0].decode() if rest else self.history
             return False
         if word != b"+FULLRESYNC":
-            error = LostError if word in _NOT_YET else MigrationError
+            error = LostError if word in _NOT_YET else NoReplicaError
             raise error(f"{server.name} accepts no replica: {line.decode(errors='replace')}")
         if self.history:
             raise self._too_late()
@@ -169,10 +226,23 @@ class Replica:
         self._marks = [(self.applied, asked_s)]
         return True
 
+    async def _introduce(self, server: Server) -> None:
+        port, *_, version = await server.ask(
+            ("REPLCONF", "listening-port", PORT),
+            ("REPLCONF", "ip-address", HOST),
+            ("REPLCONF", "capa", "eof", "capa", "psync2"),
+            ("REPLCONF", "version", _OLD_VALKEY if self.history else _VALKEY),
+        )
+        if is_error(port):
+            error = LostError if f"-{port}".encode().startswith(_NOT_YET) else NoReplicaError
+            raise error(f"{server.name} accepts no replica: {port}")
+        # A replica must cause no reply, and only a request that ends with ACK has none.
+        self._ack = ("REPLCONF", *(() if is_error(version) else ("version", _OLD_VALKEY)), "ACK", 0)
+
     def _too_late(self) -> MigrationError:
         return MigrationError(
             f"{self.server.name} no longer has the changes since the disconnection: start again, and unless"
-            " it has restarted, with a larger repl-backlog-size there"
+            " it has restarted or failed over, with a larger repl-backlog-size there"
         )
 
     async def _line(self, server: Server) -> bytes:
@@ -216,16 +286,18 @@ class Replica:
             self._rest = self._rest[keep:] + await server.receive()
 
     async def _receive(self, server: Server) -> None:
-        """Add received changes to the queue, and report the applied offset."""
+        """Add received changes to the queue, as long as the replica is not in the server's way."""
         async with open_nursery() as nursery:
             nursery.start_soon(self._acknowledge, server)
-            while True:
+            while not self._is_in_the_way:
                 data, self._rest = self._rest or await server.receive(), b""
                 self.spool.put(data)
                 self.received += len(data)
                 self.news.set()
+            nursery.cancel_scope.cancel()
 
     async def _acknowledge(self, server: Server) -> None:
+        """Show that the replica is alive, without confirming anything."""
         while True:
-            await server.send(("REPLCONF", "ACK", self.applied))
+            await server.send(self._ack)
             await trio.sleep(_ACK_S)

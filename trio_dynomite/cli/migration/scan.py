@@ -35,6 +35,8 @@ _OWN = (b"\x01", MARK)
 """Prefixes of a node's internal keys, on the storage server of a node."""
 _HOPS_MAX = 1000
 """Servers of a Redis Cluster can redirect to each other until both know who has a slot."""
+_GREETING = (("CLIENT", "SETNAME", "trio-dynomite-import"), ("CLIENT", "NO-TOUCH", "ON"))
+"""Otherwise, every key that is read counts as used, and the source evicts the wrong ones."""
 _NOT_SERVING = frozenset(["fail", "noaddr", "handshake"])
 
 
@@ -77,7 +79,7 @@ class Running:
 
     def _at(self, address: Address) -> Server:
         if address not in self._connections:
-            self._connections[address] = Server(evolve(self.options, seeds=(address,)))
+            self._connections[address] = Server(evolve(self.options, seeds=(address,)), _GREETING)
         return self._connections[address]
 
     async def aclose(self) -> None:
@@ -117,6 +119,20 @@ class Running:
         """All items, in pieces of one database each. Afterwards, `databases` has the present sizes."""
         runs, slots = [server.facts.get("run_id") for server in self.servers], await self._slots()
         yield await self.libraries()
+        async for items in self.scan():
+            yield items
+        for server, run in zip(self.servers, runs, strict=True):
+            await server.inspect()
+            if server.facts.get("run_id") != run and not server.is_dynomite:
+                raise MigrationError(f"{server.name} has restarted, so keys may be missing: start again")
+        if slots != await self._slots() or any("[" in word for words in slots for word in words):
+            raise MigrationError(
+                "slots of the source were moving, so keys may be missing: start again when the resharding"
+                " has ended, or use --follow"
+            )
+
+    async def scan(self) -> AsyncIterator[list[Entry | Unreadable]]:
+        """The keys of all servers, in pieces of one database each. A key can come twice."""
         for server in self.servers:
             most = 100
             for database in sorted(server.databases):
@@ -127,15 +143,6 @@ class Running:
                         size = sum([len(item.payload) for item in items if isinstance(item, Entry)])
                         most = max(1, min(_KEYS_MAX, len(now) * _BYTES // max(size, 1), 2 * most))
                         yield items
-        for server, run in zip(self.servers, runs, strict=True):
-            await server.inspect()
-            if server.facts.get("run_id") != run and not server.is_dynomite:
-                raise MigrationError(f"{server.name} has restarted, so keys may be missing: start again")
-        if slots != await self._slots() or any("[" in word for words in slots for word in words):
-            raise MigrationError(
-                "slots of the source were moving, so keys may be missing: start again when the resharding"
-                " has ended, or use --follow"
-            )
 
     async def _slots(self) -> list[list[str]]:
         """The epoch and the slots of each primary. Those that are moving are in brackets."""
@@ -162,6 +169,20 @@ class Running:
         """The present values of these keys."""
         items = [item for server in self.servers for item in await _read(server, database, keys)]
         return [item for item in items if isinstance(item, Entry)]
+
+    async def read_now(
+        self, first: Server, database: int, keys: Sequence[bytes]
+    ) -> dict[bytes, Entry | Unreadable | None]:
+        """Read keys wherever they are, which is probably at `first`. Those that do not exist are None."""
+        found: dict[bytes, Entry | Unreadable | None] = dict.fromkeys(keys)
+        for server in sorted(self.servers, key=lambda one: one is not first):
+            replies = await server.read(*server.requests_for(keys), database=database)
+            found |= {item.key: item for item in server.items(database, keys, replies)}
+            pairs = zip(keys, replies[1::2], replies[2::2], strict=True)
+            keys = [key for key, *two in pairs if any(is_error(one, *REDIRECTIONS) for one in two)]
+            if not keys:
+                return found
+        return found | {one.key: one.item for one in await self.read_at_offset(first, database, keys)}
 
     async def read_at_offset(self, server: Server, database: int, keys: Sequence[bytes]) -> list[Reading]:
         """Read keys with the replication offset, at `server` or where it redirects to."""

@@ -25,7 +25,7 @@ from trio_dynomite.membership.seeds import joined
 from trio_dynomite.protocol.replies import REFUSALS
 
 _RECEIVE = 1 << 18
-WITH_FUNCTIONS = _WITH_EXPIRETIME = (7, 0)
+WITH_FUNCTIONS = WITH_EXPIRETIME = (7, 0)
 OWN_LIBRARY = "trio_dynomite_"
 """The prefix of the libraries that a node loads into its storage server."""
 PATIENCE_S = 60.0
@@ -65,6 +65,8 @@ class Server:
 
     options: Options
     """Its `seeds` are addresses of the same data. They are tried in turn."""
+    greeting: Sequence[Request] = ()
+    """Requests at the start of each connection, which the server may refuse."""
     version: tuple[int, int] = (0, 0)
     facts: dict[str, str] = field(factory=dict)
     """The fields of INFO."""
@@ -95,7 +97,7 @@ class Server:
                 if self._stream is None:
                     await self._connect()
                 if database is not None and database != self._selected:
-                    self._checked("SELECT", *await self._exchange([("SELECT", database)]))
+                    self.checked("SELECT", *await self._exchange([("SELECT", database)]))
                     self._selected = database
                 return await self._exchange(requests)
             except BaseException:
@@ -119,9 +121,16 @@ class Server:
 
     async def call(self, *words: bytes | str | int, database: int | None = None) -> Any:
         """Like `read`, for one request. Raises MigrationError also for an error reply."""
-        return self._checked(words[0], *await self.read(words, database=database))
+        return self.checked(words[0], *await self.read(words, database=database))
 
-    def _checked(self, command: object, reply: Any) -> Any:
+    async def settings(self, pattern: str) -> dict[str, str]:
+        """The settings that match a pattern; none if the server refuses CONFIG, as hosted services do."""
+        (reply,) = await self.read(("CONFIG", "GET", pattern))
+        words = [] if is_error(reply) else [word.decode(errors="replace") for word in reply]
+        return dict(zip(words[::2], words[1::2], strict=True))
+
+    def checked(self, command: object, reply: Any) -> Any:
+        """Return a reply. Raises MigrationError if it is an error."""
         if is_error(reply):
             advice = " Give the password in a URL, redis://:PASSWORD@HOST, or in the environment (see --help)"
             is_secret = is_error(reply, "NOAUTH", "WRONGPASS")
@@ -142,24 +151,30 @@ class Server:
         self._reader, self._selected = hiredis.Reader(errors="replace"), 0
         if options.password:
             names = [options.username] if options.username else []
-            self._checked("AUTH", *await self._exchange([("AUTH", *names, options.password)]))
+            self.checked("AUTH", *await self._exchange([("AUTH", *names, options.password)]))
         if options.level:
-            self._checked(LEVEL, *await self._exchange([(LEVEL, options.level)]))
+            self.checked(LEVEL, *await self._exchange([(LEVEL, options.level)]))
+        if self.greeting:
+            await self._exchange(self.greeting)
 
     async def _exchange(self, requests: Sequence[Request]) -> list[Any]:
         replies: list[Any] = []
         async with open_nursery() as nursery:
             nursery.start_soon(self.send, *requests)
             while len(replies) < len(requests):
-                try:
-                    reply = self._reader.gets()
-                except hiredis.ProtocolError:
-                    raise MigrationError(f"{self.name} does not speak the protocol of Redis") from None
-                if reply is False:
-                    self._reader.feed(await self.receive())
-                else:
-                    replies.append(reply)
+                replies.append(await self.next_reply())
         return replies
+
+    async def next_reply(self) -> Any:
+        """The next reply or message on the open connection. Raises MigrationError."""
+        while True:
+            try:
+                reply = self._reader.gets()
+            except hiredis.ProtocolError:
+                raise MigrationError(f"{self.name} does not speak the protocol of Redis") from None
+            if reply is not False:
+                return reply
+            self._reader.feed(await self.receive())
 
     async def send(self, *requests: Request) -> None:
         """Send requests on the open connection. Raises LostError."""
@@ -200,7 +215,7 @@ class Server:
         MigrationError."""
         (reply,) = await self.ask(("PING",))
         if is_error(reply, "NOAUTH", "DENIED"):
-            self._checked("PING", reply)
+            self.checked("PING", reply)
 
     async def inspect(self) -> None:
         """Read the server's version and its databases. Raises MigrationError."""
@@ -241,12 +256,12 @@ class Server:
 
     def requests_for(self, keys: Sequence[bytes]) -> list[Request]:
         """The requests that read keys. Servers before Redis 7 only return the time to live."""
-        expiry = "PEXPIRETIME" if self.version >= _WITH_EXPIRETIME else "PTTL"
+        expiry = "PEXPIRETIME" if self.version >= WITH_EXPIRETIME else "PTTL"
         return [("TIME",), *[(command, key) for key in keys for command in ("DUMP", expiry)]]
 
     def items(self, database: int, keys: Sequence[bytes], replies: list[Any]) -> list[Entry | Unreadable]:
         """Build items from the replies to `requests_for`, without keys that were deleted or have moved."""
-        base_ms = 0 if self.version >= _WITH_EXPIRETIME else time_in(replies[0])
+        base_ms = 0 if self.version >= WITH_EXPIRETIME else time_in(replies[0])
         found: list[Entry | Unreadable] = []
         for key, payload, left_ms in zip(keys, replies[1::2], replies[2::2], strict=True):
             error = next(filter(is_error, (payload, left_ms)), None)

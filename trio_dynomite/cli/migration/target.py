@@ -6,7 +6,7 @@ as a crashed node or a lost reply. Permanent errors are recorded.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import aclosing, asynccontextmanager
 from typing import Any
 
@@ -44,6 +44,8 @@ from trio_dynomite.errors import CommandError, MigrationError
 from trio_dynomite.model import Level
 from trio_dynomite.wording import counted
 
+Put = Callable[[Sequence[Entry]], Awaitable[None]]
+"""Writes keys of one database."""
 _SETTINGS = ("username", "password", "level", "tls", "tls_ca", "tls_cert", "tls_key", "tls_verify")
 """The client settings that are copied."""
 _AT_ONCE = 4
@@ -222,7 +224,7 @@ class Target:
             if not (cursor := int(page[0])):
                 return
 
-    async def begin(self, nursery: trio.Nursery, entries: Sequence[Entry]) -> None:
+    async def begin(self, nursery: trio.Nursery, put: Put, entries: Sequence[Entry]) -> None:
         """Start to write keys of one database, once fewer than `_AT_ONCE` writes are in flight.
 
         A source may return a key twice. The later value is written after the earlier one."""
@@ -231,11 +233,11 @@ class Target:
             await self._ends.park()
         await self._room.acquire()
         self._under_way |= keys
-        nursery.start_soon(self._put_and_go, entries, keys)
+        nursery.start_soon(self._put_and_go, put, entries, keys)
 
-    async def _put_and_go(self, entries: Sequence[Entry], keys: set[tuple[int, bytes]]) -> None:
+    async def _put_and_go(self, put: Put, entries: Sequence[Entry], keys: set[tuple[int, bytes]]) -> None:
         try:
-            await self.put(entries)
+            await put(entries)
         finally:
             self._under_way -= keys
             self._room.release()
@@ -253,13 +255,13 @@ class Target:
             if steps is None:
                 small.append(entry)
             else:
-                self._note(entry, await self._make(entry, steps))
+                self.note(entry, await self._make(entry, steps))
         if small:
             requests = [
                 ("RESTORE", one.key, one.expires_ms, one.payload, "REPLACE", "ABSTTL") for one in small
             ]
             for entry, reply in zip(small, await self.execute(small[0].database, requests), strict=True):
-                self._note(entry, str(reply) if isinstance(reply, ClientError) else "")
+                self.note(entry, str(reply) if isinstance(reply, ClientError) else "")
 
     async def _make(self, entry: Entry, steps: Steps) -> str:
         """Write a large collection. Returns why that failed, or ""."""
@@ -276,7 +278,8 @@ class Target:
                 return ""
         return f"its size in the cluster is {replies[0]} instead of {steps.size}"
 
-    def _note(self, entry: Entry, refusal: str) -> None:
+    def note(self, entry: Entry, refusal: str) -> None:
+        """Record why a key was refused, or with "", that the cluster has it."""
         if refusal:
             self.refuse(entry.database, entry.key, _UNKNOWN_TYPE if refusal == BAD_FORMAT else refusal)
             return
@@ -287,10 +290,9 @@ class Target:
     async def load(self, library: Library) -> bool:
         """Load a function library into the cluster. Returns whether it was accepted."""
         (reply,) = await self.execute(0, [("FUNCTION", "LOAD", "REPLACE", library.code)])
-        line = library.code.partition(b"\n")[0]
-        self.refused.pop((0, line), None)
+        self.refused.pop((0, library.title), None)
         if isinstance(reply, ClientError):
-            self.refuse(0, line, str(reply))
+            self.refuse(0, library.title, str(reply))
         return not isinstance(reply, ClientError)
 
     async def delete(self, database: int, keys: Sequence[bytes]) -> None:

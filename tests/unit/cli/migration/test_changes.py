@@ -29,7 +29,6 @@ def changes(line: str) -> list[Change]:
         ("set k v IFEQ EX PX 7", "incr k", NOW_MS + 7),
         ("expireat k 5; pexpireat k 9000 GT", "persist k", 9000),
         ("expireat k 5; persist k", "incr k", inf),
-        ("expireat k 5; del j k", "incr k", inf),
         ("expireat {k}1 5; rename {k}1 {k}2", "incr {k}2", 5000),
         ("expireat {k}1 5", "lmove {k}2 {k}1 LEFT LEFT", 5000),
         ("hpexpireat k 5000 FIELDS 1 a; hsetex k PXAT 9000 FIELDS 1 b 1; persist k", "hincrby k a 1", 5000),
@@ -48,11 +47,29 @@ def test_a_change_must_run_before_its_keys_expire(before: str, line: str, expire
     ("line", "written"),
     [
         ("sort {k}1 BY w* STORE {k}2", [b"{k}2"]),
-        ("sunionstore {k}1 {k}2", [b"{k}1"]),
-        ("rename a b", [b"a", b"b"]),
+        ("del k", [b"k"]),
+        ("set k 1.5 keepttl", [b"k"]),
         ("restore-asking k 0 payload", [b"k"]),
         ("copy k k DB 1", [b"\xff{db1}k"]),
     ],
 )
 def test_keys_are_copied_if_the_cluster_may_compute_something_else(line: str, written: list[bytes]) -> None:
     assert [(change.can_be_sent, change.written) for change in changes(line)] == [(False, written)]
+
+
+@pytest.mark.parametrize(
+    ("line", "overwritten"),
+    [
+        ("rename a b", b"b"),
+        ("sunionstore a b c", b"a"),
+        ("bitop or a b", b"a"),
+        ("lset k 0 v", b"k"),
+        ("pfmerge a b", None),
+        ("move k 1", None),
+        ("set k v", None),
+    ],
+)
+def test_a_command_is_sent_with_a_check_of_the_key_that_it_overwrites(
+    line: str, overwritten: bytes | None
+) -> None:
+    assert [(change.can_be_sent, change.overwritten) for change in changes(line)] == [(True, overwritten)]

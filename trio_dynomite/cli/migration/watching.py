@@ -1,0 +1,157 @@
+"""Follow a source that accepts no replica: scan it, and copy each key again after a key-space event.
+
+Some changes cause no event, and events are lost while the connection is broken. So all keys are compared with
+the ledger again after a gap, after a flush, and at the end.
+"""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Sequence
+from itertools import groupby
+from math import inf
+
+import trio
+from attrs import define, field
+
+from trio_dynomite.cli.migration.copying import Copy
+from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
+from trio_dynomite.cli.migration.events import Subscriber
+from trio_dynomite.cli.migration.following import Following
+from trio_dynomite.cli.migration.server import PATIENCE_S, Server, facts_in, is_error
+from trio_dynomite.errors import MigrationError
+
+_AT_ONCE = 100
+_LOOK_S, _PAUSE_MAX_S, _COUNT_S = 0.05, 1.0, 1.0
+_OF_DATABASES = ("cmdstat_flushall", "cmdstat_flushdb", "cmdstat_swapdb")
+_OF_FUNCTIONS = tuple(f"cmdstat_function|{name}" for name in ("load", "delete", "flush", "restore"))
+
+
+@define(eq=False)
+class Watcher:
+    """Follows all servers of a source by their events. Its methods raise MigrationError."""
+
+    shared: Following
+    _subscribers: list[Subscriber] = field(factory=list)
+    _marks: dict[Server, dict[str, str]] = field(factory=dict)
+    """The fields of each server's INFO at the last look."""
+    _looked_s: float = -inf
+    _copied_s: float = -inf
+    """The cluster has all changes whose events were sent before this time."""
+    _must_scan: bool = False
+
+    @property
+    def behind(self) -> tuple[int, float]:
+        """The size of the keys that wait, and for how many seconds the oldest may have waited."""
+        size = sum([len(key) for one in self._subscribers for _, key in one.changed])
+        return size, trio.current_time() - self._copied_s if size else 0.0
+
+    async def copy(self, nursery: trio.Nursery, copy: Copy) -> None:
+        """Subscribe, and then copy all keys."""
+        for server in self.shared.source.servers:
+            self._subscribers.append(Subscriber(server, self.shared.replacer.warn))
+            await nursery.start(self._subscribers[-1].run)
+        self._copied_s = trio.current_time()
+        await self._look()
+        await copy.run(self._first_pieces())
+
+    async def _first_pieces(self) -> AsyncIterator[Sequence[Item]]:
+        libraries = await self.shared.source.libraries()
+        for library in libraries:
+            if isinstance(library, Library):
+                self.shared.note_library(library)
+        yield libraries
+        async for items in self._scan():
+            yield items
+
+    async def _scan(self) -> AsyncIterator[list[Entry | Unreadable]]:
+        """Each key of the source once."""
+        source, ledger = self.shared.source, self.shared.ledger
+        ledger.begin_scan()
+        for server in source.servers:
+            await server.inspect()
+        async for items in source.scan():
+            yield [item for item in items if ledger.see(item.database, item.key)]
+
+    async def run(self) -> None:
+        """Copy changed keys until cancelled."""
+        while True:
+            began_s = trio.current_time()
+            heard_s = min([subscriber.heard_s for subscriber in self._subscribers])
+            if began_s - self._looked_s > _COUNT_S:
+                await self._look()
+            if self._must_scan or any(subscriber.has_gap for subscriber in self._subscribers):
+                await self._compare_all()
+            await self._copy_changed()
+            self._copied_s = max(self._copied_s, heard_s)
+            # A large key that changes all the time must not keep the source busy with DUMP.
+            await trio.sleep(min(max(trio.current_time() - began_s, _LOOK_S), _PAUSE_MAX_S))
+
+    async def catch_up(self) -> None:
+        """Wait for all changes whose events the sources have sent until now."""
+        now_s = trio.current_time()
+        with trio.move_on_after(PATIENCE_S) as waiting:
+            while min([subscriber.heard_s for subscriber in self._subscribers]) < now_s:
+                await trio.sleep(_LOOK_S)
+        if waiting.cancelled_caught:
+            raise MigrationError("the last changes of the source may be missing in the cluster: it is silent")
+        while self._copied_s < now_s:
+            await trio.sleep(_LOOK_S)
+
+    def compare_soon(self) -> None:
+        """Have all keys compared before the next `catch_up` ends."""
+        self._must_scan = True
+
+    async def _look(self) -> None:
+        """Find the commands that cause no events, by the servers' statistics."""
+        self._looked_s = trio.current_time()
+        for server in self.shared.source.servers:
+            replies = await server.read(
+                *[("INFO", part) for part in ("server", "replication", "commandstats")]
+            )
+            now = facts_in(b"".join([reply for reply in replies if not is_error(reply)]))
+            before, self._marks[server] = self._marks.get(server, now), now
+            # A successor after a failover has the data. An empty server would have all keys deleted.
+            histories = (now.get("master_replid", ""), now.get("master_replid2", ""))
+            if now.get("run_id") != before.get("run_id") and before.get("master_replid") not in histories:
+                raise MigrationError(f"{server.name} has restarted, so keys may be missing: start again")
+            self._must_scan |= any(now.get(name) != before.get(name) for name in _OF_DATABASES)
+            if any(now.get(name) != before.get(name) for name in _OF_FUNCTIONS):
+                await self.shared.copy_libraries()
+
+    async def _compare_all(self) -> None:
+        shared = self.shared
+        await self._look()
+        self._must_scan = False
+        for subscriber in self._subscribers:
+            subscriber.has_gap = False
+        await shared.copy_libraries()
+        async for items in self._scan():
+            if items:
+                await self._write(items[0].database, {item.key: item for item in items})
+            await self._copy_changed()
+        for database in shared.target.databases:
+            for keys in shared.replacer.unseen(database):
+                await self._copy(shared.source.servers[0], database, keys)
+
+    async def _copy_changed(self) -> None:
+        for subscriber in self._subscribers:
+            for database, places in groupby(sorted(subscriber.take()), lambda place: place[0]):
+                await self._copy(subscriber.server, database, [key for _, key in places])
+
+    async def _copy(self, server: Server, database: int, keys: Sequence[bytes]) -> None:
+        for at in range(0, len(keys), _AT_ONCE):
+            values = await self.shared.source.read_now(server, database, keys[at : at + _AT_ONCE])
+            if None in values.values():
+                await self._look()
+            await self._write(database, values)
+
+    async def _write(self, database: int, items: dict[bytes, Entry | Unreadable | None]) -> None:
+        shared = self.shared
+        for item in items.values():
+            if isinstance(item, Unreadable):
+                shared.target.refuse(database, item.key, item.reason)
+        values = {key: item for key, item in items.items() if not isinstance(item, Unreadable)}
+        changed = await shared.replacer.replace(database, values)
+        shared.changes += changed
+        shared.copied += changed
+        shared.writes += changed if any(values.values()) else 0
