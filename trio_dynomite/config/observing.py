@@ -33,9 +33,9 @@ def threshold(value: object) -> float:
 
 
 def threshold_or_off(value: object) -> float:
-    """Read a duration, or "off"."""
+    """Read a duration, or "off", for which Redis has -1."""
     try:
-        return -1.0 if isinstance(value, str) and value.lower() == OFF else threshold(value)
+        return -1.0 if str(value).lower() in (OFF, "-1") else threshold(value)
     except ValueError:
         raise ValueError(f'must be a duration such as "10ms", or "off", not {quoted_value(value)}') from None
 
