@@ -60,6 +60,12 @@ def problem_lines(problem: Document, now: float, width: int, style: Style) -> li
     return [*ends(problem["text"], lasted, width, sign, style), *_advice(problem, began, width, style)]
 
 
+def problem_line(problem: Document) -> str:
+    """A problem in one line without tabs, for logs and mails."""
+    parts = (f"{problem['text'].rstrip('.')}.", problem["detail"], problem["advice"], problem["command"])
+    return words.clean(f"{problem['severity']}: {problem['kind']}: {' '.join(filter(None, parts))}")
+
+
 def _advice(problem: Document, began: str, width: int, style: Style) -> list[str]:
     text = " ".join(filter(None, [began, problem["detail"], problem["advice"]]))
     lines = paragraph(text, width, 2, style=style)

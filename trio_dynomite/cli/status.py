@@ -1,5 +1,6 @@
 """`trio-dynomite status`: can every key be read and written, and what is wrong."""
 
+import sys
 from argparse import ArgumentParser, Namespace
 from collections.abc import Container, Iterator, Mapping
 from typing import Any
@@ -9,7 +10,7 @@ from trio_dynomite.cli import _options
 from trio_dynomite.cli._document import Document, reserve, sentence, sign, state_since
 from trio_dynomite.cli._http import cluster
 from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
-from trio_dynomite.cli._problems import problems_and_jobs
+from trio_dynomite.cli._problems import problem_line, problems_and_jobs
 from trio_dynomite.cli._running import NO_ANSWER
 from trio_dynomite.cli._style import BUSY, DOWN, PAIR, SERVES, SIGN_COLOURS, Style
 from trio_dynomite.wording import counted
@@ -41,7 +42,8 @@ def add_arguments(parser: ArgumentParser) -> None:
     """Add the command's arguments."""
     codes = (
         "Exit codes, which are those of a check for Nagios or Icinga: 0 all is well, 1 something is wrong,\n"
-        "2 keys are unavailable or a certificate is about to expire, 3 no node answered."
+        "2 keys are unavailable or a certificate is about to expire, 3 no node answered.\n"
+        "In a pipe, the nodes go to standard output, and each problem to standard error."
     )
     _options.add(parser, "trio-dynomite status --at 10.1.1.1:22222", codes)
     parser.add_argument("--all", action="store_true", help="all nodes and problems, however many there are")
@@ -56,6 +58,8 @@ def run(options: Namespace) -> int:
     elif _options.is_for_people(options):
         _options.write(lines(document, _options.width(), _options.style(options), has_all=options.all))
     else:
+        # Scripts parse each line of standard output as a node. After 2>&1, Nagios shows the first line.
+        sys.stderr.write("".join([f"{problem_line(problem)}\n" for problem in document["problems"]]))
         _options.write_table(FIELDS, rows(document))
     return CODES[document["status"]]
 

@@ -16,9 +16,9 @@ from trio_dynomite.config.gossip import Gossip
 from trio_dynomite.config.nodes import PORTS, NodeSettings, listening_address
 from trio_dynomite.config.rocksdb import RocksDB
 from trio_dynomite.config.servers import Memcached, Redis, check_memcached, check_redis
-from trio_dynomite.config.settings import Cluster, Consistency, Limits, Repair, Storage, Timeouts
+from trio_dynomite.config.settings import Cluster, Consistency, Limits, Repair, Settings, Storage, Timeouts
 from trio_dynomite.config.sources import Problem
-from trio_dynomite.membership.seeds import DnsSeeds, HttpSeeds
+from trio_dynomite.membership.seeds import DnsSeeds, HttpSeeds, ListedSeeds
 from trio_dynomite.model import ENGINES, Level, node_id
 from trio_dynomite.topology.plan import WEIGHT_MAX
 
@@ -58,7 +58,7 @@ def check_storage(storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:
     in_memory = any(ENGINES[engine].is_in_memory for engine in engines)
     uses_rocksdb = storage.engine == kinds.ROCKSDB and kinds.ROCKSDB in engines
     if uses_rocksdb and find_spec("rocksdict") is None:
-        how = _installs("rocksdict")
+        how = install_command("rocksdict")
         yield ("storage", "engine"), f'"rocksdb" needs the package rocksdict, which is not installed: {how}'
     if kinds.MEMCACHED in engines and len(engines) > 1:
         why = "memcached keeps strings only, and others could not rely on it: all nodes use it, or none"
@@ -74,7 +74,7 @@ def check_backups(
     engines, where = _engines(storage, nodes), ("rocksdb", "backup_every")
     copies = kinds.REDIS in engines and redis.stamps
     if rocksdb.backup_every and copies and find_spec("rocksdict") is None:
-        yield where, f"backups of a Redis need the package rocksdict: {_installs('rocksdict')}"
+        yield where, f"backups of a Redis need the package rocksdict: {install_command('rocksdict')}"
     elif rocksdb.backup_every and not copies and kinds.ROCKSDB not in engines:
         how = (
             "set storage.snapshot_every" if kinds.MEMORY in engines else "use the storage server's own tools"
@@ -158,11 +158,11 @@ def check_seeds(cluster: Cluster) -> Iterator[Problem]:
     """Check that the package for this source of seeds is installed."""
     needed = {DnsSeeds: "dns", HttpSeeds: "h11"}.get(type(cluster.seeds))
     if needed is not None and find_spec(needed) is None:
-        how = _installs({"dns": "dnspython"}.get(needed, needed))
+        how = install_command({"dns": "dnspython"}.get(needed, needed))
         yield ("cluster", "seeds"), f"needs a package that is not installed: {how}"
 
 
-def _installs(package: str) -> str:
+def install_command(package: str) -> str:
     """Return the command that installs a package for this Python."""
     return f"{quote(sys.executable)} -m pip install {package}"
 
@@ -172,6 +172,29 @@ def check_memory(storage: Storage, limits: Limits, nodes: Numbered = ()) -> Iter
     engines = _engines(storage, nodes)
     if limits.max_memory and not any(ENGINES[engine].is_in_memory for engine in engines):
         yield ("limits", "max_memory"), f"{_must_be_zero(engines)}: it is about data in a node's own memory"
+
+
+def durability_warning(settings: Settings) -> str | None:
+    """Warn if a cluster of several machines keeps no data, although it is not a cache."""
+    hosts = {node.announced for node in settings.nodes}
+    has_others = len(hosts) > 1 or settings.cluster.seeds not in (None, ListedSeeds(()))
+    if all(map(is_loopback, hosts)) or not has_others or settings.durable_nodes:
+        return None
+    if any(_is_cache(settings.of_node(node.name)) for node in settings.nodes):
+        return None
+    return (
+        "no node keeps its data on disk, so everything is lost when all nodes stop, also gracefully. To keep"
+        ' it, set storage.engine = "rocksdb". For a cache, set a memory limit and an eviction policy.'
+        " See docs/storage.md."
+    )
+
+
+def _is_cache(own: Settings) -> bool:
+    """Whether a node with these settings may drop keys by design."""
+    if own.storage.engine == kinds.REDIS:
+        return own.is_passthrough or (bool(own.redis.memory) and own.redis.memory_policy != "noeviction")
+    evicts = bool(own.limits.max_memory) and own.limits.max_memory_policy != "noeviction"
+    return evicts or own.storage.engine == kinds.MEMCACHED
 
 
 def check_repair(repair: Repair, storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:

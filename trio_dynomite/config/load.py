@@ -62,7 +62,7 @@ def load(
     problems = sources.apply(tree, env, overrides, KEYS, remark)
     origins = processes.multiply(tree, problems)
     problems += ports.fill(tree, base_port)
-    _drop_unused_snapshots(tree)
+    _drop_unused_snapshots(tree, remark)
     if _CHECKOUT in env and folder == Path(env[_CHECKOUT]):
         _resolve_data(tree, folder)
     unread = secrets.resolve(tree, env, folder, remark)
@@ -77,14 +77,16 @@ def load(
     return settings
 
 
-def _drop_unused_snapshots(tree: dict[str, Any]) -> None:
-    """An engine from outside the file replaces the file's memory engine, and with it its snapshots."""
+def _drop_unused_snapshots(tree: dict[str, Any], remark: Callable[[str], object]) -> None:
+    """The file's snapshots belong to the memory engine, so that changing the engine takes no second edit."""
     storage = tree.get("storage")
     if not isinstance(storage, dict) or isinstance(storage.get("snapshot_every"), Text):
         return
     engines = [table.get("storage", storage.get("engine", MEMORY)) for table in sources.node_tables(tree)]
-    if MEMORY not in engines and any(isinstance(engine, Text) for engine in engines):
-        storage.pop("snapshot_every", None)
+    if MEMORY in engines or not storage.pop("snapshot_every", None):
+        return
+    if engines and not any(isinstance(engine, Text) for engine in engines):  # else the file still needs it
+        remark(f'storage.snapshot_every has no effect, because no node has the engine "{MEMORY}"')
 
 
 def _resolve_data(tree: dict[str, Any], folder: Path) -> None:

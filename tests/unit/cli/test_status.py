@@ -142,6 +142,22 @@ def test_a_pipe_gets_fields_and_the_exit_code_is_that_of_a_check(typed: Typed) -
         assert typed("status", "--at", admin.at)[0] == 2
 
 
+def test_captured_output_names_each_problem_beside_the_table(typed: Typed) -> None:
+    told = document(node("n1"), down("n2", rack="b"), down("n3", rack="c"))
+    told["problems"][1]["detail"] = "two\nlines\tand a tab"
+    with serving({"/api/cluster": told}) as admin:
+        _, output, errors = typed("status", "--at", admin.at)
+        assert [line.split("\t")[0] for line in output.splitlines()] == ["node", "n1", "n2", "n3"]
+        assert [line.partition(".")[0] for line in errors.splitlines()] == [
+            f"warning: node_down: {name} is down" for name in ("n2", "n3")
+        ]
+        assert told["problems"][0]["advice"] in errors
+        assert "\t" not in errors
+        assert typed("status", "--json", "--at", admin.at)[2] == ""
+        admin.answers["/api/cluster"] = document()
+        assert typed("status", "--at", admin.at)[2] == ""
+
+
 def test_json_is_the_document_without_what_is_long(typed: Typed) -> None:
     told = document()
     with serving({"/api/cluster": told}) as admin:

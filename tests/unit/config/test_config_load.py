@@ -289,6 +289,18 @@ def test_an_engine_from_outside_the_file_drops_the_snapshots_of_the_file(file: F
     assert [*both] == ["storage.snapshot_every"]
 
 
+@pytest.mark.parametrize("engine", ["rocksdb", "redis", "memcached"])
+def test_changing_only_the_engine_of_the_shipped_file_is_enough(tmp_path: Path, engine: str) -> None:
+    shipped = (Path(__file__).parents[3] / "cluster.toml").read_text(encoding="utf-8")
+    (tmp_path / "mine.toml").write_text(shipped.replace('\nengine = "memory"', f'\nengine = "{engine}"'))
+    remarks: list[str] = []
+
+    storage = load(tmp_path / "mine.toml", {}, remark=remarks.append).storage
+
+    assert (storage.engine, storage.snapshot_every) == (engine, 0)
+    assert remarks == ['storage.snapshot_every has no effect, because no node has the engine "memory"']
+
+
 def test_the_token_beside_the_file_counts_only_if_the_file_has_none(file: File) -> None:
     assert file.load(node("a")).admin.known == ()
     file.path.with_name("cluster.token").write_text("beside")

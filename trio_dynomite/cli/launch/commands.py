@@ -13,6 +13,7 @@ from functools import cache, partial
 from trio_dynomite.cli.launch import exits
 from trio_dynomite.config import Settings, kinds, load
 from trio_dynomite.config.addresses import is_loopback
+from trio_dynomite.config.checks import durability_warning
 from trio_dynomite.config.nodes import NodeSettings, listening_address
 from trio_dynomite.config.security import MAKE_SECRET
 from trio_dynomite.errors import ConfigError
@@ -30,6 +31,8 @@ def run(options: argparse.Namespace) -> int:
         if getattr(options, "parent_fd", None) is None:  # else the supervisor has printed them
             print("".join([f"{options.file}: {remark}\n" for remark in remarks]), end="", file=sys.stderr)
         if options.command == "check":
+            if warning := durability_warning(settings):
+                print(f"{options.file}: warning: {warning}", file=sys.stderr)
             return check(settings)
         if options.command == "restore":
             return restore_one(settings, options)
@@ -163,7 +166,8 @@ def run_all(settings: Settings, options: argparse.Namespace) -> int:
         has_redis_cli = shutil.which("redis-cli") is not None
         needs_file = "client_port" in settings.tls.ports  # for the certificates
         cli = program.suggested(options if needs_file else argparse.Namespace(), "cli")
-        print(welcome(settings, local, pids, cli=cli, has_redis_cli=has_redis_cli), flush=True)
+        init = f"{program.typed()} init"
+        print(welcome(settings, local, pids, cli=cli, init=init, has_redis_cli=has_redis_cli), flush=True)
 
     supervisor = Supervisor(
         commands={node.name: child_command(options, node.name) for node in local},

@@ -43,6 +43,36 @@ def test_a_wrong_configuration_is_reported_with_exit_code_2(
     assert "did you mean 'name'?" in told
 
 
+APART = (
+    "nodes.node1.host=10.0.0.1 nodes.node2.host=10.0.0.2 nodes.node3.host=db3 access.allow_unprotected=true"
+)
+
+
+@pytest.mark.parametrize(
+    ("overrides", "warns"),
+    [
+        ("", False),
+        ("nodes.node2.host=127.0.0.2", False),
+        (APART, True),
+        (f"{APART} limits.max_memory=1gb", True),
+        (f"{APART} limits.max_memory_policy=allkeys-lru", True),
+        (f"{APART} storage.engine=redis redis.append_only=no", True),
+        (f"{APART} limits.max_memory=1gb limits.max_memory_policy=allkeys-lru", False),
+        (f"{APART} storage.snapshot_every=1m", False),
+        (f"{APART} storage.engine=rocksdb", False),
+        (f"{APART} storage.engine=memcached", False),
+        (f"{APART} storage.engine=redis redis.stamps=false", False),
+    ],
+)
+def test_check_warns_if_several_machines_keep_no_data_and_are_no_cache(
+    overrides: str, warns: bool, capsys: pytest.CaptureFixture[str]
+) -> None:
+    given = [f"--set={one}" for one in ("storage.snapshot_every=0", *overrides.split())]
+
+    assert command_line.run(["check", CLUSTER_TOML, *given]) == 0
+    assert ("warning: no node keeps its data" in capsys.readouterr().err) == warns
+
+
 def test_the_environment_is_heard(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -135,6 +165,7 @@ def test_the_welcome_says_what_to_type() -> None:
         "redis-cli -p 8102 set greeting hello\n",
         "redis-cli -p 8302 get greeting\n",
         "kill -9 71 ",
+        "trio-dynomite init --for cache|queue|database FILE\n",
         " http://127.0.0.1:22222/\n",
         "in memory, and gone when all nodes have stopped",
         ' snapshot_every = "1m" in [storage]\n',

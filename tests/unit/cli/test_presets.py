@@ -1,0 +1,140 @@
+"""`init --for` writes a safe setup, and says what it can lose and what to do next."""
+
+import json
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.unit.cli.running import Typed
+from trio_dynomite.cli import _next_steps
+from trio_dynomite.config import load
+from trio_dynomite.config.checks import durability_warning
+from trio_dynomite.model import Level
+
+THREE = "10.0.0.1,10.0.0.2,10.0.0.3"
+
+
+@pytest.fixture(autouse=True)
+def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def init(typed: Typed, *words: str) -> str:
+    """The output, without its line breaks."""
+    code, output, errors = typed("init", *words)
+    assert (code, errors) == (0, "")
+    return " ".join(output.split())
+
+
+@pytest.mark.parametrize("purpose", ["queue", "database"])
+def test_a_queue_and_a_database_keep_acknowledged_writes(typed: Typed, purpose: str) -> None:
+    said = init(typed, "--for", purpose, "--port", "7300")
+
+    settings = load("cluster.toml", {})
+    assert (settings.storage.engine, settings.rocksdb.durability) == ("rocksdb", "always")
+    assert settings.consistency.read == settings.consistency.write == Level.DC_QUORUM
+    assert [(node.rack, node.client_port) for node in settings.nodes] == [
+        ("rack1", 7300),
+        ("rack2", 7310),
+        ("rack3", 7320),
+    ]
+    assert settings.cluster.spreads == bool(settings.rocksdb.backup_every) == (purpose == "database")
+    assert "if this machine or its disk is lost" in said
+
+
+def test_a_cache_evicts_and_says_so(typed: Typed) -> None:
+    said = init(typed, "--for", "cache", "--hosts", THREE)
+
+    settings = load("cluster.toml", {})
+    assert (settings.limits.max_memory, settings.limits.max_memory_policy) == (1 << 30, "allkeys-lru")
+    assert durability_warning(settings) is None
+    assert "Everything, when all nodes stop" in said
+    assert "rocksdb" not in said
+
+
+def test_several_machines_get_secrets_and_steps(typed: Typed) -> None:
+    said = init(typed, "--for", "database", "--hosts", THREE)
+
+    settings = load("cluster.toml", {})
+    files = [Path(f"cluster.{kind}") for kind in ("secret", "token", "password")]
+    assert {file.stat().st_mode & 0o777 for file in files} == {0o600}
+    assert len({file.read_text() for file in files}) == 3
+    assert not any(file.read_text().strip() in said + Path("cluster.toml").read_text() for file in files)
+    assert None not in (settings.peers.secret, settings.admin.token, settings.access.requirepass)
+    assert {(node.client_port, node.peer_port) for node in settings.nodes} == {(7100, 7101)}
+    for part in ("cluster.toml cluster.secret cluster.token cluster.password", "7100 and 17100 (TCP)"):
+        assert part in said
+    assert "7101 (TCP and UDP)" in said
+    assert '".[rocksdb]"' in said
+
+
+@pytest.mark.parametrize(
+    ("racks", "caution"),
+    [("1", "no replica"), ("12", "needs both"), ("123", ""), ("1231", "differ in size"), ("123123", "")],
+)
+def test_any_number_of_hosts_makes_up_to_three_racks(typed: Typed, racks: str, caution: str) -> None:
+    hosts = ",".join([f"db{at}" for at in range(len(racks))])
+
+    cautions = json.loads(init(typed, "--for", "queue", "--hosts", hosts, "--json"))["cautions"]
+
+    settings = load("cluster.toml", {})
+    assert "".join([node.rack[-1] for node in settings.nodes]) == racks
+    assert [caution in one for one in cautions] == [True] * bool(caution)
+    assert settings.cluster.spreads == (len(racks) not in (2, 3))
+    assert (settings.cluster.seeds is None) == (len(racks) == 1)
+
+
+def test_hosts_are_names_or_addresses_of_either_kind(typed: Typed) -> None:
+    said = init(typed, "--for", "cache", "--tls", "--hosts", "DB1.example.com, [fd00::0:1],fd00::2")
+
+    settings = load("cluster.toml", {})
+    assert [node.host for node in settings.nodes] == ["db1.example.com", "fd00::1", "fd00::2"]
+    assert settings.peers.tls == "all"
+    assert "certs node" in said
+    assert "127.0.1.1" in said
+
+
+@pytest.mark.parametrize(
+    ("words", "why"),
+    [
+        ("--hosts a,b,c", "needs --for"),
+        ("--for cache --full", "not allowed with"),
+        ("--for cache --hosts a,b,c --nodes 3", "not allowed with"),
+        ("--for cache --hosts a,b,A", "given twice"),
+        ("--for cache --hosts a,,b", "neither a host name"),
+        ("--for cache --hosts 10.0.0.256", "neither a host name"),
+        ('--for cache --hosts a"b', "neither a host name"),
+        ("--for cache --hosts a:7000", "with --port"),
+        ("--for cache --hosts 0.0.0.0", "cannot connect"),
+        ("--for cache --hosts localhost,b,c", "cannot reach localhost"),
+    ],
+)
+def test_wrong_usage_writes_nothing(typed: Typed, tmp_path: Path, words: str, why: str) -> None:
+    code, _, errors = typed("init", *words.split())
+
+    assert code == 2
+    assert why in errors
+    assert not [*tmp_path.iterdir()]
+
+
+def test_a_second_setup_keeps_the_files_and_the_data_of_the_first_apart(typed: Typed) -> None:
+    assert "--for cache|queue|database" in init(typed)
+    Path("data").mkdir()
+    Path("cluster.token").chmod(0o644)
+    before = {file: file.read_text() for file in Path().glob("cluster.*")}
+
+    assert "such as queue.toml" in " ".join(typed("init", "--for", "queue")[2].split())
+    said = init(typed, "--for", "queue", "queue.toml")
+
+    assert {file: file.read_text() for file in Path().glob("cluster.*")} == before
+    assert load("queue.toml", {}).storage.path == "data-queue"
+    assert "cluster.token was there before, and stays. Other users have access" in said
+    Path("cluster.toml").unlink()
+    assert "The directory data was there before" in init(typed, "--for", "queue")
+
+
+def test_a_missing_rocksdb_gets_its_install_command(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert "pip install" not in init(typed, "--for", "queue", "first.toml")
+    monkeypatch.setattr(_next_steps, "find_spec", lambda name: None)
+    assert f"{sys.executable} -m pip install rocksdict" in init(typed, "--for", "queue")

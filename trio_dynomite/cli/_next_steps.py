@@ -1,0 +1,59 @@
+"""What to type after `init --for`, as lines of text."""
+
+import shlex
+from argparse import Namespace
+from collections.abc import Iterator
+from importlib.util import find_spec
+from pathlib import Path
+
+from trio_dynomite.cli._presets import CACHE, Setup
+from trio_dynomite.cli._program import suggested
+
+
+def here(setup: Setup, path: Path) -> Iterator[str]:
+    """Yield the steps that start all nodes on this machine."""
+    from trio_dynomite.config.checks import install_command
+
+    if setup.purpose != CACHE and find_spec("rocksdict") is None:
+        yield "RocksDB is not installed. Install it first:"
+        yield f"  {install_command('rocksdict')}"
+    yield "To start:"
+    yield from _certificates(setup, path, "  ")
+    yield f"  {suggested(Namespace(file=str(path)))}"
+    if setup.password is not None:
+        yield f"The password of clients is in {path.with_name(setup.password)}."
+
+
+def on_machines(setup: Setup, path: Path) -> Iterator[str]:
+    """Yield the numbered steps that start one node on each host."""
+    from trio_dynomite.config.nodes import implied_shard_port
+
+    file = "" if path.name == "cluster.toml" else f" {shlex.quote(path.name)}"
+    names = shlex.join([name for name in (path.name, setup.secret, setup.token, setup.password) if name])
+    install = "pip install ." if setup.purpose == CACHE else 'pip install ".[rocksdb]"'
+    steps = [["Install trio-dynomite on each machine, from a checkout into a virtualenv:", f"     {install}"]]
+    copy = ["Copy these files into one directory on each machine, and keep them secret:", f"     {names}"]
+    if setup.has_tls:
+        steps.append(["Make the certificates here:", *_certificates(setup, path, "     ")])
+        copy.append("   Add certs/ca.pem, and that node's certs/NODE.pem and certs/NODE.key.")
+    clients = f"{setup.port} and {implied_shard_port(setup.port)}"
+    peers = [f"     {setup.port + 1} (TCP and UDP) for the other nodes"] * (setup.nodes > 1)
+    steps += [
+        copy,
+        ["Open these ports on each machine:", f"     {clients} (TCP) for clients", *peers],
+        ["In that directory on each machine, start its node:", f"     trio-dynomite{file}"],
+        ["Check the cluster, on any of the machines:", f"     trio-dynomite status{file}"],
+    ]
+    for number, (first, *rest) in enumerate(steps, 1):
+        yield from (f"{number}. {first}", *rest)
+    yield f"\nThe password of clients is in {setup.password}."
+    if not setup.has_tls:
+        yield "Traffic is not encrypted. Outside a private network, use init --tls."
+    if any(":" not in host and not host.replace(".", "").isdecimal() for host in setup.hosts):
+        yield "A node listens at the address of its name. On its own machine, that name must"
+        yield "not resolve to a loopback address, such as 127.0.1.1 in /etc/hosts."
+
+
+def _certificates(setup: Setup, path: Path, indent: str) -> list[str]:
+    steps = ("init", "node") if setup.has_tls else ()
+    return [f"{indent}{suggested(Namespace(file=str(path)), 'certs', step)}" for step in steps]
