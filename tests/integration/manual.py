@@ -21,7 +21,7 @@ from trio_dynomite.testing.local import PATIENCE_S, wait_until
 
 NOT_RUN = {
     "need a container runtime or Kubernetes": r"(docker|helm|kubectl|\$run) |run=.kubectl |for pod in ",
-    "change the system": r"(systemctl|useradd|install|git tag) |cp deploy/systemd/|python3 -m venv /opt/",
+    "change the system": r"(systemctl|useradd|install|git tag) |(ln -s|python3 -m venv) /opt/",
     "need a package index": r"(/opt/\S+/)?pip (install|wheel) ",
     "need Cassandra": r"cqlsh ",
     "need the search module": r"redis-cli .* FT\.CREATE ",
@@ -41,7 +41,7 @@ ON_ONE_MACHINE = [
     *_docs("admin client clients command-line monitoring"),
     *_docs("from-cassandra from-dynomite from-redis"),
 ]
-ON_THREE_MACHINES = _docs("containers deployment")
+ON_THREE_MACHINES = _docs("containers deployment setup")
 ON_OPERATING = _docs("backups runbooks storage storage-servers upgrade")
 ON_GROWING = _docs("growing tokens")
 WITH_TLS = _docs("memcached security")

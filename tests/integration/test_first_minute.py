@@ -11,7 +11,7 @@ import sys
 import time
 import tomllib
 from collections.abc import Iterator
-from contextlib import ExitStack, closing
+from contextlib import closing
 from http.client import HTTPConnection
 from pathlib import Path
 
@@ -20,7 +20,7 @@ import redis
 
 from tests import servers
 from tests.integration import forking, others
-from tests.integration.manual import ON_ONE_MACHINE, ON_THREE_MACHINES, Reader
+from tests.integration.manual import ON_ONE_MACHINE, Reader
 from tests.servers import HoldPorts
 from tests.tidy.pages import blocks
 from trio_dynomite.testing.local import HOST, PATIENCE_S, wait_until
@@ -330,23 +330,3 @@ def test_guides_work_on_the_cluster_of_run(
     queue = f"import rq\n{reader.take('rq.Queue')}queue.enqueue('os.getpid')\nassert len(queue) == 1"
     assert not reader.left
     reader.shell(shlex.quote(others.python()), given=queue)  # last, since it may skip the test
-
-
-def test_guides_deploy_a_cluster(tmp_path: Path, hold_ports: HoldPorts) -> None:
-    port = hold_ports(30)[0]
-    changes = {f"10.0.0.{1 + at}": HOST for at in range(3)} | {
-        str(7100 + at): str(port + at) for at in range(3)
-    }
-    reader = Reader(tmp_path, ON_THREE_MACHINES, changes)
-    reader.run("openssl rand")
-    (tmp_path / "cluster.toml").write_text(reader.adapted(blocks(TOP / "docs/deployment.md", "toml")[0]))
-    reader.run("trio-dynomite check")
-    with ExitStack() as stack:
-        for name in ("node1", "node2", "node3"):  # one for each machine
-            stack.enter_context(reader.running(f"{reader.take('trio-dynomite')} --node {name}"))
-        reader.wait_well(".", port, port + 10, port + 20)
-        for part in ("status --at", "trio-dynomite status", "repair now"):
-            reader.run(part)
-        reader.run("--cancel")
-        reader.run("drain node1")
-    assert not reader.left

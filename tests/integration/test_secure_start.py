@@ -106,7 +106,19 @@ def test_a_new_cluster_speaks_tls(tmp_path: Path, hold_ports: HoldPorts) -> None
         assert run(tmp_path / "elsewhere", *at, "--ca", "../certs/ca.pem").returncode == 0
 
         add_a_password_and_replace_the_ca(reader, node, port + 5)
+    start_a_preset(reader, port)
     assert not reader.left
+
+
+def start_a_preset(reader: Reader, port: int) -> None:
+    """Its node has another address than its admin port, which commands must trust all the same."""
+    reader.changes["10.0.0.1,10.0.0.2,10.0.0.3"] = "127.0.0.2"
+    reader.run("--for database", f"--port {port}", folder="preset")
+    for command in ("trio-dynomite certs init", "trio-dynomite certs node"):
+        reader.run(command, folder="preset")
+    with started(reader.path / "preset"):
+        line = "REDISCLI_AUTH=$(cat cluster.password) trio-dynomite cli set a b"
+        assert reader.shell(line, folder="preset") == "OK\n"
 
 
 def add_a_password_and_replace_the_ca(

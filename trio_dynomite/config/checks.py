@@ -185,7 +185,7 @@ def durability_warning(settings: Settings) -> str | None:
     return (
         "no node keeps its data on disk, so everything is lost when all nodes stop, also gracefully. To keep"
         ' it, set storage.engine = "rocksdb". For a cache, set a memory limit and an eviction policy.'
-        " See docs/storage.md."
+        " See docs/setup.md."
     )
 
 
