@@ -2,6 +2,16 @@
 
 If another primary goes on without these operations, its patches build on an earlier version. The former
 primary goes back to that version, and so needs only the patches instead of the whole value.
+
+An operation has no inverse if it removes a consumer group or more than `_REMOVED_MAX` elements, or if it is
+the node's first quorum write in a cluster at `DC_ONE`. A restart keeps 32 KB of inverses. The whole value
+also moves if the withdrawn write has replaced it or let it expire, if the former primary must ask all
+replicas, as after a change of the ring, or if a replica withdraws its copy, with four racks or more. With
+Redis as storage, a node that withdraws a write of a stream sends the whole stream to its own server.
+
+A former primary that keeps a write sends the whole value if it has restarted, or if the replica lacks the
+version before. It need not if its last write to those replicas had reached a majority, unless it starts from
+a snapshot or backup, or they restart or stay away.
 """
 
 from bisect import bisect_left

@@ -5,7 +5,11 @@ The replica describes what it has (`Lack`), and the other one answers (`Delta`):
 * Of a list or a stream, it names its timestamp, and gets the patches since (`storage/patches.py`). A former
   primary also names the version before its unsettled writes, to which it can go back (`storage/rewinds.py`).
 * Of a hash, a set or a sorted set, it sends digests of ranges, in several steps (`data/ranges.py`).
-* If neither works, it gets the whole record.
+* If neither works, it gets the whole record. So it does if a transaction builds on more than `PATCHES_A_STEP`
+  missed patches, or on a collection that the replica is repairing.
+
+The receiver builds a whole record incrementally, unless it has a large version of its own, or the write was
+in doubt. The sender encodes it in one turn.
 
 The answering node keeps no state. Steps are limited, so that no turn takes long. The replica that lacks
 something always asks: after a gap (`gaps.py`), or in a sync or repair (`pull.py`). To send a large record, a

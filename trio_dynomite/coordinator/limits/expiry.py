@@ -1,4 +1,7 @@
-"""Remove expired keys in the background, in slices, and at least as fast as clients write new ones."""
+"""Remove expired keys in the background, in slices, and at least as fast as clients write new ones.
+
+Fields of a hash that expire together are removed in slices, too, and commands do not see them meanwhile.
+`HRANDFIELD` passes over them in one turn if few others are left."""
 
 from functools import partial
 

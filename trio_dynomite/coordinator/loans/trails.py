@@ -3,6 +3,9 @@
 The next loan then sends these effects instead of the value. So a long queue that both single commands and
 transactions write is sent once. A trail may miss a change, such as one of another datacenter: the borrower
 compares digests, and asks for the whole value if they differ.
+
+All replicas get a whole list or stream twice if a transaction on borrowed keys makes its first change since a
+failover, while the ring changes or a replica is away.
 """
 
 from __future__ import annotations
