@@ -1,7 +1,7 @@
 """The client libraries that draw wrong conclusions from a true answer, and how to recognise them.
 
 A `client_port` is a Redis, a seed of a cluster and a Sentinel in one, and every node says that it is a
-master. Most libraries ask only what their mode needs. These two are told less, or more, than the others.
+master. Most libraries ask only what their mode needs. These are told less, or more, than the others.
 """
 
 
@@ -17,6 +17,6 @@ def probes_for_mode(library: bytes, client_name: bytes) -> bool:
 def trusts_listed_replicas(library: bytes) -> bool:
     """Whether the client reads from a Sentinel's replicas without asking for their role, and may need one.
 
-    Lettuce fails without any if it is told to read from replicas only. Others, such as Predis, fail if a
-    listed replica says that it is a master, and use the master if none is listed."""
-    return library.startswith(b"Lettuce")
+    Lettuce and node-redis fail without any if they are told to read from replicas. Others, such as Predis,
+    fail if a listed replica says that it is a master, and use the master if none is listed."""
+    return library.startswith((b"Lettuce", b"node-redis"))

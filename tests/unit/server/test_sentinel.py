@@ -42,7 +42,7 @@ def test_all_nodes_name_one_master_and_list_the_others() -> None:
 def test_a_node_of_an_older_version_is_a_replica_but_no_sentinel() -> None:
     cluster = Cluster()
     client = cluster.client(FIRST)
-    client("CLIENT", "SETINFO", "LIB-NAME", "Lettuce")
+    client("CLIENT", "SETINFO", "LIB-NAME", "node-redis")
     cluster.servers[FIRST].engine.roster.peers[THIRD].abilities &= ~Ability.SENTINEL
     assert [pairs(one)[b"ip"] for one in client("SENTINEL", "SENTINELS", "mymaster")] == [SECOND.encode()]
     master = pairs(client("SENTINEL", "MASTER", "mymaster"))

@@ -34,7 +34,7 @@ _HELP = (
     "MYID",
     "    Return the ID of this node.",
     "REPLICAS <master-name>",
-    "    Return an empty list, since every node takes writes. Lettuce gets the other serving nodes.",
+    "    Return an empty list, since every node is a master. Lettuce and node-redis get the other nodes.",
     "SENTINELS <master-name>",
     "    Show the other serving nodes of this datacenter that have a port like this one.",
 )
