@@ -1,5 +1,5 @@
 # Alert rules for trio-dynomite. List this file under `rule_files` in prometheus.yml, and scrape all nodes of a
-# cluster in one job whose name starts with trio-dynomite. docs/monitoring.md explains each kind of problem.
+# cluster in one job whose name starts with trio-dynomite. docs/problems.md explains each kind of problem.
 groups:
   - name: trio-dynomite
     rules:
