@@ -42,6 +42,8 @@ GUIDES = {
     "runbooks.md#replicas-are-behind": "peers_behind",
     "runbooks.md#writes-are-discarded": "writes_discarded",
     "runbooks.md#tombstones-grow": "tombstones_held",
+    "commands.md#parameters-that-promise-safety": "parameters_ignored",
+    "deployment.md#keyspace-notifications": "events_overridden",
     "storage.md#lost-files": "disk_lost_data range_lost",
     "storage.md#snapshots": "snapshot_damaged",
     "storage-servers.md#when-a-server-fails-or-is-full": "server_nearly_full server_lost_data",
