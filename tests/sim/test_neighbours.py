@@ -184,6 +184,38 @@ def test_blocked_and_tracking_clients_keep_their_links() -> None:
     assert tracking.heard[2] == [b"invalidate", [key.encode()]]
 
 
+def caching(simulation: Simulation, *keys: str) -> Client:
+    """A client that has read these keys."""
+    client = Client(simulation)
+    client.ask("CLIENT", "TRACKING", "ON")
+    for key in keys:
+        client.ask("GET", key)
+    return client
+
+
+def test_a_write_at_a_far_primary_invalidates_only_its_key() -> None:
+    simulation = idle()
+    key = far_key(simulation, "d1r2n2")
+    client = caching(simulation, key, far_key(simulation))
+    Client(simulation).ask("SET", key, "1")
+    simulation.run_for(2.0)
+    assert client.heard == [[b"invalidate", [key.encode()]]]
+
+
+def test_a_value_that_is_lost_with_its_primary_does_not_stay_cached() -> None:
+    simulation = idle()
+    key = far_key(simulation, "d1r2n2")
+    client = caching(simulation)
+    client.ask("DYNO_CONFIG:CONN_CONSISTENCY", "DC_ONE")
+    for replica in (FAR, "d1r3n2"):
+        simulation.network.cut("d1r2n2", replica)
+    assert (client.ask("SET", key, "lost"), client.ask("GET", key)) == (b"OK", b"lost")
+    simulation.crash("d1r2n2")
+    simulation.run_for(5.0)
+    assert client.next() == [b"invalidate", None]
+    assert client.ask("GET", key) is None
+
+
 def test_blocking_command_tries_its_keys_after_a_slow_connect() -> None:
     simulation = idle()
     key = far_key(simulation)

@@ -2,6 +2,10 @@
 
 Such keys are read on the nearest node that has them, so that node also reports their writes. If it
 disconnects, another one is chosen. Writes in between are unknown, so everything is invalidated.
+
+After a write, reads go to the primary for a moment (`read_your_writes.py`). The nearest node still reports,
+since it gets every write that the primary has. Only if the primary fails may a client have read one that
+never arrives.
 """
 
 from __future__ import annotations
@@ -42,6 +46,8 @@ class Invalidation:
     """Called with keys that other nodes have written; with `FLUSHED` if any key may have changed."""
     followed: dict[Peer, Link] = field(factory=dict)
     """The nodes that were asked, with the connection."""
+    _primaries: set[Peer] = field(factory=set)
+    """The live primaries of the keys that are not here."""
     _is_wanted: bool = False
     _followers: set[Acceptor] = field(factory=set)
     _missed: set[Acceptor] = field(factory=set)
@@ -78,12 +84,12 @@ class Invalidation:
         self._hold_links()
         if self._is_connecting:
             return
-        wanted: dict[Peer, Link] = {}
-        for route in self.table.routes if is_wanted else ():
-            peer = None if route.is_replica else route.nearest_reader(self.node.rack)
-            if peer is not None and peer.link is not None:
-                wanted[peer] = peer.link
-        if wanted == self.followed:
+        routes = [route for route in self.table.routes if is_wanted and not route.is_replica]
+        has_lost_primary = not all([peer.is_up for peer in self._primaries])
+        self._primaries = {peer for route in routes if (peer := route.primary) is not None and peer.is_up}
+        nearest = [route.nearest_copy(self.node.rack) for route in routes]
+        wanted = {peer: peer.link for peer in nearest if peer is not None and peer.link is not None}
+        if wanted == self.followed and not has_lost_primary:
             return
         for peer in self.followed.keys() - wanted.keys():
             if peer.is_open:

@@ -422,12 +422,17 @@ class Route:
         return [peer for peer in self.copies if self.knows(peer)]
 
     def nearest_reader(self, rack: str, tried: Sequence[Peer] = ()) -> Peer | None:
-        """Return the peer for a read: first one in `rack`, then in the route's order."""
+        """Return the peer for a read: the nearest copy, or the primary while only that may have a write."""
+        if self.is_read_at_primary and self.primary is not None:
+            if self.primary in self.readers() and self.primary not in tried:
+                return self.primary
+            if self.primary.is_presumed:
+                return None  # until it is connected
+        return self.nearest_copy(rack, tried)
+
+    def nearest_copy(self, rack: str, tried: Sequence[Peer] = ()) -> Peer | None:
+        """Return a peer that may answer reads: first one in `rack`, then in the route's order."""
         ready = [peer for peer in self.readers() if peer not in tried]
-        if self.is_read_at_primary and self.primary in ready:
-            return self.primary
-        if self.is_read_at_primary and self.primary is not None and self.primary.is_presumed:
-            return None  # until it is connected
         return min(ready, key=lambda peer: peer.node.rack != rack, default=None)
 
 
