@@ -107,8 +107,6 @@ class TrackingTable:
     _late_scripts: dict[Session, None] = field(factory=dict)
     """Sessions with a script that may yet run here. Until they have their replies, they count as readers in
     every script, because a script that runs late does not know its client."""
-    _declared: list[bytes] = field(factory=list)
-    """The keys that the script declared. As in Redis, all of them count as read once it reads anything."""
     _saw_script: bool = False
     _flushes: int = 0
     """The number of ranges flushed so far by the current flush."""
@@ -180,7 +178,7 @@ class TrackingTable:
         tracking = session.tracking
         if tracking is not None and tracking.remembers:
             if row.name in RUNS_SCRIPTS:
-                self._script_of, self._saw_script, self._declared = session, False, row.keys(args)
+                self._script_of, self._saw_script = session, False
             else:
                 self.remember(session, row, args)
         return self.server.engine.written_keys.mark()
@@ -193,7 +191,7 @@ class TrackingTable:
             self.remember(session, row, args)
         if not any([row.name in RUNS_SCRIPTS for row, _ in requests]):
             return submit()
-        self._script_of, self._declared = session, []
+        self._script_of = session
         reply = submit()
         self._script_of = None
         if reply is None:
@@ -225,7 +223,7 @@ class TrackingTable:
         if self._script_of is not None:
             self._saw_script = True
             if "readonly" in row.flags:
-                self._remember(self._script_of, [*self._declared, *row.keys(args)])
+                self._remember(self._script_of, row.keys(args))
         if self._late_scripts and "readonly" in row.flags:
             self._remember_late(row.keys(args))
 

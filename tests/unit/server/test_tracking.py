@@ -210,7 +210,7 @@ def test_no_invalidation_is_sent_without_resp3_or_a_redirection(subject: Subject
     assert told(subject, client) == b""
 
 
-def test_a_script_that_reads_reads_all_the_keys_that_it_names(
+def test_a_script_tracks_only_the_keys_that_it_reads(
     subject: Subject, client: Client, writer: Client
 ) -> None:
     client("CLIENT", "TRACKING", "ON")
@@ -220,7 +220,7 @@ def test_a_script_that_reads_reads_all_the_keys_that_it_names(
     assert told(subject, client) == b""
     client("EVAL", "return redis.call('get', '{t}c')", "2", "{t}a", "{t}b")
     writer("MSET", "{t}a", "3", "{t}b", "3", "{t}c", "3")
-    assert told(subject, client) == invalid("{t}a") + invalid("{t}b") + invalid("{t}c")
+    assert told(subject, client) == invalid("{t}c")
 
 
 def test_a_script_in_a_transaction_reads_undeclared_keys(
