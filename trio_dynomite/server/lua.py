@@ -20,6 +20,7 @@ import msgspec
 from trio_dynomite.access import gate
 from trio_dynomite.cluster.peers.broadcast import Entries, Topic
 from trio_dynomite.commands.databases import named
+from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.scripting.calls import NOT_ALLOWED, Calls, ElsewhereError, OutOfReachError
 from trio_dynomite.commands.scripting.host import ScriptHost
@@ -41,8 +42,8 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
 from trio_dynomite.native import lua_bridge
 from trio_dynomite.protocol.calls import Publish, PublishToShard
-from trio_dynomite.protocol.replies import OK, PONG, bulk, integer
-from trio_dynomite.server.answers.answer import time_reply
+from trio_dynomite.protocol.replies import OK, PONG, ZERO, bulk, integer
+from trio_dynomite.server.answers.answer import time_reply, timeout_ms
 from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.storage.undo import Undo
 
@@ -222,6 +223,10 @@ def _about_the_node(server: Server, row: Row, args: list[bytes], resp: int) -> b
         case "select":
             server.scripts.calls.database = server.databases.number_of(args[1])
             return OK
+        case "wait":  # no replica has the writes of a script before it ends
+            integer_argument(args[1])
+            timeout_ms(args[2])
+            return ZERO
         case "publish":
             _publish_later(server, Publish(args[1], args[2]), pubsub.publish)
             return integer(pubsub.receivers_of(args[1]))

@@ -149,6 +149,8 @@ def test_wait_refuses_what_redis_refuses(client: Client) -> None:
     assert client.error("WAIT", "x", "0") == "ERR value is not an integer or out of range"
     assert client.error("WAIT", "1", "-1") == "ERR timeout is negative"
     assert client.error("WAIT", "1", "x") == "ERR timeout is not an integer or out of range"
+    assert client("EVAL", "return redis.call('WAIT', 1, 0)", "0") == 0
+    assert client.error("EVAL", "return redis.pcall('WAIT', 1, -1)", "0") == "ERR timeout is negative"
 
 
 def test_command_is_answered_in_the_protocol_of_the_client(client: Client) -> None:
