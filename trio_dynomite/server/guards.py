@@ -38,6 +38,7 @@ def writes(session: Session, row: Row) -> int:
 
 def stands_in_the_way(session: Session, row: Row, args: list[bytes], modes: int) -> bytes | None:
     """Return the reply to a command that must not run now; None if it may."""
+    session.last_command = row.name  # also if it is queued or refused: ACL LOG shows it
     if modes & MULTI and "no_multi" in row.flags:
         return refuse(session, row, f"ERR Command '{row.name}' not allowed inside a transaction")
     # Access control comes first: a client must not queue what it may not run.

@@ -222,6 +222,7 @@ def test_the_log_names_the_user_and_what_was_refused(subject: Subject, root: Cli
     assert entries[0][b"age-seconds"] == b"1.5"
     assert entries[0][b"timestamp-created"] == NOW_MS
     assert b"addr=10.0.0.9:7" in entries[0][b"client-info"]
+    assert b" cmd=del " in entries[1][b"client-info"]
     assert root.raw("ACL", "LOG", "RESET") == b"+OK\r\n"
     assert root("ACL", "LOG") == []
 
