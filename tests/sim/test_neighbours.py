@@ -202,6 +202,15 @@ def test_a_write_at_a_far_primary_invalidates_only_its_key() -> None:
     assert client.heard == [[b"invalidate", [key.encode()]]]
 
 
+def test_tracking_that_ends_and_begins_again_invalidates_nothing() -> None:
+    simulation = idle()
+    client = caching(simulation)
+    client.ask("CLIENT", "TRACKING", "OFF")
+    client.ask("CLIENT", "TRACKING", "ON", "BCAST")
+    simulation.run_for(0.5)
+    assert client.heard == []
+
+
 def test_a_value_that_is_lost_with_its_primary_does_not_stay_cached() -> None:
     simulation = idle()
     key = far_key(simulation, "d1r2n2")

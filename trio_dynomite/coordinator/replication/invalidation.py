@@ -98,7 +98,7 @@ class Invalidation:
         for peer, link in wanted.items():
             if before.get(peer) is not link:
                 self.broadcasts.send(peer, Follow(is_wanted=True), is_ahead=True)
-        if before:
+        if before and is_wanted:
             self.on_written([FLUSHED])
 
     def _on_wrote(self, written: KeysWritten) -> int:
