@@ -20,3 +20,10 @@ def trusts_listed_replicas(library: bytes) -> bool:
     Lettuce and node-redis fail without any if they are told to read from replicas. Others, such as Predis,
     fail if a listed replica says that it is a master, and use the master if none is listed."""
     return library.startswith((b"Lettuce", b"node-redis"))
+
+
+def scans_replicas(library: bytes, resp: int) -> bool:
+    """Whether a client that sends READONLY scans one replica of each primary, and adds up the keys: Redisson.
+
+    It sends no name and no HELLO. Clients that do, such as our own, may expect all keys from any replica."""
+    return not library and resp == 2

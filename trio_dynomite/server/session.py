@@ -29,7 +29,7 @@ from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.replies import is_failure
 from trio_dynomite.protocol.requests import Limits, RequestReader
-from trio_dynomite.server import current_functions, guards, peer_users, permission
+from trio_dynomite.server import current_functions, guards, libraries, peer_users, permission
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import GATED, MONITORED, QUIET, SKIPPING, TRACKING
 from trio_dynomite.server.outbox import Place
@@ -66,6 +66,8 @@ class Session(Paced):
     """Letters of CLIENT CAPA."""
     replication: frozenset[bytes] = frozenset()
     """What it has asked for with REPLCONF and PSYNC."""
+    is_readonly: bool = False
+    """READONLY: it takes this node for a replica."""
     no_evict: bool = False
     no_touch: bool = False
     library: bytes = b""
@@ -402,15 +404,15 @@ class Session(Paced):
         if row.spread is Spread.SESSION:
             reply = self._answer(row, args)
         else:
+            was_apart, share = self._is_apart, self.share
             if row.spread is Spread.KEYSPACE:
                 self.share = self.share_for(row)
-            was_apart = self._is_apart
             self._is_apart = was_apart or bool(self.modes & QUIET)
             if self.database or row.name in _CHANGED or max(args) >= MARK:
                 reply = self._submit_changed(row, args)
             else:
                 reply = self.server.engine.submit(row, args, self)
-            self._is_apart = was_apart
+            self._is_apart, self.share = was_apart, share
             if reply is None and row.blocking is not None:
                 self.last_blocking = row, args
             if reply is None and row.write:
@@ -420,7 +422,11 @@ class Session(Paced):
 
     def share_for(self, row: Row) -> Callable[[Route], bool] | None:
         """Return the routes that a command on all keys covers; None: all."""
-        return None if self.share is None else self.server.shares.for_command(row.name, self.created_s)
+        if self.share is not None:
+            return self.server.shares.for_command(row.name, self.created_s)
+        if self.is_readonly and row.name == "scan" and libraries.scans_replicas(self.library, self.resp):
+            return self.server.shares.as_replica()
+        return None
 
     def _submit_changed(self, row: Row, args: list[bytes]) -> bytes | None:
         try:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field, frozen
 
 from trio_dynomite.protocol.frames import Ability
-from trio_dynomite.server.answers.cluster.shards import alive, replicas_of
+from trio_dynomite.server.answers.cluster.shards import alive, primaries_of_replicas, replicas_of, shards
 from trio_dynomite.topology.spans import Spans, common, union
 
 if TYPE_CHECKING:
@@ -80,6 +80,16 @@ class Shares:
             return self.has(route) or any([common(route.spans, layout.own) for layout in kept])
 
         return self.has if name == "dbsize" else has
+
+    def as_replica(self) -> Callable[[Route], bool] | None:
+        """Return the share of the primary that CLUSTER NODES names for this node; None: all keys.
+
+        Nodes of other datacenters name other primaries, and keys had better come twice than never."""
+        table, roster = self.engine.table, self.engine.roster
+        if not self.has_slots or len({node.datacenter for node in table.view.nodes.values()}) > 1:
+            return None
+        followed = primaries_of_replicas(shards(table, roster), roster).get(self.engine.node.name)
+        return None if followed is None else lambda route: self._primary(route) == followed.node.name
 
     def has_events(self, route: Route, connected_s: float, listening: Container[str]) -> bool:
         """Whether a subscriber gets the key-space events of a route. `listening`: the peers with subscribers.

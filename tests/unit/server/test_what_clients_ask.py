@@ -8,7 +8,7 @@ from tests.unit.server.answers_subject import decoded
 from tests.unit.server.cluster_subject import Cluster, ClusterClient
 from tests.unit.server.test_answers_clients import ids
 from tests.unit.server.test_answers_information import facts
-from tests.unit.server.test_shard_ports import ask, primaries
+from tests.unit.server.test_shard_ports import all_scanned, ask, primaries
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.server.client_ids import node_numbers
 from trio_dynomite.testing.layouts import layout
@@ -150,6 +150,21 @@ def test_clusterscan_covers_the_cluster_at_every_port(cluster: Cluster) -> None:
     assert scanned(clients) == KEYS
     assert scanned(clients, "MATCH", "key:?", "TYPE", "string") == [key for key in KEYS if len(key) == 5]
     assert scanned(clients, "SLOT", str(redis_slot(b"key:7"))) == [b"key:7"]
+
+
+def test_redisson_gets_each_key_once_from_one_replica_of_each_primary(cluster: Cluster) -> None:
+    lines = [line.split() for line in primaries(cluster)[0]("CLUSTER", "NODES").decode().splitlines()]
+    hosts = {words[3]: words[1].partition(":")[0] for words in lines if words[2] == "slave"}
+    replicas = [cluster.client(host) for host in hosts.values()]
+    for replica in replicas:
+        replica("READONLY")
+    assert sorted(key for replica in replicas for key in all_scanned(replica)) == KEYS
+    assert info(replicas[0], "server")["redis_mode"] == "standalone"
+
+    replicas[0]("HELLO", "3")  # as our own client, which asks any node for all keys
+    replicas[1]("CLIENT", "SETINFO", "LIB-NAME", "redis-py")
+    replicas[2]("READWRITE")
+    assert [sorted(all_scanned(replica)) for replica in replicas[:3]] == [KEYS] * 3
 
 
 def test_slot_stats_of_all_primaries_have_each_slot_once(cluster: Cluster) -> None:

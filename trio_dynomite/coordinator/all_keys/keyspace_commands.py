@@ -181,8 +181,9 @@ def _gather(
 
 
 def _shared(ring: Iterator[Stretch], caller: Caller) -> Iterator[Stretch]:
-    """Return the stretches that `caller` covers."""
-    return ring if caller.share is None else (part for part in ring if caller.share(part.route))
+    """Return the stretches that `caller` covers with its present command."""
+    share = caller.share
+    return ring if share is None else (part for part in ring if share(part.route))
 
 
 def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:

@@ -50,7 +50,7 @@ def reset(session: Session, args: list[bytes]) -> bytes:
     session.server.pubsub.forget(session)
     session.server.tracking.disable(session)
     session.server.monitors.remove(session)
-    session.no_evict = session.no_touch = False
+    session.no_evict = session.no_touch = session.is_readonly = False
     discard(session)
     session.select(0)
     session.enter(session.server.users.newcomer())
@@ -63,6 +63,12 @@ def reset(session: Session, args: list[bytes]) -> bytes:
 def select(session: Session, args: list[bytes]) -> bytes:
     """SELECT number."""
     session.select(session.server.databases.number_of(args[1]))
+    return OK
+
+
+def readonly(session: Session, args: list[bytes]) -> bytes:
+    """READONLY and READWRITE. Any node serves any key either way."""
+    session.is_readonly = args[0].lower() == b"readonly"
     return OK
 
 
@@ -116,8 +122,7 @@ ANSWERS: Mapping[str, Answer] = {
     "dyno_config:conn_consistency": consistency,
     "dyno_config:conn_deadline": deadline,
     "dyno_config:members": members,
-    # Any node serves any key, so there is nothing to switch.
-    "readonly": ok,
-    "readwrite": ok,
+    "readonly": readonly,
+    "readwrite": readonly,
     "asking": ok,
 }
