@@ -25,8 +25,15 @@ def machines(reader: Reader, port: int) -> Iterator[None]:
         for number, folder in enumerate(FOLDERS, 1):
             stack.enter_context(reader.running(f"{reader.take('trio-dynomite')} --node node{number}", folder))
         wait_until(lambda: listens(port), "the first node is ready")
-        reader.wait_well(FOLDERS[0])
+        wait_until(lambda: is_settled(reader), "each node is primary for its share")
         yield
+
+
+def is_settled(reader: Reader) -> bool:
+    """Exit code 0 comes earlier: while a node syncs, and before it takes over its share."""
+    words = reader.take("status --at").split()[1:]
+    said = forking.run(*words, "--color", "always", cwd=reader.path, env=reader.environment).stdout
+    return "All 3 nodes are serving" in said and said.count(" 33%") == len(HOSTS)
 
 
 def test_three_machines_keep_a_write_through_a_stop_of_all(tmp_path: Path, hold_ports: HoldPorts) -> None:
@@ -44,7 +51,6 @@ def test_three_machines_keep_a_write_through_a_stop_of_all(tmp_path: Path, hold_
     reader.run("for host in")
 
     with machines(reader, port):
-        assert "All 3 nodes are serving" in reader.run("status --at", "--color always")
         assert reader.run("set greeting", folder=FOLDERS[0]) == "OK\n"
         for part in ("trio-dynomite status", "config nodes", "--cancel"):
             reader.run(part, folder=FOLDERS[0])
