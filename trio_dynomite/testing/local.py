@@ -122,6 +122,8 @@ class LocalNode:
     """The port for clients with TLS, if `cluster.toml` has a section `tls`."""
     sentinel_port: int = 0
     """The port that is only a Sentinel, if `cluster.toml` has a section `sentinel`."""
+    password: str = ""
+    """With it, `command` logs in first."""
 
     @property
     def shard_port(self) -> int:
@@ -219,13 +221,14 @@ class LocalNode:
         """Send a command on a new connection, and return the reply. Error replies are returned, not
         raised."""
         with socket.create_connection((self.host, self.port), timeout_s) as wire:
-            wire.sendall(hiredis.pack_command(args))  # type: ignore[arg-type]  # its stub says one argument
             reader = hiredis.Reader()
-            while (reply := reader.gets()) is False:
-                data = wire.recv(1 << 16)
-                if not data:
-                    raise ConnectionError(f"{self.name} closed the connection")
-                reader.feed(data)
+            for request in [("AUTH", self.password), args] if self.password else [args]:
+                wire.sendall(hiredis.pack_command(request))  # type: ignore[arg-type]  # its stub is wrong
+                while (reply := reader.gets()) is False:
+                    data = wire.recv(1 << 16)
+                    if not data:
+                        raise ConnectionError(f"{self.name} closed the connection")
+                    reader.feed(data)
         return reply
 
     def info(self, section: str = "everything") -> dict[str, str]:
