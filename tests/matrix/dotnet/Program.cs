@@ -5,7 +5,8 @@ using StackExchange.Redis;
 string Setting(string name) => Environment.GetEnvironmentVariable(name);
 
 var options = Setting("PORTS").Split(' ').Select(port => $"127.0.0.1:{port}").ToList();
-options.Add("connectTimeout=20000,syncTimeout=20000");
+// A failover asks the dead Sentinel several times, and each question takes `syncTimeout`. So that stays short.
+options.Add("connectTimeout=20000");
 if (Setting("MODE") == "sentinel") options.Add($"serviceName={Setting("MASTER")}");
 if (Setting("PASSWORD") != "") options.Add($"password={Setting("PASSWORD")}");
 var connection = ConnectionMultiplexer.Connect(string.Join(",", options));

@@ -48,8 +48,10 @@ return [
     'set' => fn ($key, $value) => $db->set($key, $value),
     'get' => fn ($key) => $db->get($key),
     'mget' => fn (...$keys) => $db->mget($keys),
-    'transaction' => fn ($a, $b, $value) => (MODE === 'cluster' ? $db : primaries($db)[0])
-        ->transaction()->set($a, $value)->set($b, $value)->execute(),
+    'transaction' => MODE === 'cluster' && version_compare(Client::VERSION, '3', '<')
+        ? null
+        : fn ($a, $b, $value) => (MODE === 'cluster' ? $db : primaries($db)[0])
+            ->transaction()->set($a, $value)->set($b, $value)->execute(),
     'script' => fn (...$keys) => $db->eval(SCRIPT, 2, ...$keys),
     'database' => fn ($key, $value) => connect(['database' => 1])->set($key, $value),
     'keys' => fn ($pattern) => array_merge(
