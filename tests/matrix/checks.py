@@ -18,6 +18,8 @@ TAGS = [next(tag for tag in count() if key_slot(b"%d" % tag) * 12 // 16384 == pa
 """A hash tag for each twelfth of the slots, so that a few keys reach every primary."""
 ECHO_S = 1.0
 """How long to listen for a message that must not come again."""
+INSIST_ON_REPLICAS = ("ioredis", "rueidis", "phpredis", "redis-client")
+"""Sentinels list no replicas to them, and they do not fall back to the master."""
 
 
 class WrongError(Exception):
@@ -175,8 +177,13 @@ def replicas(run: Run) -> str | None:
     key, writes, reads = run.keys("replica")[0], run.calls("set"), run.calls("get")
     run.program.ask("set", key, "copied")
     writer = run.calls("set") - writes
-    for _ in range(12):
-        expect(run.program.ask("replica", key), "copied")
+    try:
+        for _ in range(12):
+            expect(run.program.ask("replica", key), "copied")
+    except RequestError:
+        if run.mode.kind != "sentinel" or run.client not in INSIST_ON_REPLICAS:
+            raise
+        return "but reads that insist on a replica fail"
     others = (run.calls("get") - reads).keys() - writer.keys()
     return None if others else "replica reads go to the primary"
 
