@@ -42,7 +42,7 @@ class Key(NamedTuple):
 
 def has_keys(row: Row) -> bool:
     """Whether requests of `row` have keys. Channels that clients route like keys are not keys."""
-    return (row.first > 0 or row.keys_of is not None or row.name == "debug") and row.name not in _CHANNELS
+    return (row.first > 0 or row.keys_of is not None or row.name == "debug") and "pubsub" not in row.flags
 
 
 def has_channels(row: Row) -> bool:

@@ -307,3 +307,11 @@ def test_client_before_login_must_read_its_replies(subject: Subject, root: Clien
     client.wire.unsent += 1
     assert client.raw("PING") == b""
     assert client.wire.closed_for == "it has not logged in and does not read its replies"
+
+
+def test_a_user_without_keys_can_leave_a_shard_channel(subject: Subject, root: Client) -> None:
+    make(root, "listener", "on nopass +@pubsub &news")
+    client = subject.client()
+    client("AUTH", "listener", "x")
+    assert root.raw("ACL", "DRYRUN", "listener", "SUNSUBSCRIBE", "news") == b"+OK\r\n"
+    assert not client.raw("SUNSUBSCRIBE", "news").startswith(b"-")
