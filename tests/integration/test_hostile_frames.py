@@ -44,7 +44,6 @@ FATAL = {
     "nested arrays": b"*1\r\n*1\r\n$4\r\nPING\r\n",
     "deeply nested arrays": b"*1\r\n" * 1000,
     "an unbalanced quote inline": b'SET key "value\r\n',
-    "text after a closing quote inline": b'SET key "value"x\r\n',
     "an endless inline line": b"x" * 70_000,
     "an endless array length": b"*" + b"1" * 70_000,
     "an endless bulk length": b"*1\r\n$" + b"1" * 70_000,
@@ -62,7 +61,6 @@ HARMLESS = {
     "an empty command": b"*1\r\n$0\r\n\r\n",
     "a command with zero bytes": b"*2\r\n$4\r\nEC\0O\r\n$1\r\n\0\r\n",
     "wrong arity": b"*1\r\n$3\r\nGET\r\n",
-    "an unchecked line end after a bulk": b"*1\r\n$4\r\nPINGxy",
     **{f"a frame of RESP3 type {mark}": f"{mark}1\r\nPING\r\n".encode() for mark in "~>%|=(,#_!+-:$"},
     "lower case": b"*1\r\n$4\r\nping\r\n",
 }

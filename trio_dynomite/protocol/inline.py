@@ -1,4 +1,4 @@
-"""Split inline commands into arguments, with quotes as in a shell (Redis's `sdssplitargs`)."""
+"""Split inline commands into arguments, with quotes as in a shell (Valkey's `sdssplitargs`)."""
 
 from trio_dynomite.errors import ProtocolError
 
@@ -31,8 +31,6 @@ def _argument(line: bytes, at: int) -> tuple[bytes, int]:
         char = line[at : at + 1]
         if char in (b'"', b"'"):
             part, at = _quoted(line, at + 1, char)
-            if at < len(line) and line[at] not in _SPACES:
-                raise ProtocolError("unbalanced quotes in request")
             parts.append(part)
         else:
             parts.append(char)

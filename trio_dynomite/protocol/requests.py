@@ -17,7 +17,7 @@ from trio_dynomite.protocol.foreign import refuse_foreign
 from trio_dynomite.protocol.inline import split_arguments
 
 _END = b"+\r\n"
-_PLUS, _EQUALS, _PARENTHESIS = b"+=("
+_NO_CRLF = "invalid CRLF in request"
 _READ_BYTES = 1 << 16
 _MANY_DIGITS = 7
 _many = re.compile(rb"\*[0-9]{%d}" % _MANY_DIGITS).search
@@ -123,7 +123,8 @@ class RequestReader:
                         raise TypeError
                 commands.append(command)
             if command == b"" and not reader.has_data():
-                if _may_have_other_strings(data) and _encoded(commands) != data:
+                # hiredis also takes strings of other types, and any two bytes for the end of a value.
+                if _encoded(commands) != data:
                     raise TypeError
                 if [] in commands:
                     commands = [command for command in commands if command]
@@ -135,13 +136,13 @@ class RequestReader:
             self._fast = hiredis.Reader()
             return self._careful(data, 0, before)
         self._fast = hiredis.Reader()
-        size = _encoded_size(commands)
-        if size > len(data):
+        whole = _encoded(commands)
+        if len(whole) > len(data):
             # The empty string was taken for an argument of the incomplete command.
-            size -= _encoded_size([commands.pop()])
-        if _may_have_other_strings(data) and _encoded(commands) != data[:size]:
+            whole = whole[: -len(_encoded([commands.pop()]))]
+        if not data.startswith(whole):
             return self._careful(data, 0, before)
-        return self._careful(data, size, before + [command for command in commands if command])
+        return self._careful(data, len(whole), before + [command for command in commands if command])
 
     def _careful(self, data: bytes, start: int, commands: list[list[bytes]]) -> list[list[bytes]]:
         """Parse `data` from `start` on without hiredis. Return `commands` and the new ones, and keep the
@@ -181,6 +182,8 @@ class RequestReader:
                 if self._held > self.limits.unfinished:
                     raise TooMuchInputError(self.limits.unfinished)
                 return start, None
+            if data[end - 2 : end] != b"\r\n":
+                raise ProtocolError(_NO_CRLF)
             arguments.append(data[body : end - 2])
             self._held += end - body + ARGUMENT_BYTES
             start = end
@@ -222,6 +225,8 @@ class RequestReader:
             if len(data) - at > self.limits.inline:
                 raise ProtocolError(too_long)
             return 0, -1
+        if data[end + 1 : end + 2] != b"\n":
+            raise ProtocolError(_NO_CRLF)
         try:
             number = _parse_length(data[at + 1 : end])
         except ValueError:
@@ -253,26 +258,10 @@ def _may_announce_many(data: bytes) -> bool:
     return False
 
 
-def _may_have_other_strings(data: bytes) -> bool:
-    """Whether an argument may have another type than bulk string. hiredis returns bytes for these, too."""
-    return _PLUS in data or _EQUALS in data or _PARENTHESIS in data
-
-
 def _encoded(commands: list[list[bytes]]) -> bytes:
     """`commands` in the one way that Redis accepts."""
     packed: list[bytes] = [hiredis.pack_command(tuple(command)) for command in commands]  # type: ignore[arg-type]
     return b"".join(packed)
-
-
-def _encoded_size(commands: list[list[bytes]]) -> int:
-    """Bytes of what `_encoded` gives."""
-    size = 0
-    for command in commands:
-        size += 3 + len(str(len(command)))
-        for argument in command:
-            length = len(argument)
-            size += length + (6 if length < 10 else 5 + len(str(length)))
-    return size
 
 
 def _parse_length(text: bytes) -> int:

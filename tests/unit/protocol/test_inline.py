@@ -24,14 +24,15 @@ from trio_dynomite.protocol.inline import split_arguments
         (b"'\"'", [b'"']),
         (b'"\'"', [b"'"]),
         (b'ab"c d"', [b"abc d"]),
+        (b'"a "b\' c\'"" d', [b"a b c", b"d"]),
         (b"back\\slash", [b"back\\slash"]),
     ],
 )
-def test_a_line_is_split_as_redis_does(line: bytes, arguments: list[bytes]) -> None:
+def test_a_line_is_split_as_valkey_does(line: bytes, arguments: list[bytes]) -> None:
     assert split_arguments(line) == arguments
 
 
-@pytest.mark.parametrize("line", [b'"', b"'", b'"a', b"'a", b'"a"b', b"'a'b", b'"a\\"', b"'a\\'", b'"a""b"'])
+@pytest.mark.parametrize("line", [b'"', b"'", b'"a', b"'a", b'"a\\"', b"'a\\'", b'"a"b"'])
 def test_quotes_that_do_not_close_are_refused(line: bytes) -> None:
     with pytest.raises(ProtocolError, match="unbalanced quotes in request"):
         split_arguments(line)

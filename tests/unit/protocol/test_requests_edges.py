@@ -12,13 +12,21 @@ from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.requests import Limits, RequestReader
 
 
-@pytest.mark.parametrize(
-    ("data", "argument"),
-    [(b"*1\r\n$4\rXPINGxx", b"PING"), (b"*1\r\n$4\rXPI\nG\r\n", b"PI\nG"), (b"*1\rX$1\r\nkyy", b"k")],
-)
-def test_byte_after_a_carriage_return_is_skipped(data: bytes, argument: bytes) -> None:
-    """As Redis does: it looks for the carriage return, and only counts what follows."""
-    assert outcome([data]) == ([[argument]], None)
+def test_every_line_and_value_must_end_with_crlf() -> None:
+    request, ping = packed(b"SET", b"key", b"value"), packed(b"PING")
+    for at in [at for at, byte in enumerate(request) if byte in b"\r\n"]:
+        data = ping + request[:at] + b"x" + request[at + 1 :]
+        for pieces in [[data], [data + ping], [data + ping[:5]], cut(data, range(len(data)))]:
+            commands, mistake = outcome(pieces)
+            assert commands == [[b"PING"]]
+            assert mistake is not None
+
+
+@pytest.mark.parametrize("text", ["Grüße", "a\r\nüß"])
+def test_a_value_whose_length_counts_characters_is_not_stored_cut_off(text: str) -> None:
+    data = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%b\r\n" % (len(text), text.encode())
+
+    assert outcome([data]) == ([], "invalid CRLF in request")
 
 
 @pytest.mark.parametrize(
@@ -37,7 +45,7 @@ def test_values_that_stand_alone_are_inline_commands(value: bytes) -> None:
     "data",
     [
         b"*2\r\n$4\r\na\nbc\r\n+123\r\n",
-        b"*2\r\n$4\r\nECHO\rx(123\r\n",
+        b"*2\r\n$4\r\nECHO\r\n(123\r\n",
         b"*3\r\n$1\r\na\r\n=7\r\ntxt:abc\r\n+a\r\n*1\r\n$4\r\nPI",
     ],
 )
