@@ -386,7 +386,7 @@ def test_memcached_client_of_the_core_is_not_idle() -> None:
     assert replies(subject, wire, [b"set k 0 0 1\r\nv\r\nget k\r\n"]).endswith(b"END\r\n")
 
     assert not subject.memcached.counts  # Python has run none
-    line = asked(subject, admin, "CLIENT LIST ID 2")
+    line = asked(subject, admin, "CLIENT LIST SKIPME yes")
     assert {b"age=5", b"idle=0", b"cmd=memcached|get", b"tot-cmds=2"} <= set(line.split())
     subject.close()
 
