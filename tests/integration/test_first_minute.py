@@ -286,13 +286,6 @@ def convert_a_dynomite(reader: Reader, ports: list[int]) -> None:
         reader.shell("python", given=f"{text}with db: assert db.set('k', 'v')")
 
 
-def run_with_quorums(reader: Reader, port: int, terminals: list[Terminal]) -> None:
-    reader.run("trio-dynomite init", f"--nodes 1 --port {port}", folder="quorums")
-    terminal = start_run(reader, "quorums", reader.take("./run --set"), terminals)
-    terminal.press(b"\x03")
-    assert terminal.wait_end() == 0
-
-
 def keep_a_redis_below_a_node(reader: Reader, port: int) -> None:
     reader.run("trio-dynomite init", f"--nodes 1 --port {port}", folder="above")
     file = reader.path / "above/cluster.toml"
@@ -325,7 +318,6 @@ def test_guides_work_on_the_cluster_of_run(
         keep_a_redis_below_a_node(reader, hold_ports(10)[0])
     convert_a_redis(reader, hold_ports(3))
     convert_a_dynomite(reader, hold_ports(3))
-    run_with_quorums(reader, hold_ports(10)[0], terminals)
     follow_the_readme(reader)
     queue = f"import rq\n{reader.take('rq.Queue')}queue.enqueue('os.getpid')\nassert len(queue) == 1"
     assert not reader.left

@@ -85,7 +85,7 @@ def back_up_memory(reader: Reader, port: int) -> None:
         flush(reader, "memory", client)
     for_each_node(reader, "mkdir -p", "memory")
     with serving(reader, "memory", port) as client:
-        run_as_shown(reader, "trio-dynomite repair now", "memory", AS_ON_A_TERMINAL)
+        reader.run("repair now", folder="memory")  # its output may also show a comparison that has just begun
         assert client.get("greeting") == b"hello"
         status = reader.run("trio-dynomite status", AS_ON_A_TERMINAL, folder="memory")
         assert "every key can be read and written" in status
