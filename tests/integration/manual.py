@@ -25,7 +25,7 @@ NOT_RUN = {
     "need a package index": r"(/opt/\S+/)?pip (install|wheel) ",
     "need Cassandra": r"cqlsh ",
     "need the search module": r"redis-cli .* FT\.CREATE ",
-    "need the sources of other projects": r"\./runtest |T_MEMD_USE_DAEMON=|pytest pymemcache/",
+    "need the sources of other projects": r"(\S+=\S+ )?\./runtest |T_MEMD_USE_DAEMON=|pytest pymemcache/",
     "are this suite, or its storms": r"\./test\b|.* -m (pytest|tests\.chaos|trio_dynomite\.testing \d)",
     "run for minutes": r"\S*python -m (benchmarks|tests\.matrix|trio_dynomite\.testing\.gossip)\b",
 }
