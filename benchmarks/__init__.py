@@ -1,6 +1,4 @@
-"""Compare the cost of operations with redis-server, measured in the same run: `python -m benchmarks`.
+"""Measure trio-dynomite beside Valkey and redis-server, which take turns with it in the same run.
 
-The machine is shared and noisy, so that operations per second are unreliable. CPU time per operation is
-stable, and most of all its ratio to that of redis-server under the same load a moment earlier. All targets
-are limits for such ratios, the medians of several interleaved rounds.
+`python -m benchmarks.manual` writes the figures of the manual. `python -m benchmarks` prints some in detail.
 """

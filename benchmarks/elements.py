@@ -1,105 +1,73 @@
-"""Measure the memory per element of each type, in large and small collections, beside redis-server.
+"""Measure the memory for each element of each type, in large and small collections, beside Valkey.
 
-Separate commands write the elements, as in normal use, to servers without other data. Values have 32 bytes.
+Separate commands write the elements, as in normal use, to servers without other data.
 """
 
-from attrs import evolve, frozen
+from collections.abc import Iterator
 
-from benchmarks.fill import ELEMENT, KEY, Fill, value_of
-from benchmarks.heap import VALUE_BYTES, added_bytes
-from benchmarks.load import Words
-from benchmarks.servers import Server
+from attrs import frozen
 
-LARGE = 1_000_000
-"""Elements in a large collection."""
+from benchmarks import proc, servers
+from benchmarks.fill import ELEMENT, KEY, VALUE_BYTES, Fill, value_of
+from benchmarks.measure import Plan
+from benchmarks.servers import ONE_NODE, Server
+from benchmarks.tables import Figures, markdown_table
+
+ELEMENTS = 250_000
 SMALL = 10
 """Elements in a small collection."""
-SMALL_KEYS = 100_000
 _MEMBER = f"member:{ELEMENT}"
 _VALUE = value_of(VALUE_BYTES)
+_COLLECTIONS = (
+    ("hash field", "hash", "hashes", ("HSET", f"hash:{KEY}", f"field:{ELEMENT}", _VALUE)),
+    ("set member", "set", "sets", ("SADD", f"set:{KEY}", _MEMBER)),
+    ("sorted-set member", "sorted set", "sorted sets", ("ZADD", f"sorted:{KEY}", ELEMENT, _MEMBER)),
+    ("list element", "list", "lists", ("RPUSH", f"list:{KEY}", _VALUE)),
+    ("stream entry", "stream", "", ("XADD", f"stream:{KEY}", "*", "field", _VALUE)),
+)
 
 
-@frozen(kw_only=True)
+@frozen
 class Layout:
-    """A row of the table: a kind of element, its collection, and the command that writes it."""
+    """A row of the table: a kind of element, what holds it, and the commands that write it."""
 
     element: str
     held: str
     fill: Fill
-    limit: float | None = None
-    """The highest acceptable ratio of bytes."""
-
-
-@frozen(kw_only=True)
-class Element:
-    """The memory of one element."""
-
-    element: str
-    held: str
-    redis_bytes: float
-    our_bytes: float
-    limit: float | None = None
 
     @property
-    def ratio(self) -> float:
-        """The node's memory divided by redis-server's."""
-        return self.our_bytes / self.redis_bytes
+    def payload(self) -> int:
+        """The bytes of an element that the application has chosen: its name and its value."""
+        words = self.fill.words
+        own = {"SET": words[1:], "ZADD": words[3:], "XADD": words[3:]}.get(words[0], words[2:])
+        return sum(len(word % {"key": 0, "element": 0, "number": 0}) for word in own)
 
 
-def _large(element: str, collection: str, *words: str) -> Layout:
-    held = f"one {collection} of {LARGE:,}"
-    return Layout(element=element, held=held, fill=Fill(words=words, elements=LARGE))
+def layouts(count: int) -> Iterator[Layout]:
+    """The rows, with about `count` elements each."""
+    for size, keys in ((VALUE_BYTES, count), (1000, count // 5)):
+        fill = Fill(words=("SET", f"key:{ELEMENT}", value_of(size)), elements=keys)
+        yield Layout("string", f"{keys:,} keys", fill)
+    for element, one, many, words in _COLLECTIONS:
+        yield Layout(element, f"one {one} of {count:,}", Fill(words=words, elements=count))
+        if many:
+            keys = count // SMALL
+            yield Layout(element, f"{keys:,} {many} of {SMALL}", Fill(words=words, elements=SMALL, keys=keys))
 
 
-def _small(element: str, collection: str, *words: str) -> Layout:
-    fill = Fill(words=words, elements=SMALL, keys=SMALL_KEYS)
-    return Layout(element=element, held=f"{SMALL_KEYS:,} {collection} of {SMALL}", fill=fill)
+def measure(plan: Plan) -> Figures:
+    """The table, and the memory of an empty node."""
+    rows = [["Each", "In", "Bytes of name and value", "Bytes in a node", "Bytes in Valkey"]]
+    for layout in layouts(plan.scaled(ELEMENTS)):
+        with servers.cluster(ONE_NODE) as cluster, servers.valkey() as (valkey,):
+            (node,) = servers.processes(cluster)
+            empty_mb = proc.resident_bytes(node.pid) / 1e6
+            added = [f"{_added_bytes(server, layout.fill):,.0f}" for server in (node, valkey)]
+        rows.append([layout.element, layout.held, f"{layout.payload:,}", *added])
+    return {"memory": f"An empty node takes {empty_mb:.0f} MB.\n\n{markdown_table(rows)}"}
 
 
-def _words(command: str, name: str, *rest: str) -> Words:
-    return (command, f"{name}:{KEY}", *rest)
-
-
-_HSET = _words("HSET", "hash", f"field:{ELEMENT}", _VALUE)
-_SADD = _words("SADD", "set", _MEMBER)
-_ZADD = _words("ZADD", "sorted", ELEMENT, _MEMBER)
-_RPUSH = _words("RPUSH", "list", _VALUE)
-STRING = Layout(
-    element="string",
-    held=f"{LARGE:,} keys",
-    fill=Fill(words=("SET", f"key:{ELEMENT}", _VALUE), elements=LARGE),
-    limit=1.3,
-)
-LAYOUTS = (
-    STRING,
-    _large("hash field", "hash", *_HSET),
-    _small("hash field", "hashes", *_HSET),
-    _large("set member", "set", *_SADD),
-    _small("set member", "sets", *_SADD),
-    _large("sorted-set member", "sorted set", *_ZADD),
-    _small("sorted-set member", "sorted sets", *_ZADD),
-    _large("list element", "list", *_RPUSH),
-    _small("list element", "lists", *_RPUSH),
-    _large("stream entry", "stream", *_words("XADD", "stream", "*", "field", _VALUE)),
-)
-
-
-def scaled(layout: Layout, scale: float) -> Layout:
-    """Return a layout with `scale` times as many small collections, or as many elements."""
-    is_small = layout.fill.elements == SMALL
-    usual = SMALL_KEYS if is_small else LARGE
-    count = int(usual * scale)
-    fill = evolve(layout.fill, keys=count) if is_small else evolve(layout.fill, elements=count)
-    held = layout.held.replace(f"{usual:,}", f"{count:,}")
-    return evolve(layout, held=held, fill=fill)
-
-
-def measure(layout: Layout, redis: Server, node: Server) -> Element:
-    """Write the layout to both servers, which must be empty."""
-    return Element(
-        element=layout.element,
-        held=layout.held,
-        redis_bytes=added_bytes(redis, layout.fill),
-        our_bytes=added_bytes(node, layout.fill),
-        limit=layout.limit,
-    )
+def _added_bytes(server: Server, fill: Fill) -> float:
+    before = proc.resident_bytes(server.pid)
+    fill.write(server.port)
+    return (proc.resident_bytes(server.pid) - before) / fill.total

@@ -4,7 +4,9 @@ A `Fill` is a command with placeholders for numbers. It can write a million stri
 fields, or a hundred thousand small sets. All values differ, so that a server cannot share them.
 """
 
+from base64 import b64encode
 from collections.abc import Iterator
+from random import Random
 
 from attrs import frozen
 
@@ -16,6 +18,13 @@ KEY = "%(key)012d"
 ELEMENT = "%(element)012d"
 """Placeholder for the number of the element in its collection."""
 COMMANDS = 1000  # in each buffer
+VALUE_BYTES = 32
+
+
+def strings(keys: int, size: int) -> Iterator[Words]:
+    """Commands that write random values of `size` bytes, which RocksDB's compression does not shrink."""
+    chance = Random(size)
+    return (("SET", f"key:{at:012}", b64encode(chance.randbytes(size)).decode()[:size]) for at in range(keys))
 
 
 def value_of(size: int) -> str:

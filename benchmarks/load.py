@@ -1,20 +1,19 @@
 """Run redis-benchmark and parse its CSV output.
 
-It runs one command at a time, given in full so that the key can contain a hash tag. `conversation.py` and
-`fanout.py` implement `Work` for loads that redis-benchmark cannot send.
+`pipelines.py` implements `Work` for loads that redis-benchmark cannot send.
 """
 
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from typing import Protocol
 
-from attrs import evolve, frozen
+from attrs import frozen
 
 CONNECTIONS = 50
-RANDOM_KEYS = 100_000
 RANDOM = "__rand_int__"
 """Placeholder for a random number of twelve digits."""
-_LOOKS_S = 0.25
+_TIMEOUT_S = 120.0
 _NUMBERS = 7  # rps and six latencies after the title, which is not escaped
 
 Words = tuple[str, ...]
@@ -31,8 +30,11 @@ class LoadResult:
 
     rps: float
     p50_ms: float
-    p95_ms: float
     p99_ms: float
+
+
+Run = Callable[[int], LoadResult]
+"""Runs a number of operations, in whole batches. Raises LoadError."""
 
 
 class Work(Protocol):
@@ -43,8 +45,8 @@ class Work(Protocol):
         """The number of operations in flight, over all connections."""
         ...
 
-    def run(self, ports: Sequence[int], operations: int) -> LoadResult:
-        """Run `operations` on the server at the first of `ports`. Raises LoadError."""
+    def connected(self) -> AbstractContextManager[Run]:
+        """Open the connections, so that their cost stays out of the measurement."""
         ...
 
 
@@ -52,54 +54,36 @@ class Work(Protocol):
 class Load:
     """A command that redis-benchmark repeats."""
 
+    port: int
     words: Words
     in_flight: int
-    random_keys: int = RANDOM_KEYS
+    random_keys: int
     """`RANDOM` stands for a number below this."""
-    cluster: bool = False
-    """Load all nodes. redis-benchmark uses one slot of each, so the number of keys is per node."""
 
     @property
     def batch(self) -> int:
         """The number of operations in flight."""
         return CONNECTIONS * self.in_flight
 
-    def argv(self, port: int, operations: int, *, forever: bool = False) -> list[str]:
-        """The redis-benchmark command line for `operations` on `port`, or without an end."""
-        options = {
-            "-p": port,
-            "-n": operations,
-            "-c": CONNECTIONS,
-            "-P": self.in_flight,
-            "-r": self.random_keys,
-        }
-        words = [word for option, value in options.items() for word in (option, str(value))]
-        flags = ["--csv"] + ["--cluster"] * self.cluster + ["-l"] * forever
-        return ["redis-benchmark", *words, *flags, *self.words]
+    def connected(self) -> AbstractContextManager[Run]:
+        """Do nothing: redis-benchmark connects in each run."""
+        return nullcontext(self.run)
 
-    def run(self, ports: Sequence[int], operations: int, *, timeout_s: float = 120.0) -> LoadResult:
-        """Run `operations` on the first of `ports`. Raises LoadError with the program's output."""
-        what = f"{self.words[0]} to port {ports[0]}"
-        argv = self.argv(ports[0], operations)
+    def argv(self, operations: int) -> list[str]:
+        """The redis-benchmark command line for `operations`."""
+        options = f"-p {self.port} -n {operations} -c {CONNECTIONS} -P {self.in_flight} -r {self.random_keys}"
+        return ["redis-benchmark", *options.split(), "--csv", *self.words]
+
+    def run(self, operations: int) -> LoadResult:
+        """Run `operations`. Raises LoadError with the program's output, also after an error reply."""
+        what, argv = f"{self.words[0]} to port {self.port}", self.argv(operations)
         try:
-            done = subprocess.run(argv, capture_output=True, text=True, timeout=timeout_s, check=False)
+            done = subprocess.run(argv, capture_output=True, text=True, timeout=_TIMEOUT_S, check=False)
         except subprocess.TimeoutExpired as error:
-            raise LoadError(f"{what}: did not end within {timeout_s} s") from error
+            raise LoadError(f"{what}: did not end within {_TIMEOUT_S:g} s") from error
         if done.returncode != 0:
-            output = (done.stderr or done.stdout)[-500:]
-            raise LoadError(f"{what}: redis-benchmark failed: {output}")
-        result = parse_csv(done.stdout)
-        if self.cluster:
-            result = evolve(result, rps=corrected_rps(result.rps, operations))
-        return result
-
-
-def corrected_rps(rps: float, operations: int) -> float:
-    """The corrected rate of redis-benchmark --cluster.
-
-    It checks for the end only periodically, so that its time is too long by half a period on average."""
-    elapsed_s = operations / rps
-    return operations / max(elapsed_s - _LOOKS_S / 2, _LOOKS_S / 2)
+            raise LoadError(f"{what}: redis-benchmark failed: {(done.stderr or done.stdout)[-500:]}")
+        return parse_csv(done.stdout)
 
 
 def parse_csv(text: str) -> LoadResult:
@@ -111,20 +95,15 @@ def parse_csv(text: str) -> LoadResult:
     for line in text.splitlines():
         cells = [cell.strip('"') for cell in line.rsplit(",", _NUMBERS)]
         try:
-            rps, _, _, p50, p95, p99, _ = (float(cell) for cell in cells[1:])
+            rps, _, _, p50, _, p99, _ = (float(cell) for cell in cells[1:])
         except ValueError:
             continue
-        return LoadResult(rps=rps, p50_ms=p50, p95_ms=p95, p99_ms=p99)
+        return LoadResult(rps=rps, p50_ms=p50, p99_ms=p99)
     raise LoadError(f"redis-benchmark printed no result; it must be of Redis 7 or newer: {text[-500:]!r}")
 
 
 def summary(latencies_s: Sequence[float], operations: int, elapsed_s: float) -> LoadResult:
     """The result of `operations` in `elapsed_s`, from the latencies of the batches."""
     ordered = sorted(latencies_s)
-    p50, p95, p99 = (1000 * ordered[int(len(ordered) * part)] for part in (0.50, 0.95, 0.99))
-    return LoadResult(rps=operations / elapsed_s, p50_ms=p50, p95_ms=p95, p99_ms=p99)
-
-
-def operations_for(cpu_s: float, cost_us: float, batch: int) -> int:
-    """The number of operations, in whole batches, that take about `cpu_s` at `cost_us` each."""
-    return max(1, round(cpu_s * 1e6 / cost_us / batch)) * batch
+    p50, p99 = (1000 * ordered[int(len(ordered) * part)] for part in (0.50, 0.99))
+    return LoadResult(rps=operations / elapsed_s, p50_ms=p50, p99_ms=p99)

@@ -1,25 +1,25 @@
-"""Measure what `docs/performance.md` and the README show, and write their tables and the plot."""
+"""Measure every figure of docs/performance.md and the README in one run, and write them at its end."""
 
 import argparse
+import datetime
+import os
 import re
-import shutil
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+import time
+from collections.abc import Iterable, Mapping, Sequence
+from importlib.util import find_spec
 from pathlib import Path
 
-from benchmarks import elements, plot, proc, real_work, stored
-from benchmarks.__main__ import measure_element, prepare_process, say, versions
+from benchmarks import plot, proc, real_work
 from benchmarks.measure import Plan
-from benchmarks.tables import markdown_table
+from benchmarks.running import PARTS, TOP, prepare, programs, say
+from benchmarks.tables import Figures, markdown_table, paragraph
 from benchmarks.workloads import WORKLOADS
 
-TOP = Path(__file__).parents[1]
 TITLES = {
     "cache": "Cache with expiry times",
     "lru-full": "Full cache: each write evicts",
     "sessions": "Sessions in hashes",
-    "ycsb-a": "YCSB A: half reads",
-    "ycsb-b": "YCSB B: mostly reads",
     "leaderboard": "Leaderboards",
     "list-queue": "Job queue in lists",
     "streams": "Stream with a consumer group",
@@ -28,95 +28,89 @@ TITLES = {
 }
 """The workloads of the manual."""
 IN_README = ("cache", "sessions", "list-queue", "streams", "limiter-lua")
-ENGINES = {
-    "memory": "Memory",
-    "rocksdb": "RocksDB",
-    "redis": "Redis below the node",
-    "redis, no stamps": "Plain cache",
-}
 SERIES = ("One node / redis-server", "Three racks at DC_QUORUM / Valkey cluster")
+TRIAL = Plan(seconds=0.02, rounds=1, scale=0.01)
+TRIAL_WARNING = "**These figures are from a trial run, and mean nothing.** Run `python -m benchmarks.manual`."
 Ratios = Mapping[str, Sequence[float]]
-"""For each row, pairs of ratios: with 1 and with 16 operations in flight."""
+"""For each workload and each of `SERIES`, two ratios: with 1 and with 16 operations in flight."""
+_GENERATED = re.compile(
+    r"(<!-- ([\w-]+) begin: python -m benchmarks\.manual -->\n).*?(<!-- \2 end -->)", re.S
+)
 
 
-def place(page: Path, name: str, text: str) -> None:
-    """Replace the part of `page` between `<!-- NAME begin … -->` and `<!-- NAME end -->`."""
-    pattern = re.compile(rf"(<!-- {name} begin[^>]*-->\n).*?(<!-- {name} end -->)", re.DOTALL)
-    new, count = pattern.subn(lambda found: f"{found[1]}{text}\n{found[2]}", page.read_text(encoding="utf-8"))
-    if count != 1:
-        raise ValueError(f"{page} needs one generated part named {name}")
-    page.write_text(new, encoding="utf-8")
+def filled(page: Path, figures: Figures) -> str:
+    """The text of `page` with new generated parts. Raises ValueError unless it has exactly these parts."""
+    text = page.read_text(encoding="utf-8")
+    names = sorted(found[2] for found in _GENERATED.finditer(text))
+    if names != sorted(figures):
+        raise ValueError(f"{page} has the generated parts {names}, but needs {sorted(figures)}")
+    return _GENERATED.sub(lambda found: f"{found[1]}{figures[found[2]]}\n{found[3]}", text)
 
 
-def paired(head: Sequence[str], rows: Ratios) -> str:
+def workloads_table(ratios: Ratios, names: Iterable[str]) -> str:
     """A table with two ratios in each cell."""
-    cells = [list(head)]
-    for name, ratios in rows.items():
-        pairs = [f"{one:.1f} ({many:.1f})" for one, many in zip(ratios[::2], ratios[1::2], strict=True)]
-        cells.append([name, *pairs, *[""] * (len(head) - 1 - len(pairs))])
-    return markdown_table(cells)
+    rows = [["Workload", *SERIES]]
+    for name in names:
+        row = ratios[name]
+        pairs = [f"{one:.1f} ({many:.1f})" for one, many in zip(row[::2], row[1::2], strict=True)]
+        rows.append([TITLES[name], *pairs, *["not measured"] * (len(SERIES) - len(pairs))])
+    return markdown_table(rows)
 
 
-def write_workloads(top: Path, ratios: Ratios) -> None:
-    """Write the tables and the plot. `ratios` has the workloads by the names of `--only`."""
-    for page, names in (("docs/performance.md", TITLES), ("README.md", IN_README)):
-        rows = {TITLES[name]: ratios[name] for name in names}
-        place(top / page, "workloads", paired(("Workload", *SERIES), rows))
-    pipelined = {title: ratios[name][1::2] for name, title in TITLES.items()}
-    (top / "docs/workloads.svg").write_text(plot.bars(SERIES, pipelined), encoding="utf-8")
+def pages(figures: Figures, ratios: Ratios, machine: str) -> dict[Path, str]:
+    """The new text of the pages."""
+    source = paragraph(f"Measured on {machine}.")
+    readme = f"{workloads_table(ratios, IN_README)}\n\n{figures['answer']}\n\n{source}"
+    parts = {
+        TOP / "docs/performance.md": {**figures, "workloads": workloads_table(ratios, TITLES)},
+        TOP / "README.md": {"workloads": readme},
+    }
+    return {page: filled(page, texts) for page, texts in parts.items()}
 
 
-def memory_table(rows: Iterable[elements.Element]) -> str:
-    """The bytes of each kind of element."""
-    cells = [[row.element, row.held, f"{row.our_bytes:.0f}", f"{row.redis_bytes:.0f}"] for row in rows]
-    return markdown_table([["Bytes for each", "In", "trio-dynomite", "redis-server"], *cells])
+def _plot(ratios: Ratios) -> str:
+    series = {
+        name: {TITLES[workload]: row[2 * at + 1] for workload, row in ratios.items() if len(row) > 2 * at}
+        for at, name in enumerate(SERIES)
+    }
+    return plot.bars(series, "CPU time over the other server's, in pipelines of 16")
 
 
-def _workloads(plan: Plan) -> None:
-    ratios = {}
-    for workload in WORKLOADS:
-        if workload.name in TITLES:
-            ratios[workload.name] = [row.ratio for row in real_work.measure(workload, plan)]
-            say(f"{workload.name}: " + ", ".join(f"{ratio:.1f}" for ratio in ratios[workload.name]))
-    write_workloads(TOP, ratios)
+def _setup(plan: Plan, machine: str) -> str:
+    return paragraph(
+        f"All figures are from one run on {datetime.date.today()}, on {machine}. The load average before it "
+        f"was {os.getloadavg()[0]:.1f}. It measured {programs()}. Rates, latencies and CPU times are medians "
+        f"of {plan.rounds} rounds."
+    )
 
 
-def _memory(_: Plan) -> None:
-    place(TOP / "docs/performance.md", "memory", memory_table(map(measure_element, elements.LAYOUTS)))
-
-
-def _storage(plan: Plan) -> None:
-    measured = {title: stored.measure_mode(mode, 1, plan) for mode, title in ENGINES.items()}
-    if shutil.which("kvrocks"):
-        measured["Kvrocks, for comparison"] = stored.measure_kvrocks(plan)
-    ratios = {}
-    for title, rows in measured.items():
-        ratios[title] = [row.ratio(0) + row.ratio(1) for row in rows]
-        say(f"{title}: " + ", ".join(f"{ratio:.1f}" for ratio in ratios[title]))
-    place(TOP / "docs/performance.md", "storage", paired(("Storage", *stored.COMMANDS), ratios))
-
-
-PARTS: Mapping[str, Callable[[Plan], None]] = {
-    "workloads": _workloads,
-    "memory": _memory,
-    "storage": _storage,
-}
-
-
-def main() -> int:
-    """Run the command line. Each part is written as soon as it is measured."""
+def main() -> None:
+    """Run the command line."""
     parser = argparse.ArgumentParser("python -m benchmarks.manual", description=__doc__)
-    parser.add_argument("--rounds", type=int, choices=range(1, 26), default=5, metavar="N", help="default: 5")
-    parser.add_argument("--only", choices=PARTS, action="append", help="may be repeated; default: all")
-    options = parser.parse_args()
-    prepare_process()
-    setup = f"Machine: {proc.machine()}. Programs: {versions()}. Rounds: {options.rounds}."
-    for name in options.only or PARTS:
-        PARTS[name](Plan(cpu_s=0.2, rounds=options.rounds))
-    if not options.only:
-        place(TOP / "docs/performance.md", "setup", setup)
-    return 0
+    parser.add_argument("--trial", action="store_true", help="the smallest sizes; the pages get a warning")
+    plan = TRIAL if parser.parse_args().trial else Plan()
+    prepare()
+    if find_spec("matplotlib") is None:
+        sys.exit("matplotlib not found: sh scripts/venv.sh test figures installs it")
+    _plot({"cache": [1.0] * 4})  # fail now, and not after the run
+    began_s, machine = time.monotonic(), proc.machine()
+    figures, ratios = {"setup": _setup(plan, machine)}, {name: [] for name in TITLES}
+    say(figures["setup"])
+    for number, name in enumerate([*PARTS, "workloads"], 1):
+        say(f"\n[{number}/{len(PARTS) + 1}, {time.monotonic() - began_s:.0f} s] {name}")
+        if name in PARTS:
+            figures |= (found := PARTS[name](plan))
+            say("\n".join(found.values()))
+    for row in real_work.measure([workload for workload in WORKLOADS if workload.name in TITLES], plan):
+        ratios[row.name].append(row.ratio)
+        say(f"{row.name}, {row.cluster}, {row.in_flight} in flight: {row.ratio:.1f}")
+    if plan is TRIAL:
+        figures["answer"] = f"{TRIAL_WARNING}\n\n{figures['answer']}"
+    files = {**pages(figures, ratios, machine), TOP / "docs/workloads.svg": _plot(ratios)}
+    for path, text in files.items():
+        path.write_text(text, encoding="utf-8")
+    say(f"\nWrote {', '.join(path.name for path in files)} after {time.monotonic() - began_s:.0f} s")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

@@ -3,19 +3,20 @@
 import itertools
 import select
 import time
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import ExitStack
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from functools import partial
 from random import Random
 
 from attrs import define, field
 
-from benchmarks.conversation import SILENCE_S, ready
-from benchmarks.load import LoadResult, Words, summary
+from benchmarks.load import LoadError, LoadResult, Run, Words, summary
 from benchmarks.slots import slot_of
 from benchmarks.wire import Client, pack
 from benchmarks.workloads import FIRST, NOW, Workload, key_of
 
 _PREPARED = 160  # operations of each connection, which are sent repeatedly
+_SILENCE_S = 10.0  # without a reply, after which a load fails
 _FILLED = 200  # commands that are sent together before a run
 Pipeline = tuple[bytes, int]
 """Encoded commands, and their number."""
@@ -62,15 +63,13 @@ class Pipelines:
     workload: Workload
     site: Site
     in_flight: int
-    each: int = _PREPARED
-    """The different operations of each connection."""
     prepared: list[tuple[int, list[Pipeline]]] = field(init=False)
     """The port and the pipelines of each connection."""
 
     def __attrs_post_init__(self) -> None:
         chance, tags = Random(self.in_flight), (f"{{{number}}}" for number in itertools.count())
         ports = itertools.cycle(sorted(set(self.site.primaries)))
-        self.prepared, each = [], int(self.each * self.workload.scale)
+        self.prepared, each = [], int(_PREPARED * self.workload.scale)
         for port in itertools.islice(ports, self.workload.connections):
             tag = next(tag for tag in tags if self.site.port_of(tag) == port)
             pipelines = [self._pipeline(chance, tag, port) for _ in range(each // self.in_flight)]
@@ -88,27 +87,33 @@ class Pipelines:
         """The number of operations in flight."""
         return self.workload.connections * self.in_flight
 
-    def run(self, ports: Sequence[int], operations: int) -> LoadResult:
-        """Run `operations` in whole batches. The site knows its ports."""
+    @contextmanager
+    def connected(self) -> Iterator[Run]:
+        """Open the connections."""
         with ExitStack() as stack:
             poll, lines = stack.enter_context(select.epoll()), {}
             for port, pipelines in self.prepared:
-                client = stack.enter_context(Client(port, timeout_s=SILENCE_S))
+                client = stack.enter_context(Client(port, timeout_s=_SILENCE_S))
                 client.call_all(b"".join(map(pack, self.workload.hello)), len(self.workload.hello))
                 lines[client.socket.fileno()] = _Line(client, itertools.cycle(pipelines))
                 poll.register(client.socket, select.EPOLLIN)
-            began_s, count = time.perf_counter(), operations // self.in_flight
-            latencies: list[float] = []
-            for line in lines.values():
-                self._send(line)
-            while len(latencies) < count:
-                for line in [lines[descriptor] for descriptor in ready(poll)]:
-                    line.missing -= line.client.count_replies()
-                    if not line.missing:
-                        latencies.append(time.perf_counter() - line.began_s)
-                        if len(latencies) + len(lines) <= count:
-                            self._send(line)
-            return summary(latencies, operations, time.perf_counter() - began_s)
+            yield partial(self._run, poll, lines)
+
+    def _run(self, poll: select.epoll, lines: Mapping[int, _Line], operations: int) -> LoadResult:
+        began_s, count = time.perf_counter(), operations // self.in_flight
+        latencies: list[float] = []
+        for line in lines.values():
+            self._send(line)
+        while len(latencies) < count:
+            if not (ready := poll.poll(_SILENCE_S)):
+                raise LoadError(f"{self.workload.name}: no reply within {_SILENCE_S:g} s")
+            for line in [lines[descriptor] for descriptor, _ in ready]:
+                line.missing -= line.client.count_replies()
+                if not line.missing:
+                    latencies.append(time.perf_counter() - line.began_s)
+                    if len(latencies) + len(lines) <= count:
+                        self._send(line)
+        return summary(latencies, operations, time.perf_counter() - began_s)
 
     def _send(self, line: _Line) -> None:
         data, line.missing = next(line.pipelines)

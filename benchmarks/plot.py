@@ -1,37 +1,27 @@
-"""Draw ratios as horizontal bars, in SVG."""
+"""Draw the plot of the manual. Only this module needs matplotlib, of the dependency group `figures`."""
 
-import math
-from collections.abc import Mapping, Sequence
-from html import escape
-
-_COLOURS = ("#2a6fbb", "#e08a1e")
-_WIDTH, _LEFT, _RIGHT, _TOP, _ROW, _BAR = 720, 230, 40, 56, 30, 11
+import io
+from collections.abc import Mapping
 
 
-def bars(series: Sequence[str], rows: Mapping[str, Sequence[float]]) -> str:
-    """One bar for each row and series; a row may lack its last series. A line marks the ratio 1."""
-    unit = (_WIDTH - _LEFT - _RIGHT) / math.ceil(max([1.0, *map(max, rows.values())]))
-    bottom = _TOP + _ROW * len(rows)
-    shapes = []
-    for at, name in enumerate(series):
-        shapes += [_bar(_LEFT, 10 + 18 * at, _BAR, at), _text(_LEFT + 18, 20 + 18 * at, name)]
-    for row, (name, ratios) in enumerate(rows.items()):
-        top = _TOP + _ROW * row
-        shapes.append(_text(_LEFT - 8, top + 16, name, "end"))
-        for at, ratio in enumerate(ratios):
-            y = top + (_BAR + 1) * at
-            label = _text(_LEFT + max(ratio, 1) * unit + 4, y + 10, f"{ratio:.1f}")
-            shapes += [_bar(_LEFT, y, ratio * unit, at), label]
-    shapes.append(f'<path d="M{_LEFT + unit:.0f} {_TOP - 6}V{bottom}" stroke="#222" stroke-dasharray="3"/>')
-    shapes.append(_text(_LEFT + unit, bottom + 14, "equal CPU time", "middle"))
-    size = f'width="{_WIDTH}" height="{bottom + 24}"'
-    head = f'<svg xmlns="http://www.w3.org/2000/svg" {size} font-family="sans-serif" font-size="12">'
-    return "\n".join([head, f'<rect {size} fill="white"/>', *shapes, "</svg>\n"])
+def bars(series: Mapping[str, Mapping[str, float]], axis: str) -> str:
+    """Draw ratios as SVG, with one bar for each series and row. The first series has all rows."""
+    from matplotlib import rc_context
+    from matplotlib.figure import Figure
 
-
-def _bar(x: float, y: float, length: float, series: int) -> str:
-    return f'<rect x="{x:.0f}" y="{y:.0f}" width="{length:.0f}" height="{_BAR}" fill="{_COLOURS[series]}"/>'
-
-
-def _text(x: float, y: float, text: str, anchor: str = "start") -> str:
-    return f'<text x="{x:.0f}" y="{y:.0f}" text-anchor="{anchor}">{escape(text)}</text>'
+    rows = list(next(iter(series.values())))
+    figure = Figure(figsize=(8, 1.2 + 0.42 * len(rows)), layout="constrained")
+    axes, height = figure.subplots(), 0.8 / len(series)
+    for at, (name, ratios) in enumerate(series.items()):
+        places = [rows.index(row) + (at + 0.5) * height - 0.4 for row in ratios]
+        axes.bar_label(axes.barh(places, list(ratios.values()), height, label=name), fmt="%.1f", padding=3)
+    axes.axvline(1, color="gray", linestyle=":", zorder=0)
+    axes.set_yticks(range(len(rows)), rows)
+    axes.invert_yaxis()
+    axes.set_xlabel(axis)
+    axes.spines[["top", "right"]].set_visible(False)
+    figure.legend(loc="outside upper center", ncols=len(series), frameon=False)
+    svg = io.StringIO()
+    with rc_context({"svg.fonttype": "none", "svg.hashsalt": "fixed"}):  # text stays text, and ids stay
+        figure.savefig(svg, format="svg", metadata={"Date": None})
+    return svg.getvalue()

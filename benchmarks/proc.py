@@ -26,50 +26,9 @@ def cpu_s(pid: int) -> float:
     return time.clock_gettime(~pid << 3 | _SCHEDULED)
 
 
-def parse_busy_s(stat: str) -> float:
-    """Busy CPU seconds in the text of `/proc/stat`, including time taken by the hypervisor."""
-    user, nice, system, _, _, irq, softirq, steal = map(int, stat.split()[1:9])
-    return (user + nice + system + irq + softirq + steal) / os.sysconf("SC_CLK_TCK")
-
-
-def machine_cpu_s() -> float:
-    """Busy CPU seconds of all processors."""
-    return parse_busy_s(Path("/proc/stat").read_text())
-
-
-def own_cpu_s() -> float:
-    """CPU seconds of this process and of its ended children."""
-    return sum(os.times()[:4])
-
-
 def resident_bytes(pid: int) -> int:
     """The resident memory of process `pid`."""
     return parse_kilobytes(Path(f"/proc/{pid}/status").read_text(), "VmRSS")
-
-
-def peak_bytes(pid: int) -> int:
-    """The most resident memory that process `pid` has had."""
-    return parse_kilobytes(Path(f"/proc/{pid}/status").read_text(), "VmHWM")
-
-
-def queued_s(pid: int | str) -> float:
-    """How long the main thread of a process has waited for a processor."""
-    return int(Path(f"/proc/{pid}/schedstat").read_text().split()[1]) / 1e9
-
-
-def read_bytes(pid: int) -> int:
-    """The bytes that process `pid` has read, also from the cache of the operating system."""
-    return _io(pid, "rchar:")
-
-
-def written_bytes(pid: int) -> int:
-    """The bytes that process `pid` has written to files on a disk."""
-    return _io(pid, "write_bytes:")
-
-
-def _io(pid: int, name: str) -> int:
-    words = Path(f"/proc/{pid}/io").read_text().split()
-    return int(words[words.index(name) + 1])
 
 
 def parse_cpu_model(cpuinfo: str) -> str:

@@ -1,51 +1,53 @@
 """Measure the workloads: one node beside redis-server, three racks at a quorum beside a Valkey cluster."""
 
 import contextlib
-import statistics
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from attrs import frozen
 
 from benchmarks import servers
-from benchmarks.measure import Plan, Round, Side, take_turns
+from benchmarks.measure import Plan, Sample, Side, take_turns
 from benchmarks.pipelines import Pipelines, Site
-from benchmarks.scenarios import ONE_NODE, RACKS_QUORUM
-from benchmarks.servers import Server
+from benchmarks.servers import ONE_NODE, RACKS_QUORUM, Server
 from benchmarks.slots import primary_ports
-from benchmarks.tables import NONE, Cells, verdict
+from benchmarks.tables import Cells, rounded
 from benchmarks.wire import Client, pack
 from benchmarks.workloads import Workload
 
 HEADINGS = ("workload", "cluster", "in flight", "their µs/op", "our µs/op", "ratio", "target", "met")
+HEADINGS += ("their op/s", "our op/s", "their p50/p99 ms", "our p50/p99 ms")
 
 
 @frozen(kw_only=True)
 class Worked:
-    """A workload on one kind of cluster, with its rounds. CPU time is that of all processes."""
+    """A workload on one kind of cluster. CPU time is that of all processes."""
 
     name: str
     cluster: str
     in_flight: int
     target: float | None
-    rounds: tuple[Round, ...]
+    theirs: Sample
+    ours: Sample
 
     @property
     def ratio(self) -> float:
-        """The median ratio of our CPU time to theirs."""
-        return statistics.median(sum(each.ours.cpu_us) / sum(each.theirs.cpu_us) for each in self.rounds)
+        """Our CPU time divided by theirs."""
+        return self.ours.cpu_us / self.theirs.cpu_us
 
 
-def measure(workload: Workload, plan: Plan) -> Iterator[Worked]:
-    """Measure a workload on new servers."""
-    with servers.redis() as redis, servers.cluster(ONE_NODE) as nodes:
-        targets = {1: workload.single_target, 16: workload.target}
-        yield from _compare(workload, ONE_NODE.name, ([redis], nodes), targets, plan)
-    if workload.quorum_target is not None:
-        with servers.valkeys(RACKS_QUORUM) as valkeys, servers.cluster(RACKS_QUORUM) as nodes:
-            both = valkeys, nodes
-            yield from _compare(
-                workload, RACKS_QUORUM.name, both, {1: None, 16: workload.quorum_target}, plan
-            )
+def measure(workloads: Sequence[Workload], plan: Plan) -> Iterator[Worked]:
+    """Measure workloads on one node, then in a cluster. They share servers, unless they change settings."""
+    apart = [one for one in workloads if any(words[0] == "CONFIG" for words in one.setup)]
+    for group in filter(None, [[one for one in workloads if one not in apart], *([one] for one in apart)]):
+        with servers.redis() as redis, servers.cluster(ONE_NODE) as nodes:
+            for one in group:
+                both, targets = ([redis], servers.processes(nodes)), {1: one.single_target, 16: one.target}
+                yield from _compare(one, ONE_NODE.name, both, targets, plan)
+        if group := [one for one in group if one.quorum_target is not None]:
+            with servers.valkey_cluster() as valkeys, servers.cluster(RACKS_QUORUM) as nodes:
+                for one in group:
+                    both, targets = (valkeys, servers.processes(nodes)), {1: None, 16: one.quorum_target}
+                    yield from _compare(one, RACKS_QUORUM.name, both, targets, plan)
 
 
 def _compare(
@@ -59,12 +61,17 @@ def _compare(
         sites = [stack.enter_context(_prepared(workload, processes)) for processes in both]
         for in_flight, target in targets.items():
             sides = [
-                Side(servers=processes, work=Pipelines(workload, site, in_flight), prepare=lambda _: None)
+                Side(processes, Pipelines(workload, site, in_flight))
                 for processes, site in zip(both, sites, strict=True)
             ]
-            rounds = take_turns(sides, plan)
+            theirs, ours = take_turns(sides, plan)
             yield Worked(
-                name=workload.name, cluster=cluster, in_flight=in_flight, target=target, rounds=rounds
+                name=workload.name,
+                cluster=cluster,
+                in_flight=in_flight,
+                target=target,
+                theirs=theirs,
+                ours=ours,
             )
 
 
@@ -84,19 +91,17 @@ def _prepared(workload: Workload, processes: Sequence[Server]) -> Iterator[Site]
 
 def cells(rows: Iterable[Worked]) -> Cells:
     """The table, with headings."""
+    return [HEADINGS, *map(_row, rows)]
+
+
+def _row(row: Worked) -> list[str]:
+    both = (row.theirs, row.ours)
+    met = "yes" if row.target is not None and row.ratio <= row.target else "NO"
     return [
-        HEADINGS,
-        *(
-            [
-                row.name,
-                row.cluster,
-                str(row.in_flight),
-                f"{statistics.median(sum(each.theirs.cpu_us) for each in row.rounds):.1f}",
-                f"{statistics.median(sum(each.ours.cpu_us) for each in row.rounds):.1f}",
-                f"{row.ratio:.1f}",
-                NONE if row.target is None else f"≤ {row.target:g}",
-                verdict(None if row.target is None else row.ratio <= row.target),
-            ]
-            for row in rows
-        ),
+        *(row.name, row.cluster, str(row.in_flight)),
+        *(f"{each.cpu_us:.1f}" for each in both),
+        f"{row.ratio:.1f}",
+        *(("-", "-") if row.target is None else (f"≤ {row.target:g}", met)),
+        *(rounded(each.result.rps) for each in both),
+        *(f"{each.result.p50_ms:.2f}/{each.result.p99_ms:.2f}" for each in both),
     ]

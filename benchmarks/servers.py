@@ -9,14 +9,14 @@ import shutil
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 from attrs import frozen
 
-from benchmarks.scenarios import Shape
 from benchmarks.wire import Client, ReplyError, parse_info
-from trio_dynomite.testing.local import HOST, LocalCluster, held_ports, wait_until
+from trio_dynomite.model import Level
+from trio_dynomite.testing.local import HOST, LocalCluster, LocalNode, Sections, held_ports, wait_until
 
 START_S = 60.0
 STOP_S = 10.0
@@ -44,44 +44,62 @@ class Command:
     argv: tuple[str, ...]
 
 
-IN_MEMORY = ("--bind", HOST, "--save", "", "--appendonly", "no")
+@frozen(kw_only=True)
+class Shape:
+    """A cluster to start: `nodes` in each of `racks` racks, with reads and writes at `level`."""
+
+    name: str
+    racks: int
+    level: Level
+    nodes: int = 1
+
+
+ONE_NODE = Shape(name="1-node", racks=1, level=Level.DC_ONE)
+RACKS_QUORUM = Shape(name="3-racks-quorum", racks=3, level=Level.DC_QUORUM)
+IN_MEMORY = ("--bind", HOST, "--save", "", "--appendonly", "no", "--repl-diskless-sync-delay", "0")
 VALKEY_PRIMARIES = 3
 
 
 @contextlib.contextmanager
 def redis() -> Iterator[Server]:
     """A redis-server without persistence, with its other defaults."""
-    with _alone("redis-server", "redis-server") as server:
+    with _replicated("redis-server", 0) as (server,):
         yield server
 
 
-@contextlib.contextmanager
-def valkeys(shape: Shape) -> Iterator[list[Server]]:
-    """The Valkey to compare `shape` with: one server, or a cluster with a replica for each primary."""
-    if shape.primaries > 1:
-        with held_ports(4 * VALKEY_PRIMARIES) as ports, _valkey_cluster(ports) as members:
-            yield members
-    else:
-        with _alone("valkey", _valkey()) as server:
-            yield [server]
+def valkey(replicas: int = 0) -> contextlib.AbstractContextManager[list[Server]]:
+    """A Valkey without persistence, followed by its asynchronous replicas."""
+    return _replicated(valkey_program(), replicas)
 
 
 @contextlib.contextmanager
-def _alone(name: str, program: str) -> Iterator[Server]:
-    with held_ports(1) as (port,):
-        command = Command(name=name, port=port, argv=(program, "--port", str(port), *IN_MEMORY))
-        with running([command]) as servers:
-            yield servers[0]
+def _replicated(program: str, replicas: int) -> Iterator[list[Server]]:
+    with held_ports(1 + replicas) as ports:
+        commands = []
+        for port in ports:
+            follows = () if port == ports[0] else ("--replicaof", HOST, str(ports[0]))
+            argv = (program, "--port", str(port), *IN_MEMORY, "--dbfilename", f"{port}.rdb", *follows)
+            commands.append(Command(name=f"{Path(program).name}-{port}", port=port, argv=argv))
+        with running(commands) as servers:
+            wait_until(lambda: all(map(_is_linked, servers[1:])), "the replicas have their copies")
+            yield servers
+
+
+@contextlib.contextmanager
+def valkey_cluster() -> Iterator[list[Server]]:
+    """A Valkey cluster of three primaries with one replica each."""
+    with held_ports(4 * VALKEY_PRIMARIES) as ports, _valkey_cluster(ports) as members:
+        yield members
 
 
 @contextlib.contextmanager
 def _valkey_cluster(ports: list[int]) -> Iterator[list[Server]]:
-    """A Valkey cluster of three primaries with one replica each. Each server takes two of the ports."""
+    """Each server takes two of the ports."""
     commands = []
     for port, bus in zip(ports[::2], ports[1::2], strict=True):
         name = f"valkey-{port}"
         options = ("--cluster-enabled", "yes", "--cluster-port", str(bus), "--cluster-config-file", name)
-        argv = (_valkey(), "--port", str(port), *IN_MEMORY, *options)
+        argv = (valkey_program(), "--port", str(port), *IN_MEMORY, *options)
         commands.append(Command(name=name, port=port, argv=argv))
     with running(commands) as servers:
         addresses = [f"{HOST}:{server.port}" for server in servers]
@@ -96,7 +114,8 @@ def _valkey_cluster(ports: list[int]) -> Iterator[list[Server]]:
         yield servers
 
 
-def _valkey() -> str:
+def valkey_program() -> str:
+    """The path of Valkey."""
     found = installed("valkey-server")
     if found is None:
         raise StartError("Valkey is missing: sh scripts/servers.sh installs it")
@@ -113,17 +132,37 @@ def _has_its_copy(server: Server) -> bool:
     with Client(server.port) as client:
         if "cluster_state:ok" not in client.call("CLUSTER", "INFO").decode():
             return False
+    return _is_linked(server)
+
+
+def _is_linked(server: Server) -> bool:
+    with Client(server.port) as client:
         about = parse_info(client.call("INFO", "replication").decode())
     return about.get("connected_slaves") == "1" or about.get("master_link_status") == "up"
 
 
 @contextlib.contextmanager
-def cluster(shape: Shape) -> Iterator[list[Server]]:
-    """Our nodes, in a cluster of this shape."""
-    level = shape.level.name
-    sections = {"consistency": {"read": level, "write": level}}
-    with LocalCluster({"dc1": [shape.nodes] * shape.racks}, sections) as nodes:
-        yield [Server(name=node.name, pid=node.pid, port=node.port) for node in nodes]
+def cluster(shape: Shape, sections: Sections | None = None) -> Iterator[LocalCluster]:
+    """Our nodes at rest, in a cluster of this shape, with further sections of its configuration."""
+    levels = {"consistency": {"read": shape.level.name, "write": shape.level.name}}
+    with LocalCluster({"dc1": [shape.nodes] * shape.racks}, {**levels, **(sections or {})}) as nodes:
+        nodes.wait_stable()
+        yield nodes
+
+
+def processes(nodes: Iterable[LocalNode]) -> list[Server]:
+    """The nodes, each followed by its storage server if it has one."""
+    found = []
+    for node in nodes:
+        found.append(Server(name=node.name, pid=node.pid, port=node.port))
+        if below := int(node.info("stats").get("storage_server_pid", 0)):
+            found.append(Server(name=f"storage of {node.name}", pid=below, port=node.port))
+    return found
+
+
+def data_of(node: LocalNode) -> Path:
+    """The data directory of a node."""
+    return node.directory / "data" / node.name
 
 
 @contextlib.contextmanager
@@ -138,23 +177,23 @@ def running(commands: Sequence[Command]) -> Iterator[list[Server]]:
 
 @contextlib.contextmanager
 def _running_in(directory: Path, commands: Sequence[Command]) -> Iterator[list[Server]]:
-    processes: list[subprocess.Popen[bytes]] = []
+    children: list[subprocess.Popen[bytes]] = []
     try:
         for command in commands:
-            processes.append(_start(command, directory))
+            children.append(_start(command, directory))
         deadline_s = time.monotonic() + START_S
-        for command, process in zip(commands, processes, strict=True):
+        for command, process in zip(commands, children, strict=True):
             _await_service(command, process, deadline_s)
         yield [
             Server(name=command.name, pid=process.pid, port=command.port)
-            for command, process in zip(commands, processes, strict=True)
+            for command, process in zip(commands, children, strict=True)
         ]
     except Exception as error:
-        for command, process in zip(commands, processes, strict=False):
+        for command, process in zip(commands, children, strict=False):
             error.add_note(_fate(command, process, directory))
         raise
     finally:
-        _stop(processes)
+        _stop(children)
 
 
 def _start(command: Command, directory: Path) -> subprocess.Popen[bytes]:
@@ -192,11 +231,11 @@ def _log(command: Command, directory: Path) -> Path:
     return directory / f"{command.name}.log"
 
 
-def _stop(processes: Sequence[subprocess.Popen[bytes]]) -> None:
-    for process in processes:
+def _stop(children: Sequence[subprocess.Popen[bytes]]) -> None:
+    for process in children:
         process.terminate()
     deadline_s = time.monotonic() + STOP_S
-    for process in processes:
+    for process in children:
         try:
             process.wait(max(0.0, deadline_s - time.monotonic()))
         except subprocess.TimeoutExpired:

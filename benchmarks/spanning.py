@@ -1,84 +1,53 @@
-"""Measure transactions on two keys of different primaries, and the same with one hash tag.
+"""Measure transactions on two keys of different shards, and the same with one hash tag."""
 
-`python -m benchmarks.spanning` prints the CPU time of all nodes for each transaction.
-"""
-
-import argparse
-import sys
-from collections.abc import Callable
-from contextlib import ExitStack
+from functools import cache
 from itertools import count
+from random import Random
 
-from benchmarks.proc import cpu_s
-from benchmarks.wire import Client, pack
-from trio_dynomite.testing.local import LocalCluster
-from trio_dynomite.topology.partitioner import SLOT_COUNT, redis_slot
+from benchmarks import servers
+from benchmarks.load import CONNECTIONS, Words
+from benchmarks.measure import Plan, Side, take_turns
+from benchmarks.pipelines import Pipelines, Site
+from benchmarks.servers import Shape
+from benchmarks.slots import SLOTS, primaries, slot_of
+from benchmarks.tables import Figures, markdown_table, rounded
+from benchmarks.workloads import NOW, Workload
+from trio_dynomite.model import Level
 
-Pair = tuple[str, str]
-PATIENT = {"timeouts": {"down_after": "20s", "request": "10s"}}
-
-
-def apart(number: int) -> Pair:
-    """Return two keys that are half the ring apart, so that they never have one primary."""
-    first = f"a:{number}"
-    others = (f"b:{number}:{step}" for step in count())
-    opposite = (redis_slot(first.encode()) + SLOT_COUNT // 2) % SLOT_COUNT
-    return first, next(key for key in others if abs(redis_slot(key.encode()) - opposite) < SLOT_COUNT // 10)
+SIX_NODES = Shape(name="6-nodes", racks=3, nodes=2, level=Level.DC_QUORUM)
 
 
-def together(number: int) -> Pair:
-    """Return two keys with one hash tag."""
-    return f"{{{number}}}a", f"{{{number}}}b"
+@cache
+def opposite(tag: str) -> str:
+    """A hash tag about half the ring away from `tag`, so that the two have different primaries."""
+    wanted = (slot_of(tag.strip("{}")) + SLOTS // 2) % SLOTS
+    return next(f"{{{number}}}" for number in count() if abs(slot_of(str(number)) - wanted) < SLOTS // 100)
 
 
-def measure(cluster: LocalCluster, level: str, connections: int, pairs: list[Pair]) -> float:
-    """Return the CPU seconds of all nodes for each transaction. Each connection has one in flight."""
-    nodes = list(cluster)
-    with ExitStack() as stack:
-        clients = []
-        for number in range(connections):
-            node = nodes[number % len(nodes)]
-            clients.append(stack.enter_context(Client(node.port)))
-            clients[-1].call("DYNO_CONFIG:CONN_CONSISTENCY", level)
-        before = sum([cpu_s(node.pid) for node in nodes])
-        for start in range(0, len(pairs), connections):
-            round_ = list(zip(clients, pairs[start : start + connections], strict=False))
-            for client, (first, second) in round_:
-                client.socket.sendall(
-                    b"".join(map(pack, [("MULTI",), ("INCR", first), ("INCR", second), ("EXEC",)]))
-                )
-            for client, _ in round_:
-                client.call_all(b"", 4)
-        return (sum([cpu_s(node.pid) for node in nodes]) - before) / len(pairs)
+def _transaction(first: str, second: str) -> list[Words]:
+    return [("MULTI",), ("INCR", f"{first}:a:{NOW}"), ("INCR", f"{second}:b:{NOW}"), ("EXEC",)]
 
 
-def main(arguments: list[str]) -> None:
-    """Print one line for each level, number of connections and choice of keys."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--nodes", type=int, default=2, help="in each of three racks")
-    parser.add_argument("--transactions", type=int, default=3000)
-    parser.add_argument("--connections", type=int, nargs="+", default=[1, 50])
-    parser.add_argument("--levels", nargs="+", default=["DC_ONE", "DC_QUORUM"])
-    options, numbers = parser.parse_args(arguments), count(1)
-    choices: dict[str, Callable[[], int]] = {"same keys": lambda: 0, "new keys": lambda: next(numbers)}
-    with LocalCluster({"dc1": [options.nodes] * 3}, PATIENT) as cluster:
-        measure(cluster, "DC_QUORUM", 10, list(map(apart, range(-100, 0))))  # every node takes a journal
-        for level in options.levels:
-            for connections in options.connections:
-                for name, choose in choices.items():
-                    chosen = [
-                        choose() for _ in range(options.transactions // (10 if connections == 1 else 1))
-                    ]
-                    tagged, spanning = (
-                        measure(cluster, level, connections, list(map(keys, chosen))) * 1e6
-                        for keys in (together, apart)
-                    )
-                    sys.stdout.write(
-                        f"{level:10} {connections:3} connections, {name:9}: {tagged:5.0f} µs with a hash tag,"
-                        f" {spanning:5.0f} µs without: {spanning / tagged:.1f} times\n"
-                    )
-                    sys.stdout.flush()
+def _together(chance: Random, at: int, tag: str) -> list[Words]:
+    return _transaction(tag, tag)
 
 
-if __name__ == "__main__":
-    main(sys.argv[1:])
+def _apart(chance: Random, at: int, tag: str) -> list[Words]:
+    return _transaction(tag, opposite(tag))
+
+
+def measure(plan: Plan) -> Figures:
+    """The table of rates, latencies and CPU times."""
+    kinds = {"One hash tag": _together, "Different shards": _apart}
+    head = ["Keys", "Connections", "Transactions a second", "Median, µs", "99th percentile, µs", "CPU, µs"]
+    rows = []
+    with servers.cluster(SIX_NODES) as cluster:
+        nodes, site = servers.processes(cluster), Site([node.port for node in primaries(cluster)])
+        for connections in (1, CONNECTIONS):
+            loads = [Workload(name=name, operation=kinds[name], connections=connections) for name in kinds]
+            sides = [Side(nodes, Pipelines(load, site, 1)) for load in loads]
+            for name, sample in zip(kinds, take_turns(sides, plan.longer()), strict=True):
+                result = sample.result
+                figures = (result.rps, 1000 * result.p50_ms, 1000 * result.p99_ms, sample.cpu_us)
+                rows.append([name, str(connections), *map(rounded, figures)])
+    return {"transactions": markdown_table([head, *rows])}

@@ -1,43 +1,26 @@
-"""Format tables as Markdown, and in aligned columns for a terminal."""
+"""Format figures: numbers, tables and paragraphs of Markdown."""
 
-from collections.abc import Iterable, Sequence
+import textwrap
+from collections.abc import Sequence
 
-from attrs import frozen
-
-NONE = "-"
-"""The text of an empty cell."""
 Cells = Sequence[Sequence[str]]
+Figures = dict[str, str]
+"""Markdown, by the name of its generated part in the manual."""
 
 
-@frozen
-class Table:
-    """A table with a title."""
-
-    title: str
-    cells: Cells
-
-    def markdown(self) -> str:
-        """The table as Markdown, with its title as a heading."""
-        return f"### {self.title}\n\n{markdown_table(self.cells)}"
-
-    def terminal(self) -> str:
-        """The table in columns, with its title above."""
-        return f"{self.title}\n{aligned(self.cells)}"
+def rounded(value: float) -> str:
+    """The value with two significant digits, since a second run rarely repeats the third."""
+    value = float(f"{value:.2g}")
+    return f"{value:,.0f}" if value >= 10 else f"{value:#.2g}"
 
 
-def verdict(met: bool | None) -> str:
-    """`yes`, `NO`, or a dash without a target."""
-    return NONE if met is None else "yes" if met else "NO"
-
-
-def used_columns(table: Cells) -> Cells:
-    """The table without empty columns."""
-    columns = [column for column in zip(*table, strict=True) if any(cell != NONE for cell in column[1:])]
-    return [list(row) for row in zip(*columns, strict=True)]
+def paragraph(text: str, indent: str = "") -> str:
+    """The text in lines as long as those of the manual. All but the first begin with `indent`."""
+    return textwrap.fill(text, 120, subsequent_indent=indent, break_on_hyphens=False)
 
 
 def aligned(table: Cells) -> str:
-    """The table in aligned columns."""
+    """The table in aligned columns, for a terminal."""
     widths = [max(map(len, column)) for column in zip(*table, strict=True)]
     lines = ("  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)) for row in table)
     return "\n".join(line.rstrip() for line in lines)
@@ -46,8 +29,4 @@ def aligned(table: Cells) -> str:
 def markdown_table(table: Cells) -> str:
     """The table as Markdown, with its first row as headings."""
     head, *rows = table
-    return "\n".join(_markdown_row(row) for row in [head, ["---"] * len(head), *rows])
-
-
-def _markdown_row(row: Iterable[str]) -> str:
-    return "| " + " | ".join(cell.replace("|", "\\|") for cell in row) + " |"
+    return "\n".join(f"| {' | '.join(row)} |" for row in [head, ["---"] * len(head), *rows])

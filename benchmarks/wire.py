@@ -16,8 +16,6 @@ class Client:
 
     def __init__(self, port: int, *, timeout_s: float = 10.0) -> None:
         self.socket = socket.create_connection(("127.0.0.1", port), timeout=timeout_s)
-        self.received = 0
-        """The number of bytes received."""
         self._reader = hiredis.Reader()
 
     def __enter__(self) -> "Client":
@@ -39,17 +37,16 @@ class Client:
         for _ in range(commands):
             self._reply()
 
-    def receive(self) -> bytes:
+    def _receive(self) -> bytes:
         """The next received bytes, at least one."""
         data = self.socket.recv(1 << 16)
         if not data:
             raise ConnectionError("the server closed the connection")
-        self.received += len(data)
         return data
 
     def count_replies(self) -> int:
         """Read the received bytes, and return how many replies they complete."""
-        self._reader.feed(self.receive())
+        self._reader.feed(self._receive())
         count = 0
         while (reply := self._reader.gets()) is not False:
             checked(reply)
@@ -58,7 +55,7 @@ class Client:
 
     def _reply(self) -> Any:
         while (reply := self._reader.gets()) is False:
-            self._reader.feed(self.receive())
+            self._reader.feed(self._receive())
         return checked(reply)
 
 

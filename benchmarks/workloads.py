@@ -51,7 +51,7 @@ class Workload:
     connections: int = CONNECTIONS
     scale: float = 1
     """Multiplies the number of different operations, so that they reach as much of more data."""
-    target: float
+    target: float | None = None
     """Of one node, over redis-server."""
     single_target: float = 1.5
     """The same with one operation in flight."""
@@ -191,12 +191,13 @@ def _on_one_large_key(size: int, *words: str) -> Workload:
 
 def scaled(scale: float) -> list[Workload]:
     """The workloads whose cost could depend on the size of their data, with `scale` times the usual size."""
-    keys, elements = int(5 * _KEYS * scale), int(_ELEMENTS * scale)
+    room = max(scale, 0.5)  # in a smaller cache, the buffers of the connections leave no room for keys
+    keys, elements = int(5 * _KEYS * room), int(_ELEMENTS * scale)
     full_cache = Workload(
         name="lru-full",
         operation=lambda chance, at, tag: [("SET", f"app:{NOW}:{at}", _VALUE)],
         data=lambda: (("SET", f"old:{number}", _VALUE) for number in range(keys)),
-        setup=_cache_of(str(int(12 * scale * 2**20))),
+        setup=_cache_of(str(int(12 * room * 2**20))),
         target=1.5,
     )
     workloads = (

@@ -9,15 +9,13 @@ from typing import Any
 import pytest
 import redis as redis_py
 
-from benchmarks.scenarios import Shape
-from benchmarks.servers import redis, valkeys
+from benchmarks.servers import redis, valkey_cluster
 from benchmarks.wire import Client, parse_info
 from tests.clusters import SUSPICIOUS
 from tests.integration.conftest import MakeCluster
 from tests.unit.client.drivers import every_driver, run, together
 from trio_dynomite.client.errors import ClientError, OutcomeUnknown, ResponseError
 from trio_dynomite.client.link import Link
-from trio_dynomite.model import Level
 from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, LocalNode, wait_until
 from trio_dynomite.topology.partitioner import redis_slot
 
@@ -129,8 +127,7 @@ def test_a_subscription_moves_and_says_so(make_cluster: MakeCluster) -> None:
 @pytest.fixture(scope="module")
 def others() -> Iterator[dict[str, str]]:
     """A single Valkey, and a Redis Cluster of three primaries."""
-    shape = Shape(name="cluster", racks=3, level=Level.DC_ONE)
-    with redis() as single, valkeys(shape) as several:
+    with redis() as single, valkey_cluster() as several:
         yield {
             "single": f"redis://127.0.0.1:{single.port}",
             "cluster": f"redis://127.0.0.1:{several[0].port}",

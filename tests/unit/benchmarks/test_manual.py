@@ -1,37 +1,60 @@
-"""The tables and the plot of the manual."""
+"""The generated parts of the manual."""
 
-import shutil
+import re
 from pathlib import Path
-from xml.etree import ElementTree
 
 import pytest
 
-from benchmarks import manual, stored
+from benchmarks import latency, manual
+from benchmarks.load import LoadResult
+from benchmarks.measure import Sample
+from benchmarks.tables import rounded
 from benchmarks.workloads import WORKLOADS
 
+PAGE = manual.TOP / "docs/performance.md"
 
-def test_a_run_replaces_the_tables_and_the_plot(tmp_path: Path) -> None:
-    (tmp_path / "docs").mkdir()
-    pages = [shutil.copy(manual.TOP / name, tmp_path / name) for name in ("README.md", "docs/performance.md")]
+
+def test_a_run_replaces_every_part_of_both_pages() -> None:
+    names = re.findall(r"<!-- (\S+) begin", PAGE.read_text(encoding="utf-8"))
     ratios = {name: [1.0, 2.0, 3.0, 44.44] for name in manual.TITLES} | {"lru-full": [5.0, 6.0]}
 
-    manual.write_workloads(tmp_path, ratios)
+    page, readme = manual.pages({name: f"new {name}" for name in names}, ratios, "an abacus").values()
 
-    readme, page = (Path(path).read_text(encoding="utf-8") for path in pages)
     assert "| Sessions in hashes | 1.0 (2.0) | 3.0 (44.4) |" in readme
-    assert "| Full cache: each write evicts | 5.0 (6.0) |  |" in page
+    assert "new answer\n\nMeasured on an abacus.\n<!-- workloads end -->" in readme
+    assert "| Full cache: each write evicts | 5.0 (6.0) | not measured |" in page
     assert page.count("Leaderboards |") == 1
-    assert "44.4" in ElementTree.parse(tmp_path / "docs/workloads.svg").getroot().itertext()
+    assert "-->\nnew memory\n<!-- memory end -->" in page
 
 
-def test_a_missing_part_is_an_error(tmp_path: Path) -> None:
-    (page := tmp_path / "page.md").write_text("text")
-    with pytest.raises(ValueError, match="generated part named memory"):
-        manual.place(page, "memory", "new")
+@pytest.mark.parametrize("names", [[], ["memory", "disk"]], ids=["stale", "missing"])
+def test_a_page_must_have_exactly_the_measured_parts(tmp_path: Path, names: list[str]) -> None:
+    page = tmp_path / "page.md"
+    page.write_text("<!-- memory begin: python -m benchmarks.manual -->\nold\n<!-- memory end -->")
+    with pytest.raises(ValueError, match=r"has the generated parts \['memory'\]"):
+        manual.filled(page, dict.fromkeys(names, "new"))
 
 
-def test_the_manual_names_existing_workloads_and_parts() -> None:
-    page = (manual.TOP / "docs/performance.md").read_text(encoding="utf-8")
-    assert {*manual.TITLES} <= {workload.name for workload in WORKLOADS}
-    assert {*manual.ENGINES} <= {*stored.MODES}
-    assert [name for name in (*manual.PARTS, "setup") if f"<!-- {name} begin" not in page] == []
+def test_no_measured_figure_is_typed_by_hand() -> None:
+    typed = re.sub(r"(?s)<!-- (\S+) begin.*?<!-- \1 end -->", "", PAGE.read_text(encoding="utf-8"))
+    assert not re.findall(r"\d ?(?:(?:µs|ms|s|[kMG]i?B|bytes|times)\b|%)", typed)
+
+
+def test_the_manual_names_existing_workloads() -> None:
+    assert {*manual.IN_README} <= {*manual.TITLES} <= {workload.name for workload in WORKLOADS}
+
+
+def test_a_core_serves_the_inverse_of_the_cpu_time() -> None:
+    ours = Sample(result=LoadResult(rps=81_234, p50_ms=0.4, p99_ms=1.5), cpu_us=20)
+    valkey = Sample(result=LoadResult(rps=150_000, p50_ms=0.2, p99_ms=0.6), cpu_us=5)
+
+    row = latency.table({(latency.BUSY, "SET"): [ours, valkey]}).splitlines()[-1]
+
+    assert row == "| 50 connections | `SET` | 81,000 (150,000) | 50,000 (200,000) | 400 (200) | 1,500 (600) |"
+
+
+@pytest.mark.parametrize(
+    ("value", "text"), [(123_456, "120,000"), (9.97, "10"), (2, "2.0"), (0.0314, "0.031")]
+)
+def test_figures_have_two_significant_digits(value: float, text: str) -> None:
+    assert rounded(value) == text

@@ -1,42 +1,50 @@
-"""Turns of servers. The server is this process, and the load makes it work."""
+"""Turns of servers, on clocks that only the load advances."""
 
-import os
-import time
-from collections.abc import Sequence
+from contextlib import nullcontext
+from types import SimpleNamespace
 
 import pytest
-from attrs import frozen
+from attrs import define
 
-from benchmarks.load import LoadResult
-from benchmarks.measure import Plan, Side, take_turns
+from benchmarks import measure
+from benchmarks.load import LoadResult, Run
+from benchmarks.measure import Plan, Sample, Side, median, take_turns
 from benchmarks.servers import Server
-from tests.unit.benchmarks.rounds import RESULT
-
-SERVER = Server(name="this process", pid=os.getpid(), port=1)
 
 
-@frozen(kw_only=True)
-class Spin:
-    """Operations that take the server a known time."""
+@define
+class Steady:
+    """Operations that take each server a known time."""
 
+    clock: SimpleNamespace
     cost_us: float
     batch: int = 10
+    last: int = 0
 
-    def run(self, ports: Sequence[int], operations: int) -> LoadResult:
-        end_s = time.process_time() + operations * self.cost_us / 1e6
-        while time.process_time() < end_s:
-            pass
-        return RESULT
+    def connected(self) -> nullcontext[Run]:
+        return nullcontext(self.run)
+
+    def run(self, operations: int) -> LoadResult:
+        self.last = operations
+        self.clock.now_s += operations * self.cost_us / 1e6
+        return LoadResult(rps=1, p50_ms=1, p99_ms=1)
 
 
-def side(cost_us: float, prepared: list[int]) -> Side:
-    return Side(servers=[SERVER], work=Spin(cost_us=cost_us), prepare=prepared.append)
+def test_turns_are_equally_long_and_count_all_servers(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = SimpleNamespace(now_s=0.0, sleep=lambda _: None, perf_counter=lambda: clock.now_s)
+    monkeypatch.setattr(measure, "time", clock)
+    monkeypatch.setattr(measure.proc, "cpu_s", lambda _: clock.now_s)
+    cheap, dear, server = Steady(clock, 20), Steady(clock, 200), Server(name="any", pid=1, port=1)
+
+    samples = take_turns([Side([server], cheap), Side([server] * 3, dear)], Plan(seconds=0.1))
+
+    assert [sample.cpu_us for sample in samples] == pytest.approx([20, 600])
+    assert (cheap.last, dear.last) == (5000, 500)
 
 
-def test_every_side_works_as_long_whatever_its_operations_cost() -> None:
-    prepared: list[int] = []
-    cheap, dear = side(20, prepared), side(200, prepared)
-    (found,) = take_turns([cheap, dear], Plan(cpu_s=0.1, rounds=1))
-    assert found.theirs.cpu_us[0] == pytest.approx(20, rel=0.2)
-    assert found.ours.cpu_us[0] == pytest.approx(200, rel=0.2)
-    assert prepared[-2:] == pytest.approx([5000, 500], rel=0.2)
+def test_one_disturbed_round_does_not_change_the_result() -> None:
+    def sample(slowness: float) -> Sample:
+        result = LoadResult(rps=100 / slowness, p50_ms=slowness, p99_ms=3 * slowness)
+        return Sample(result=result, cpu_us=5 * slowness)
+
+    assert median([sample(50), sample(1), sample(2)]) == sample(2)

@@ -29,12 +29,6 @@ def test_the_first_processor_names_the_machine() -> None:
     assert proc.parse_cpu_model("processor : 0\n") == ""
 
 
-def test_waiting_is_not_counted_as_busy() -> None:
-    tick_s = 1 / os.sysconf("SC_CLK_TCK")
-    stat = "cpu  1 2 4 1000 1000 8 16 32 64 0\ncpu0 1 1 1 1 1 1 1 1 0 0\n"
-    assert proc.parse_busy_s(stat) == pytest.approx(63 * tick_s)
-
-
 def test_process_cpu_time_matches_its_own_measurement() -> None:
     before = time.process_time()
     measured = proc.cpu_s(os.getpid())

@@ -5,13 +5,13 @@ from random import Random
 import pytest
 from attrs import evolve
 
-from benchmarks.measure import Round
+from benchmarks.load import LoadResult
+from benchmarks.measure import Sample
 from benchmarks.pipelines import Pipelines, Site
 from benchmarks.real_work import Worked, cells
 from benchmarks.slots import SLOTS
 from benchmarks.workloads import WORKLOADS, Workload, key_of
 from tests.unit.benchmarks.commands import sent
-from tests.unit.benchmarks.rounds import sample
 from trio_dynomite.commands.table import lookup
 
 IN_A_CLUSTER = [workload for workload in WORKLOADS if workload.quorum_target is not None]
@@ -38,9 +38,12 @@ def test_connection_has_only_keys_of_its_primary(workload: Workload) -> None:
         assert {site.port_of(key.decode()) for args in requests for key in lookup(args).keys(args)} == {port}
 
 
-def test_ratio_counts_all_processes_of_both_sides() -> None:
-    rounds = (Round(sample(1.0, 1.0), sample(4.0, 4.0, 4.0)),)
+def test_a_row_compares_the_ratio_with_its_target() -> None:
+    result = LoadResult(rps=1234, p50_ms=0.5, p99_ms=1.25)
+    theirs, ours = (Sample(result=result, cpu_us=cpu_us) for cpu_us in (2.0, 12.0))
 
-    _, row = cells([Worked(name="cache", cluster="3-racks", in_flight=16, target=5, rounds=rounds)])
+    _, row = cells(
+        [Worked(name="cache", cluster="3-racks", in_flight=16, target=5, theirs=theirs, ours=ours)]
+    )
 
-    assert row == ["cache", "3-racks", "16", "2.0", "12.0", "6.0", "≤ 5", "NO"]
+    assert row[:9] == ["cache", "3-racks", "16", "2.0", "12.0", "6.0", "≤ 5", "NO", "1,200"]
