@@ -112,7 +112,7 @@ def check_tls_ports(tls: Tls, nodes: Sequence[tuple[int, NodeSettings]]) -> Iter
     for index, node in nodes:
         for name in tls.ports:
             own = name.replace("_port", "_tls_port")
-            if getattr(node, own):
+            if getattr(node, own, 0):  # sentinel_port has no second one
                 yield (
                     ("nodes", index, own),
                     f"means nothing: {name} speaks TLS itself (tls.ports)",

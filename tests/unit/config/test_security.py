@@ -48,3 +48,8 @@ def test_the_tls_port_is_announced_to_redis_clients(file: File) -> None:
     assert (beside.client_tls_port, beside.shard_tls_port) == (7001, 17001)
     instead = file.load("[tls]\nports = ['client_port']\n" + node("a", client_port=7000)).members[0]
     assert (instead.client_tls_port, instead.shard_tls_port) == (7000, 17000)
+
+
+@pytest.mark.parametrize("name", ["client_port", "memcached_port", "admin_port", "sentinel_port"])
+def test_every_port_can_speak_tls(file: File, name: str) -> None:
+    assert file.load(f"[tls]\nports = ['{name}']\n" + node("a", sentinel_port=26379)).uses_tls("a")
