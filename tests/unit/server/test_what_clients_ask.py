@@ -78,6 +78,25 @@ def test_info_shows_as_many_replicas_as_wait_can_count() -> None:
         cluster.pass_time(5)
 
 
+def test_info_shows_a_silent_replica_for_a_minute_but_no_stopped_one() -> None:
+    """With none, Redisson would take locks on a node that is cut off."""
+    cluster = Cluster(settings=layout([1, 1]))
+    name, other = cluster.names
+    client = cluster.client(name)
+    cluster.simulation.isolate([name])
+    cluster.pass_time(50)
+    assert info(client, "replication")["connected_slaves"] == "1"
+    assert ask(client, "SET", "lock", "mine") == b"OK"
+    assert ask(client, "WAIT", "1", "1000") == 0
+    cluster.pass_time(15)
+    assert info(client, "replication")["connected_slaves"] == "0"
+
+    cluster = Cluster(settings=layout([1, 1]))
+    cluster.crash(other)
+    cluster.pass_time(1)
+    assert info(cluster.client(name), "replication")["connected_slaves"] == "0"
+
+
 def test_client_list_has_all_nodes_and_a_kill_reaches_them_only_by_id() -> None:
     cluster = make_cluster()
     workers = [cluster.client(name) for name in cluster.names]

@@ -27,6 +27,9 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
 
+_SILENT_S = 60.0
+"""How long Valkey counts a silent replica (`repl-timeout`)."""
+
 
 @define
 class Shard:
@@ -83,12 +86,17 @@ def replication_offset(roster: Roster) -> int:
     return milliseconds(roster.keyspace.clock.last) if roster.own.state is NodeState.NORMAL else 0
 
 
-def live_replicas(table: RouteTable) -> list[Node]:
-    """Return as many other nodes as WAIT can count: the serving replicas of the keys that have the fewest."""
+def counted_replicas(table: RouteTable, now_s: float) -> list[Node]:
+    """Return as many other nodes as WAIT can count: the serving replicas of the keys that have the fewest.
+
+    If all are silent, this node may be the one that is cut off. Then one of them still counts for a while, so
+    that a client waits for it in vain, instead of taking a lock that no replica has."""
 
     def others(route: Route) -> list[Node]:
-        peers = [peer for peer in route.copies if peer.is_up and peer.state is NodeState.NORMAL]
-        return [peer.node for peer in peers if route.is_replica or peer is not route.primary]
+        peers = [peer for peer in route.copies if route.is_replica or peer is not route.primary]
+        serving = [peer for peer in peers if peer.is_up and peer.state is NodeState.NORMAL]
+        silent = [peer for peer in peers if not peer.was_refused and now_s < peer.since_s + _SILENT_S]
+        return [peer.node for peer in serving or silent[:1]]
 
     own_first = sorted(table.routes, key=lambda route: not route.is_replica)
     return min(map(others, own_first), key=len, default=[])

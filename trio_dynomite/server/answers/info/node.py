@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from trio_dynomite import __version__
 from trio_dynomite.server.answers.answer import REDIS_VERSION, is_cluster
-from trio_dynomite.server.answers.cluster.shards import live_replicas, replication_offset
+from trio_dynomite.server.answers.cluster.shards import counted_replicas, replication_offset
 from trio_dynomite.server.modes import SUBSCRIBED
 from trio_dynomite.server.native import core_of
 from trio_dynomite.storage.contract import SLOTS
@@ -210,7 +210,7 @@ def replication_fields(server: Server) -> Fields:
     offset = replication_offset(server.engine.roster)
     replicas = {
         f"slave{at}": f"ip={node.host},port={node.client_port},state=online,offset={offset},lag=0"
-        for at, node in enumerate(live_replicas(server.engine.table))
+        for at, node in enumerate(counted_replicas(server.engine.table, server.engine.turn.mono_s))
     }
     return {
         "role": "master",
