@@ -80,6 +80,14 @@ def pytest_sessionfinish() -> None:
     SHARED.close()
 
 
+@pytest.fixture(autouse=True, scope="session")
+def state_folder(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Commands keep their records and histories out of the home directory."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        yield
+
+
 @pytest.fixture
 def hold_ports() -> Iterator[HoldPorts]:
     """Gives consecutive ports, which nothing else can take until the test ends."""

@@ -165,7 +165,8 @@ def test_commands_merge_with_the_writes_of_the_cluster(
 
 
 CONFLICTS = {
-    "deleted": ("RPUSH {} a", "RPUSH {} b", "DEL {}"),
+    "deleted": ("HSET {} a 1", "HSET {} b 1", "DEL {}"),
+    "rescored": ("ZADD {} 1 a", "ZINCRBY {} 1 a", "DEL {}"),
     "renamed": ("SET {} a", "APPEND {} b", "SET tmp c; RENAME tmp {}"),
     "stored": ("SADD {} a", "SADD {} b", "SADD tmp c; SUNIONSTORE {} tmp; DEL tmp"),
     "copied": ("SET {} a", "SET {} b", "SET tmp c; COPY tmp {} REPLACE; DEL tmp"),
@@ -197,12 +198,12 @@ def test_keys_that_lose_writes_of_the_cluster_are_named(
 
         write(source, 0)
         write(source, 0, "unshared:")
-        run(source, "SET before 1; SET equal 1; SET untouched 1; SELECT 1; SADD flushed a; SELECT 0")
-        run(moved, "SET before 2; SET equal 1; RPUSH absent a")
+        run(source, "SET equal 1; SET untouched 1; SELECT 1; SET flushed a; SELECT 0")
+        run(moved, "SET equal 1; RPUSH absent a")
         with following(port, cluster) as running:
             outcome_of(running)
             write(moved, 1)
-            run(moved, "INCR untouched; SELECT 1; SADD flushed b; SELECT 0")
+            run(moved, "INCR untouched; SELECT 1; SET flushed b; SELECT 0")
             running.process.send_signal(signal.SIGSTOP)
             write(source, 2)
             write(source, 2, "unshared:")
@@ -212,7 +213,7 @@ def test_keys_that_lose_writes_of_the_cluster_are_named(
             code, last = stop(running)
         assert run(moved, "GET untouched") == b"2"
     named = {one["key"] for one in last["overwrites"]}
-    assert (code, named) == (1, {*CONFLICTS, "before", "absent", "flushed"})
+    assert (code, named) == (1, {*CONFLICTS, "absent", "flushed"})
 
 
 @pytest.mark.parametrize("options", [(), HOSTED], ids=["replica", "events"])

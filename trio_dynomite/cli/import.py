@@ -16,11 +16,12 @@ Examples:
   trio-dynomite import backups db1:8102                     from the backups of a cluster of any size
 
 Passwords can also be in the environment: SOURCE_PASSWORD, TARGET_PASSWORD.
-Keys replace those of the same name, so an interrupted import can be repeated.
+Keys replace those of the same name, so an interrupted import can be repeated. With --follow, a second
+start copies only what the source has changed, by a record in ~/.local/state/trio-dynomite (XDG_STATE_HOME).
 
 Exit codes: 0 everything was copied and found equal, 1 some keys were refused or differ, a followed source
-still changes, or --follow has replaced what another client had written in the cluster, 2 wrong usage, or the
-source or the cluster cannot be used, 130 interrupted.
+still changes, or --follow has replaced what another client had written in the cluster, 2 wrong usage, the
+source or the cluster cannot be used, or --follow needs --replace, 130 interrupted.
 """
 
 
@@ -53,7 +54,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--replace",
         action="store_true",
-        help="with --follow: the cluster's keys are from an earlier import, so replacing them loses nothing",
+        help="with --follow: overwrite the cluster's keys with the source's, instead of resuming",
     )
     parser.add_argument(
         "--cut", action="store_true", help="the append-only file may end within a command, as after a crash"

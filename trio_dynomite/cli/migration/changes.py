@@ -45,8 +45,15 @@ class Change:
     """The expiry time that it sets."""
     is_relative: bool = False
     """Whether the source gave that time as a duration."""
+    is_late: bool = False
+    """Whether a write in the cluster may have been made after it."""
     until_ms: float = inf
     """The cluster must have executed it by this time."""
+
+    @property
+    def deletes(self) -> bool:
+        """Whether it deletes its key."""
+        return self.words[0] in _DELETIONS
 
     @property
     def moves_group(self) -> bool:

@@ -6,8 +6,9 @@ import json
 import signal
 import sqlite3
 from argparse import Namespace
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import aclosing, closing
+from functools import partial
 from math import inf
 from pathlib import Path
 
@@ -17,8 +18,9 @@ from attrs import asdict, define, evolve, field
 from trio_dynomite.cli.migration import target
 from trio_dynomite.cli.migration.arguments import file_of, ignored_in, source_options, target_options
 from trio_dynomite.cli.migration.backups import backups_at, merged
-from trio_dynomite.cli.migration.comparison import Sample
+from trio_dynomite.cli.migration.comparison import Sample, whole_digest
 from trio_dynomite.cli.migration.copying import Copy, in_pieces
+from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.files import opened
 from trio_dynomite.cli.migration.following import Following
 from trio_dynomite.cli.migration.groups import report_skipped
@@ -37,11 +39,13 @@ from trio_dynomite.cli.migration.outcome import (
     described,
     state,
 )
+from trio_dynomite.cli.migration.record import Lineage, Record, continues, path_of
 from trio_dynomite.cli.migration.replacing import Replacer
 from trio_dynomite.cli.migration.replica import NoReplicaError
 from trio_dynomite.cli.migration.replication import Replication
+from trio_dynomite.cli.migration.resuming import refuse_lost_data, refuse_unknown_values, remove_deleted
 from trio_dynomite.cli.migration.scan import Running
-from trio_dynomite.cli.migration.server import WITH_EXPIRETIME, now_ms
+from trio_dynomite.cli.migration.server import WITH_EXPIRETIME, GapError, now_ms
 from trio_dynomite.cli.migration.watching import Watcher
 from trio_dynomite.client.options import Options
 from trio_dynomite.errors import ConfigError, DamagedFile, MigrationError
@@ -50,12 +54,20 @@ from trio_dynomite.wording import counted
 _LAST_S = 10.0
 """Seconds after a stop signal in which the source must come to rest."""
 _REST_S = 0.3
-_CHECK_S = 5.0
+_CHECK_S = 2.0
+_SAVE_S, _SAVE_SHARE = 1.0, 0.05
+"""The shortest pause between two updates of the record, and the most of the time that they may take."""
+_GAPS_MAX = 3
+"""How often in a row all keys are read without catching up."""
 _CLOSE_S = 2.0
 """With a shorter delay, the cluster counts as up to date."""
 _UP_TO_DATE = "The cluster is up to date. Switch your applications to it, then stop this command."
 _INCOMPLETE = "The cluster is up to date, except for the keys above. Changes follow until this command stops."
 _BY_EVENTS = "It is followed by SCAN and key-space events instead: each changed key is copied as a whole"
+_KEPT = (
+    "Left as the cluster has them, or has deleted them: {} that the source has not changed since the import"
+    " recorded in {}. --replace copies them again"
+)
 _TTL_MS = 100
 """By how much two readings of an expiry time can differ at a server that returns only the time to live."""
 Print = Callable[[str], object]
@@ -78,7 +90,10 @@ def run(options: Namespace, print_line: Print, print_error: Print) -> int:
         print_error(str(error))
         return UNUSABLE
     except sqlite3.Error as error:
-        print_error(f"the temporary copy of the data cannot be written: {error}; TMPDIR chooses its folder")
+        print_error(
+            f"the temporary copy of the data or the record of the import cannot be written: {error};"
+            " TMPDIR and XDG_STATE_HOME choose their folders"
+        )
         return UNUSABLE
     if work.is_interrupted:
         print_error(f"interrupted after {counted(work.written, 'key')}; run the same command to start again")
@@ -100,6 +115,10 @@ class _Import:
     """Whether a signal ends the copy in order: all keys are copied, and only changes follow."""
     feed: Replication | Watcher | None = None
     """What copies the changes, once all keys are copied."""
+    outcome: Outcome | None = None
+    """The result of the first copy with --follow."""
+    gaps: int = 0
+    """The gaps in the changes since the cluster was last up to date."""
 
     async def run(self) -> None:
         """Run the import. Raises MigrationError and ConfigError."""
@@ -130,6 +149,8 @@ class _Import:
         return options
 
     def _line(self, copy: Copy) -> str:
+        if self.gaps:
+            return "reading all keys again; the cluster is behind the source"
         return _status(self.feed).line() if self.feed else state(copy.read, copy.expected, copy.began_s)
 
     def _print(self, outcome: Outcome | FollowStatus) -> None:
@@ -140,8 +161,22 @@ class _Import:
         else:
             self.print_line(described(outcome))
 
+    async def _record(self, cluster: target.Target) -> Record:
+        """The record of the imports into a cluster. Without its file, this import works all the same."""
+        path = path_of(cluster.cluster_id) if cluster.cluster_id else None
+        try:
+            record = Record.at(path)
+        except (OSError, sqlite3.Error) as error:
+            self.print_error(f"{path} cannot be used, so --follow cannot resume from this import: {error}")
+            record = Record.at(None)
+        await record.forget_flushed(cluster)
+        return record
+
     async def _from_server(self, copy: Copy, source: Running) -> None:
-        await copy.run(source.pieces())
+        with closing(await self._record(copy.target)) as record:
+            record.note_source(source.lineage)
+            copy.put = partial(_put, copy.target, record)
+            await copy.run(source.pieces())
         # The server of a node also contains the node's own keys, so the counts cannot be compared.
         self._print(await copy.compare(None if source.is_storage else source.databases, source.read))
 
@@ -153,7 +188,9 @@ class _Import:
             else opened(path, now_ms(), may_be_cut=may_be_cut)
         ) as items:
             await copy.target.inspect()
-            await copy.run(in_pieces(items))
+            with closing(await self._record(copy.target)) as record:
+                copy.put = partial(_put, copy.target, record)
+                await copy.run(in_pieces(items))
         self._print(await copy.compare(None, None))
 
     async def _follow(self, copy: Copy, source: Running) -> None:
@@ -161,41 +198,94 @@ class _Import:
         if source.is_storage:
             raise MigrationError("a node writes to this server, so it cannot be followed: leave out --follow")
         tolerance_ms = _TTL_MS * any(server.version < WITH_EXPIRETIME for server in source.servers)
-        with closing(Ledger()) as ledger:
-            replacer = Replacer(copy.target, ledger, self.print_error, tolerance_ms)
-            await replacer.note_present_keys(are_imported=self.options.replace)
+        with closing(Ledger(await self._record(copy.target))) as ledger:
+            replacer = Replacer(
+                copy.target, ledger, self.print_error, tolerance_ms, starts_over=self.options.replace
+            )
+            await replacer.note_present_keys()
+            if not self.options.replace:
+                await refuse_unknown_values(source, replacer)
             copy.put = replacer.put
+            shared = Following(source, replacer)
             if not self.options.scan:
                 try:
-                    return await self._follow_by(Replication(Following(source, replacer)), copy)
+                    return await self._follow_by(Replication, shared, copy)
                 except NoReplicaError as error:
                     if copy.read or self.feed:
                         raise
                     self.print_error(f"{error}".rstrip(" .") + f". {_BY_EVENTS}")
-            return await self._follow_by(Watcher(Following(source, replacer)), copy)
+            return await self._follow_by(Watcher, shared, copy)
 
-    async def _follow_by(self, feed: Replication | Watcher, copy: Copy) -> None:
-        source = feed.shared.source
-        async with open_nursery() as nursery:
-            await feed.copy(nursery, copy)
+    async def _follow_by(self, kind: type[Replication | Watcher], shared: Following, copy: Copy) -> None:
+        """Follow until a stop signal. After each gap in the changes, all keys are read again."""
+        source = shared.source
+        lineage: Lineage = source.lineage
+        while True:
+            feed = kind(shared)
+            try:
+                async with open_nursery() as nursery:
+                    await self._copy_all(feed, nursery, copy, lineage)
+                    lineage = source.lineage
+                    nursery.start_soon(feed.run)
+                    nursery.start_soon(_keep_record, shared)
+                    await self._until_stopped(feed)
+                    nursery.cancel_scope.cancel()
+                return
+            except GapError as error:
+                self.gaps += 1
+                if self.gaps > _GAPS_MAX:
+                    raise
+                self.print_error(
+                    f"{error}. All keys are read again, and those that it has changed are copied"
+                )
+            await source.open()
+            refuse_lost_data(source, shared.replacer, lineage)
+            shared.forget_servers()
+            copy = Copy(copy.target, copy.put, Sample(0))
+
+    async def _copy_all(
+        self, feed: Replication | Watcher, nursery: trio.Nursery, copy: Copy, before: Lineage
+    ) -> None:
+        """Copy the keys that the source has changed since their last copy. The feed goes on in `nursery`."""
+        source, replacer = feed.shared.source, feed.shared.replacer
+        replacer.is_resuming = True
+        replacer.ledger.save()
+        replacer.ledger.begin_scan()
+        replacer.ledger.record.note_source(source.lineage)
+        await feed.copy(nursery, copy)
+        for server in source.servers:  # its first replica gives a server another replication id
+            await server.inspect()
+        replacer.ledger.record.note_source(source.lineage)
+        await remove_deleted(source, replacer, is_continued=continues(before, source.lineage))
+        replacer.is_resuming = False
+        replacer.ledger.save()
+        if self.outcome is None:
+            if replacer.kept:
+                self.print_error(
+                    _KEPT.format(counted(len(replacer.kept), "key"), path_of(copy.target.cluster_id))
+                )
+            copy.leave_out(replacer.kept)
             # Before any change is applied, the cluster must equal what was read, however busy the source is.
-            outcome = await copy.compare(copy.sizes, None)
-            nursery.start_soon(feed.run)
-            self.feed = feed
-            began_s = -inf
-            while trio.current_time() - began_s > _CLOSE_S:  # more has arrived meanwhile
-                began_s = trio.current_time()
-                await _catch_up(feed)
-            self.may_stop = True
-            self._print(outcome)
-            if not self.options.json:
-                self.print_line(_UP_TO_DATE if outcome.is_complete else _INCOMPLETE)
-            while not self.stop.is_set():
-                await source.check_primaries()
-                with trio.move_on_after(_CHECK_S):
-                    await self.stop.wait()
-            await self._finish(feed)
-            nursery.cancel_scope.cancel()
+            self.outcome = await copy.compare(copy.sizes, None)
+        replacer.kept.clear()
+
+    async def _until_stopped(self, feed: Replication | Watcher) -> None:
+        self.feed = feed
+        began_s = -inf
+        while trio.current_time() - began_s > _CLOSE_S:  # more has arrived meanwhile
+            began_s = trio.current_time()
+            await _catch_up(feed)
+        assert self.outcome is not None
+        if not self.may_stop:
+            self._print(self.outcome)
+        if not self.options.json:
+            self.print_line(_UP_TO_DATE if self.outcome.is_complete else _INCOMPLETE)
+        self.may_stop, self.gaps = True, 0
+        while not self.stop.is_set():
+            await feed.check()
+            with trio.move_on_after(_CHECK_S):
+                await self.stop.wait()
+        await self._finish(feed)
 
     async def _finish(self, feed: Replication | Watcher) -> None:
         """Copy the last changes, until the source is at rest."""
@@ -229,8 +319,28 @@ class _Import:
 
 async def _catch_up(feed: Replication | Watcher) -> None:
     """Wait for all changes that the source has made until now. Raises MigrationError."""
+    await feed.check()
     await feed.catch_up()
-    await feed.shared.source.check_primaries()
+    await feed.check()
+
+
+async def _put(cluster: target.Target, record: Record, entries: Sequence[Entry]) -> None:
+    """Replace keys, and record them for a later --follow. Raises MigrationError."""
+    await cluster.put(entries)
+    for entry in entries:
+        if (entry.database, entry.key) not in cluster.refused:
+            record.put(entry.database, entry.key, whole_digest(entry))
+
+
+async def _keep_record(shared: Following) -> None:
+    """Update the record until cancelled, since the command may be killed."""
+    took_s = 0.0
+    while True:
+        await trio.sleep(max(_SAVE_S, took_s / _SAVE_SHARE))
+        async with shared.lock:
+            began_s = trio.current_time()
+            shared.ledger.save()
+            took_s = trio.current_time() - began_s
 
 
 def _status(feed: Replication | Watcher) -> FollowStatus:

@@ -73,6 +73,19 @@ def is_alike(
     return values[0] == values[1]
 
 
+def whole_digest(entry: Entry) -> Digest:
+    """Like `digest`, with the fields that expire, and also of a value of an unknown type."""
+    plain = repr(_left_at(entry, 0, is_exact=False)).encode()
+    return hashlib.blake2b(plain, digest_size=16).digest(), entry.expires_ms
+
+
+def matches(known: Digest, entry: Entry | None, at_ms: int, tolerance_ms: int) -> bool:
+    """Whether a value has a `whole_digest`, or is absent since that value has expired."""
+    if entry is None:
+        return 0 < known[1] <= at_ms
+    return abs(known[1] - entry.expires_ms) <= tolerance_ms and whole_digest(entry)[0] == known[0]
+
+
 def _left_at(entry: Entry | None, at_ms: int, *, is_exact: bool) -> object:
     """What is left of a value at a time; None if nothing."""
     if entry is None or 0 < entry.expires_ms <= at_ms:

@@ -16,6 +16,7 @@ from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.outcome import Database, Outcome, ReportedKey
 from trio_dynomite.cli.migration.server import Size
 from trio_dynomite.cli.migration.target import Put, Target
+from trio_dynomite.data.databases import name_of, split
 
 _KEYS, _BYTES = 500, 1 << 20
 """The most keys and bytes in one batch. A single key may be larger."""
@@ -72,6 +73,11 @@ class Copy:
     def sizes(self) -> dict[int, Size]:
         """The sizes of the databases, as they were read."""
         return {number: Size(count, self.lasting[number]) for number, count in self.counts.items()}
+
+    def leave_out(self, names: set[bytes]) -> None:
+        """Do not check keys that were not written, since applications may have changed or deleted them."""
+        self.sample.chosen = [one for one in self.sample.chosen if name_of(*one[:2]) not in names]
+        self.lasting -= Counter([split(name)[0] for name in names])
 
     async def compare(self, source: dict[int, Size] | None, read: Read | None) -> Outcome:
         """Check the copy. `source` has the present counts, if the source is a server."""

@@ -22,6 +22,8 @@ _STORAGE_LAG_S = 2.5
 class Evictions:
     """The counters of all nodes. Nodes that do not answer, or have restarted, are left out."""
 
+    facts: dict[str, dict[str, str]] = field(factory=dict)
+    """The fields of each node's latest INFO, by run id."""
     _nodes: list[Options] = field(factory=list)
     _before: dict[str, int] = field(factory=dict)
     _may_lag: bool = False
@@ -46,8 +48,9 @@ class Evictions:
         async def read(options: Options) -> None:
             with suppress(MigrationError), trio.move_on_after(_ANSWER_S):
                 async with aclosing(Server(options)) as server:
-                    (info,) = await server.ask(("INFO",))
-                facts = {} if is_error(info) else facts_in(info)
+                    replies = await server.ask(("INFO",), ("INFO", "commandstats"))
+                facts = facts_in(b"".join([info for info in replies if not is_error(info)]))
+                self.facts[facts.get("run_id", "")] = facts
                 found[facts.get("run_id", "")] = sum([int(facts.get(name, 0)) for name in _COUNTERS])
                 self._may_lag |= facts.get("storage_server_maxmemory", "0") != "0"
 

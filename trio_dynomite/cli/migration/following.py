@@ -12,6 +12,7 @@ of its changes is sent any more: each causes a copy from the primary that has th
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -29,9 +30,10 @@ from trio_dynomite.cli.migration.removals import by_value
 from trio_dynomite.cli.migration.replacing import Replacer, held_in, swap
 from trio_dynomite.cli.migration.replica import Replica
 from trio_dynomite.cli.migration.scan import Running, keys_of
-from trio_dynomite.cli.migration.server import Server, is_error
+from trio_dynomite.cli.migration.server import GapError, Server, is_error
 from trio_dynomite.cli.migration.target import Target
 from trio_dynomite.client.errors import ClientError
+from trio_dynomite.commands.dump.values import STRING
 from trio_dynomite.commands.scripting.shebang import library_name
 from trio_dynomite.commands.table import find
 from trio_dynomite.data.databases import name_of, split
@@ -93,6 +95,10 @@ class Following:
             self._owners[slot] = None
         return self._owners[slot] is server
 
+    def forget_servers(self) -> None:
+        """Forget which servers have had which slots, before all keys are read again."""
+        self._owners.clear()
+
     def may_be_at(self, server: Server, key: bytes) -> bool:
         """Whether a server may have had a key's slot."""
         return self._owners.get(SLOT_OF(key)) in (server, None)
@@ -134,6 +140,8 @@ class Follower:
     """Changes of one key each that are in the ledger, with their replies there, and are yet to be sent."""
     _to_copy: set[bytes] = field(factory=set)
     """Keys to copy as a whole before the next changes are read."""
+    _emptied: set[bytes] = field(factory=set)
+    """Of these, the collections that the source has deleted. What it adds later is sent as commands again."""
     _known: dict[bytes, int] = field(factory=dict)
     """Keys that were copied as a whole, with the offset up to which the copy includes all changes."""
     _blind_until: int = 0
@@ -147,6 +155,7 @@ class Follower:
             if isinstance(item, Library):
                 shared.note_library(item)
             elif isinstance(item, Entry):
+                shared.ledger.see(item.database, item.key)
                 if not shared.is_only_at(self.replica.server, item.name):
                     self._to_copy.add(item.name)
                     continue
@@ -171,7 +180,11 @@ class Follower:
                 continue
             self._unread += data
             async with self.shared.lock:
-                end = await self._carry_out()
+                try:
+                    end = await self._carry_out()
+                finally:  # after an error, the ledger is ahead of the cluster
+                    for name, count in Counter([change.keys[0] for change, _ in self._batch]).items():
+                        self.shared.ledger.doubt_last(name, [False] * count)
                 await self._copy()
                 self.shared.ledger.settle()
             self.replica.applied = end
@@ -215,6 +228,11 @@ class Follower:
 
     async def _apply(self, change: Change) -> None:
         """Send a change, now or with the batch, unless a whole copy of its keys includes it, or will."""
+        if not self._emptied.isdisjoint(change.keys):
+            await self._send()
+            await self._copy()
+        if change.deletes and self._is_collection_in_step(change):
+            self._emptied.update(change.keys)
         if not self._may_be_sent(change):
             return
         try:
@@ -226,6 +244,14 @@ class Follower:
                 await self._add(evolve(change, words=words, keys=keys, written=keys))
         except CommandError:  # the ledger cannot execute it, so a node cannot either
             self._to_copy.update(change.written)
+
+    def _is_collection_in_step(self, change: Change) -> bool:
+        """Whether the ledger has the collection that the source had just before a change of one key."""
+        (name,) = change.keys
+        if name in self._to_copy or change.end <= max(self._known.get(name, 0), self._blind_until):
+            return False
+        entry = self.shared.ledger.get(name)
+        return entry is not None and entry.payload[0] != STRING
 
     def _may_be_sent(self, change: Change) -> bool:
         """Whether the cluster would give the source's result. If not, the keys are copied as a whole."""
@@ -241,7 +267,7 @@ class Follower:
         if (
             not (change.can_be_sent and is_own)
             or any(has_later(key) or split(key) in shared.target.refused for key in change.keys)
-            or not shared.replacer.present.isdisjoint(change.keys)  # the source may have deleted it since
+            or any(key in shared.replacer.present for key in change.keys)  # the source may have deleted it
             or change.end <= self._blind_until
             or change.until_ms <= shared.target.now_ms
             or (change.is_relative and self.replica.age_s(change.end) > _RECENT_S)
@@ -264,25 +290,26 @@ class Follower:
         else:
             if change.moves_group:
                 shared.streams.add(change.keys[0])
-            # Of two SETs, the later remains. After a delay, that may be one in the cluster.
-            if change.replaces and self.replica.age_s(change.end) > _RECENT_S:
-                change = evolve(change, words=[*change.words, b"GET"])
+            # With GET, it fails on another type, and shows the value that a late SET may have overtaken.
+            if change.replaces:
+                is_late = self.replica.age_s(change.end) > _RECENT_S
+                change = evolve(change, words=[*change.words, b"GET"], is_late=is_late)
             self._batch.append((change, shared.ledger.run(change, shared.target.now_ms)))
             shared.deadlines.note_change(change)
 
     async def _send(self) -> None:
-        batch, self._batch, target = self._batch, [], self.shared.target
+        batch, target = self._batch, self.shared.target
         if not batch:
             return
         replies = await target.attempt(batch[0][0].database, [change.words for change, _ in batch])
-        now_ms, failed = target.now_ms, set()
+        self._batch, now_ms, failed = [], target.now_ms, set()
         outcomes: dict[bytes, list[bool]] = {}
         for (change, expected), reply in zip(batch, replies, strict=True):
             (name,) = change.keys
             outcomes.setdefault(name, []).append(not isinstance(reply, ClientError))
             if isinstance(reply, ClientError) or change.until_ms <= now_ms:
                 failed.add(name)
-            elif name not in failed and (why := _loss_in(change.words, reply, expected)):
+            elif name not in failed and (why := _loss_in(change, reply, expected)):
                 self.shared.replacer.report(*split(name), why)
         for name in failed:
             self.shared.ledger.doubt_last(name, outcomes[name])
@@ -290,10 +317,21 @@ class Follower:
 
     async def _send_alone(self, change: Change) -> None:
         """Send a change of several keys, or one that overwrites a key. Raises CommandError."""
-        shared, replacer, database = self.shared, self.shared.replacer, change.database
+        shared, has_run = self.shared, False
         before = {name: shared.ledger.get(name) for name in change.written}
         shared.ledger.run(change, shared.target.now_ms)
         shared.deadlines.note_change(change)
+        try:
+            has_run = await self._attempt(change, before)
+        finally:
+            if not has_run or change.until_ms <= shared.target.now_ms:
+                for name, entry in before.items():
+                    shared.ledger.doubt_since(name, entry)
+                self._to_copy.update(change.written)
+
+    async def _attempt(self, change: Change, before: dict[bytes, Entry | None]) -> bool:
+        """Send a change that is in the ledger. Returns whether it has run."""
+        shared, replacer, database = self.shared, self.shared.replacer, change.database
         if (name := change.overwritten) is None:
             (reply,) = await shared.target.attempt(database, [change.words])
             has_run = not isinstance(reply, ClientError) and reply != 0  # MOVE has found its key there
@@ -305,10 +343,7 @@ class Follower:
             (reply,) = await shared.target.attempt(database, [swap([key, *others], words)])
             if has_run := not isinstance(reply, ClientError):
                 check(held_in(database, key, reply))
-        if not has_run or change.until_ms <= shared.target.now_ms:
-            for name, entry in before.items():
-                shared.ledger.doubt_since(name, entry)
-            self._to_copy.update(change.written)
+        return has_run
 
     async def _without_keys(self, words: Words) -> None:
         await self._send()
@@ -351,14 +386,22 @@ class Follower:
                 await self._copy_some(database, keys[at : at + _COPIED_AT_ONCE])
         self.shared.copied += len(self._to_copy)
         self._to_copy.clear()
+        self._emptied.clear()
 
     async def _copy_some(self, database: int, keys: Sequence[bytes]) -> None:
         shared = self.shared
         values: dict[bytes, Entry | None] = {}
-        for reading in await shared.source.read_at_offset(self.replica.server, database, keys):
+        readings = await shared.source.read_at_offset(self.replica.server, database, keys)
+        await self.replica.check_history()  # a server that has restarted may have lost these keys
+        for reading in readings:
             name, item = name_of(database, reading.key), reading.item
+            if reading.server not in shared.source.servers:
+                raise GapError(f"{reading.server.name} has become a primary of the source")
             if all([shared.is_only_at(server, name) for server in (reading.server, self.replica.server)]):
-                self._known[name] = reading.offset
+                if name in self._emptied:
+                    item = None
+                else:
+                    self._known[name] = reading.offset
             if isinstance(item, Entry):
                 shared.deadlines.note_entry(item)
                 values[reading.key] = item
@@ -372,10 +415,11 @@ class Follower:
         await shared.replacer.replace(database, values)
 
 
-def _loss_in(words: Words, reply: Any, expected: bytes) -> str:
+def _loss_in(change: Change, reply: Any, expected: bytes) -> str:
     """What the cluster's reply shows to be lost, compared with the ledger's encoded reply; or ""."""
+    words = change.words
     if words[0] == b"XTRIM" and reply > int(expected[1:]):
         return _TRIMMED
-    if words[0] == b"SET" and words[3:][-1:] == [b"GET"] and reply not in (None, words[2]):
+    if change.is_late and reply not in (None, words[2]):
         return "" if bulk(reply) == expected else _OVERTAKEN
     return ""

@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 
 from attrs import define, field
 
 from trio_dynomite.cli.migration.changes import Change
+from trio_dynomite.cli.migration.comparison import whole_digest
 from trio_dynomite.cli.migration.entries import Entry
+from trio_dynomite.cli.migration.record import UNKNOWN, Record
 from trio_dynomite.cli.migration.recorded import Words
 from trio_dynomite.cli.migration.replay import Replay
 from trio_dynomite.data.databases import name_of, split
@@ -34,6 +36,8 @@ CREATE TABLE seen (db, key, PRIMARY KEY (db, key)) WITHOUT ROWID;
 class Ledger:
     """The values by name. Its methods raise sqlite3.Error if the disk is full."""
 
+    record: Record = field(factory=lambda: Record.at(None))
+    """Gets the digest of each value that goes to the file, and outlasts the command."""
     _file: sqlite3.Connection = field(factory=lambda: sqlite3.connect(""))
     _memory: Replay = field(factory=lambda: Replay(0))
     _commands: dict[bytes, list[Words]] = field(factory=dict)
@@ -49,8 +53,21 @@ class Ledger:
         self._file.executescript(_TABLES)
 
     def close(self) -> None:
-        """Delete the file."""
-        self._file.close()
+        """Complete the record, and delete the file."""
+        with closing(self._file), closing(self.record):
+            self.save()
+
+    def save(self) -> None:
+        """Bring the record up to date. Each change that has run must be confirmed, or in doubt."""
+        self._store_all()
+        for name in {*self._outcomes, *self._before}:
+            self.record.put(*split(name), UNKNOWN)
+        self.record.save()
+
+    def lasting(self) -> int:
+        """The number of keys without an expiry time."""
+        self._store_all()
+        return int(self._file.execute("SELECT count(*) FROM entries WHERE expires_ms = 0").fetchone()[0])
 
     def get(self, name: bytes) -> Entry | None:
         """The value of a key after all commands. It may have expired."""
@@ -68,6 +85,7 @@ class Ledger:
             self._memory.keyspace.delete(name)
         self._outcomes.pop(name, None)
         self._before.pop(name, None)
+        self.record.put(*split(name), None if entry is None else whole_digest(entry))
         if entry is None:
             self._file.execute("DELETE FROM entries WHERE db = ? AND key = ?", split(name))
         else:
@@ -153,6 +171,11 @@ class Ledger:
     def see(self, database: int, key: bytes) -> bool:
         """Note a key that a scan has found. Returns whether that is the first time."""
         return bool(self._file.execute("INSERT OR IGNORE INTO seen VALUES (?, ?)", (database, key)).rowcount)
+
+    def has_seen(self, database: int, key: bytes) -> bool:
+        """Whether a scan has found a key."""
+        query = "SELECT 1 FROM seen WHERE db = ? AND key = ?"
+        return self._file.execute(query, (database, key)).fetchone() is not None
 
     def unseen(self, database: int) -> Iterator[list[bytes]]:
         """The keys of a database that no scan has found, in pieces. Keys may be `put` in between."""

@@ -6,12 +6,15 @@ that no worker has got, and that job would be lost.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
 import hiredis
 
+from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.recorded import Words
+from trio_dynomite.commands.dump.dump import decode
 
 Ask = Callable[[Words], bytes]
 """Returns the encoded reply to a read, from the source's data before the command. Raises CommandError."""
@@ -23,7 +26,7 @@ _RANGES = {
     b"ZREMRANGEBYLEX": b"ZRANGEBYLEX",
 }
 _MEMBERS = 500
-"""The most members in one ZREM."""
+"""The most members in one ZREM or SREM."""
 
 
 def by_value(words: Words, ask: Ask) -> list[Words] | None:
@@ -62,7 +65,30 @@ def by_value(words: Words, ask: Ask) -> list[Words] | None:
             members = read(_RANGES[name], key, first, last)
         case _:
             return None
-    return [[b"ZREM", key, *members[at : at + _MEMBERS]] for at in range(0, len(members), _MEMBERS)]
+    return _in_parts(b"ZREM", key, members)
+
+
+def without(deleted: Entry, held: Entry) -> list[Words] | None:
+    """The commands that remove the elements of a value that the source has deleted from that of the cluster.
+
+    A deletion may stand for the removal of the last elements: servers pass on SPOP like that. None if the
+    values cannot be told apart. A part of a hash would be a broken object. Raises CommandError."""
+    (kind, theirs), (held_kind, ours) = decode(deleted.payload), decode(held.payload)
+    match kind if kind == held_kind else None:
+        case "set":
+            return _in_parts(b"SREM", held.key, sorted(set(theirs) & set(ours)))
+        case "list":
+            shared: Counter[bytes] = Counter(theirs) & Counter(ours)
+            return [[b"LREM", held.key, b"%d" % count, element] for element, count in shared.items()]
+        case "zset":
+            scores = dict(theirs)
+            if all(scores.get(member, score) == score for member, score in ours):
+                return _in_parts(b"ZREM", held.key, [member for member, _ in ours if member in scores])
+    return None
+
+
+def _in_parts(name: bytes, key: bytes, members: list[bytes]) -> list[Words]:
+    return [[name, key, *members[at : at + _MEMBERS]] for at in range(0, len(members), _MEMBERS)]
 
 
 def _popped(key: bytes, end: bytes, count: int, read: Callable[..., Any]) -> list[Words]:

@@ -1,5 +1,8 @@
 """Replace and delete keys of a cluster that applications may use already, and find out what that drops.
 
+A key is written only if the source has changed it since its last copy: by the ledger, or else by the record
+of an earlier import.
+
 A value that the import cannot have left there (`ledger.py`) was written by another client. A script returns
 the value that it replaces, so that no write can come in between.
 """
@@ -13,15 +16,17 @@ from typing import Any
 from attrs import define, field
 
 from trio_dynomite.cli.migration.changes import DRIFT_MS
-from trio_dynomite.cli.migration.comparison import is_alike
+from trio_dynomite.cli.migration.comparison import Digest, is_alike, matches, whole_digest
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.large import LARGE_BYTES
 from trio_dynomite.cli.migration.ledger import Ledger
 from trio_dynomite.cli.migration.outcome import SHOWN, ReportedKey, named
+from trio_dynomite.cli.migration.removals import without
 from trio_dynomite.cli.migration.target import Target
 from trio_dynomite.client.errors import ClientError
 from trio_dynomite.commands.dump.export import Request
-from trio_dynomite.data.databases import name_of
+from trio_dynomite.data.databases import name_of, split
+from trio_dynomite.errors import CommandError
 
 _SWAP = (
     "local held = {redis.call('DUMP', KEYS[1]), redis.call('PEXPIRETIME', KEYS[1])}"
@@ -31,10 +36,6 @@ _SWAP = (
 _SWAPPED_BYTES = 1 << 20
 """From this size on, a value is written in pieces after the check, since the script would block a node."""
 _WRITTEN = "{} although another client had written it in the cluster"
-_PRESENT = (
-    "{} although the cluster had a value before this import; if an earlier import wrote it, --replace"
-    " accepts that"
-)
 _UNREADABLE = "{} although the cluster does not show whether another client had written it"
 
 
@@ -49,16 +50,37 @@ class Replacer:
     """By how much two readings of one expiry time can differ at the source."""
     overwritten: dict[tuple[int, bytes], str] = field(factory=dict)
     """The keys whose value was not that of the import, by database and key, with the reason."""
-    present: set[bytes] = field(factory=set)
-    """The names of the keys that the cluster had before, and that are not replaced yet."""
+    starts_over: bool = False
+    """Whether the source's values replace what the cluster has at the start, whatever the record says."""
+    present: dict[bytes, Digest | None] = field(factory=dict)
+    """The keys that the cluster had before, and that are not replaced yet. A digest allows that."""
+    is_resuming: bool = True
+    """Whether all keys are being read, at the start or after a gap."""
+    kept: set[bytes] = field(factory=set)
+    """The keys that were left alone then, since the source had not changed them after an earlier import."""
 
-    async def note_present_keys(self, *, are_imported: bool) -> None:
-        """Note the keys that the cluster has before the copy. With `are_imported`, they count as our own."""
+    async def note_present_keys(self) -> None:
+        """Note the keys that the cluster has before the copy."""
         for database in await self.target.used_databases():
             async for keys in self.target.keys(database):
-                self.present.update([name_of(database, key) for key in keys])
-                for key, held in (await self._read(database, keys) if are_imported else {}).items():
-                    self.ledger.put(name_of(database, key), None if isinstance(held, ClientError) else held)
+                values = await self.read_all(database, keys) if self.starts_over else dict.fromkeys(keys)
+                for key, held in values.items():
+                    self.present[name_of(database, key)] = (
+                        whole_digest(held) if isinstance(held, Entry) else None
+                    )
+
+    def unrecorded(self, database: int) -> list[bytes]:
+        """The keys that the cluster had before, and that no import is known to have written."""
+        places = map(split, self.present)
+        return [key for at, key in places if at == database and self.ledger.record.get(at, key) is None]
+
+    def _earlier(self, name: bytes) -> Digest | None:
+        """What an earlier import has copied, for a key that this one has not written yet."""
+        if self.starts_over or not (self.is_resuming or name in self.present):
+            return None
+        if self.ledger.is_in_doubt(name) or self.ledger.get(name) is not None:
+            return None
+        return self.ledger.record.get(*split(name))
 
     def unseen(self, database: int) -> Iterator[list[bytes]]:
         """The keys that this import has written and that no scan has found, in pieces."""
@@ -74,10 +96,20 @@ class Replacer:
         changed, new = {}, []
         for key, entry in values.items():
             name = name_of(database, key)
-            last = self.ledger.get(name)
-            if self._is_unchanged(name, last, entry):  # whatever others have written can stay
+            last, earlier = self.ledger.get(name), self._earlier(name)
+            if (
+                earlier
+                and self.is_resuming
+                and matches(earlier, entry, self.target.now_ms, self.tolerance_ms)
+            ):
+                if entry is not None:
+                    self.kept.add(name)
                 self._note(database, key, entry)
-            elif entry and last is None and len(entry.payload) < LARGE_BYTES:
+            elif not earlier and self._is_unchanged(
+                name, last, entry
+            ):  # whatever others have written can stay
+                self._note(database, key, entry)
+            elif entry and last is None and not earlier and len(entry.payload) < LARGE_BYTES:
                 new.append(entry)
             else:
                 changed[key] = entry
@@ -98,15 +130,18 @@ class Replacer:
             return False
         if last is None or entry is None:
             return last is entry
-        return is_alike(last, entry, self.target.now_ms, self.tolerance_ms, is_exact=True)
+        # A stream that was built from commands, or loaded from a file, has another encoding.
+        return is_alike(last, entry, self.target.now_ms, self.tolerance_ms, is_exact=not self.is_resuming)
 
     async def _overwrite(self, database: int, values: Mapping[bytes, Entry | None]) -> None:
         # The reply of the script can get lost, and with it the value. So that is read before, too.
         swaps: dict[bytes, Request] = {}
         rest: list[bytes] = []
-        for key, held in (await self._read(database, list(values))).items():
+        for key, held in (await self.read_all(database, list(values))).items():
             entry = values[key]
-            if entry is None and (held is None or self._is_renewed(name_of(database, key), held)):
+            if entry is None and (
+                held is None or self._is_renewed(name_of(database, key), held) or await self._subtract(held)
+            ):
                 self._note(database, key, None)
                 continue
             self.check(database, key, held, entry)
@@ -125,7 +160,21 @@ class Replacer:
         for key in rest:
             if (database, key) not in self.target.refused:
                 self.ledger.put(name_of(database, key), values[key])
-                self.present.discard(name_of(database, key))
+                self.present.pop(name_of(database, key), None)
+
+    async def _subtract(self, held: Entry | ClientError) -> bool:
+        """Remove only the source's elements from a key that others have written. Returns whether it could."""
+        if isinstance(held, ClientError) or self.ledger.is_in_doubt(held.name):
+            return False
+        last = self.ledger.get(held.name)
+        try:
+            commands = None if last is None or self._is_among(held, [last]) else without(last, held)
+        except CommandError:
+            return False
+        if commands is None:
+            return False
+        replies = await self.target.attempt(held.database, commands) if commands else []
+        return not any(isinstance(reply, ClientError) for reply in replies)
 
     def _is_renewed(self, name: bytes, held: Entry | ClientError) -> bool:
         """Whether a key has only expired at the source, while another client has given it more time."""
@@ -136,9 +185,10 @@ class Replacer:
 
     async def read(self, database: int, key: bytes) -> Entry | ClientError | None:
         """The value that the cluster has."""
-        return (await self._read(database, [key]))[key]
+        return (await self.read_all(database, [key]))[key]
 
-    async def _read(self, database: int, keys: Sequence[bytes]) -> dict[bytes, Entry | ClientError | None]:
+    async def read_all(self, database: int, keys: Sequence[bytes]) -> dict[bytes, Entry | ClientError | None]:
+        """The values that the cluster has."""
         # A script runs on the key's primary, which has all earlier writes at every level.
         replies = await self.target.execute(database, [swap([key], ()) for key in keys])
         found = dict(zip(keys, replies, strict=True))
@@ -158,14 +208,18 @@ class Replacer:
     ) -> None:
         """Report a key that changes from `held` to `new`, unless `held` is in the ledger or in `own`."""
         name = name_of(database, key)
+        earlier = self._earlier(name)
         if isinstance(held, ClientError):
             if database not in self.target.databases:
                 return
             why = _UNREADABLE
-        elif self._is_among(held, chain(own, self.ledger.possible(name), [new])):
+        elif self._is_among(held, chain(own, [] if earlier else self.ledger.possible(name), [new])) or (
+            (known := earlier or self.present.get(name))
+            and matches(known, held, self.target.now_ms + DRIFT_MS, self.tolerance_ms)
+        ):
             return
         else:
-            why = _PRESENT if name in self.present and self.ledger.get(name) is None else _WRITTEN
+            why = _WRITTEN
         self.report(database, key, why.format("deleted" if new is None else "replaced"))
 
     def _is_among(self, held: Entry | None, entries: Iterable[Entry | None]) -> bool:
@@ -183,7 +237,7 @@ class Replacer:
         self.ledger.put(name_of(database, key), entry)
         if entry is not None:
             self.target.note(entry, "")
-            self.present.discard(entry.name)
+            self.present.pop(entry.name, None)
         else:
             self.target.refused.pop((database, key), None)
 

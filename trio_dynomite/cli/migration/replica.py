@@ -18,7 +18,7 @@ from attrs import define, field
 
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.presence import HOST, PORT, Presence, has_minimum
-from trio_dynomite.cli.migration.server import PATIENCE_S, LostError, Server, facts_in, is_error
+from trio_dynomite.cli.migration.server import PATIENCE_S, GapError, LostError, Server, facts_in, is_error
 from trio_dynomite.commands.dump.export import Request
 from trio_dynomite.errors import MigrationError
 
@@ -82,6 +82,8 @@ class Replica:
     """The offset up to which all changes are applied."""
     news: trio.Event = field(factory=trio.Event)
     """Set when data arrives."""
+    gap: GapError | None = None
+    """Why nothing more can be received. What has arrived can still be applied."""
     _presence: Presence = field(factory=Presence)
     _wanted: int = 0
     """The offset up to which it receives even while it is in the server's way."""
@@ -112,10 +114,17 @@ class Replica:
         self._wanted = max(self._wanted, offset)
         return offset
 
-    def _mark(self, facts: dict[str, str], asked_s: float) -> int:
-        """Note the offset in INFO, and return it."""
+    async def check_history(self) -> None:
+        """Check that the server's data is still that which is replicated."""
+        self._check_ids(facts_in(await self.server.call("INFO", "replication")))
+
+    def _check_ids(self, facts: dict[str, str]) -> None:
         if self.history not in (facts.get("master_replid", self.history), facts.get("master_replid2")):
             raise self._too_late()
+
+    def _mark(self, facts: dict[str, str], asked_s: float) -> int:
+        """Note the offset in INFO, and return it."""
+        self._check_ids(facts)
         offset = int(facts["master_repl_offset"])
         del self._marks[: max(0, bisect_left(self._marks, (self.applied + 1,)) - 1)]
         if len(self._marks) > 1 and self._marks[-1][0] == offset:
@@ -139,10 +148,26 @@ class Replica:
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Receive until cancelled. Reports to have started when the snapshot is complete."""
         with self.snapshot, self.spool.file:
-            async with open_nursery() as nursery:
-                nursery.start_soon(self._watch)
-                await nursery.start(self._stay_connected)
-                task_status.started()
+            await self._check_permission()
+            try:
+                async with open_nursery() as nursery:
+                    nursery.start_soon(self._watch)
+                    await nursery.start(self._stay_connected)
+                    task_status.started()
+            except GapError as error:
+                self.gap = error
+                await trio.sleep_forever()
+
+    async def _check_permission(self) -> None:
+        """Raise NoReplicaError if a FAILOVER that begins because of this replica could not be aborted."""
+        if self.server.facts.get("cluster_enabled") == "1":  # it has no such command
+            return
+        (reply,) = await self.server.read(("FAILOVER", "NO-SUCH-OPTION"))  # the permission is checked first
+        if is_error(reply, "NOPERM"):
+            raise NoReplicaError(
+                f"{self.server.name} does not let this user run FAILOVER. As a replica, the import needs it"
+                " to abort a failover that would pause writes for ever: allow +failover"
+            )
 
     @property
     def _is_in_the_way(self) -> bool:
@@ -239,10 +264,10 @@ class Replica:
         # A replica must cause no reply, and only a request that ends with ACK has none.
         self._ack = ("REPLCONF", *(() if is_error(version) else ("version", _OLD_VALKEY)), "ACK", 0)
 
-    def _too_late(self) -> MigrationError:
-        return MigrationError(
-            f"{self.server.name} no longer has the changes since the disconnection: start again, and unless"
-            " it has restarted or failed over, with a larger repl-backlog-size there"
+    def _too_late(self) -> GapError:
+        return GapError(
+            f"{self.server.name} no longer has the changes since the disconnection: it has restarted or"
+            " failed over, or its repl-backlog-size is too small"
         )
 
     async def _line(self, server: Server) -> bytes:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from math import inf
 from pathlib import Path
 
 import trio
@@ -14,6 +13,7 @@ from trio_dynomite.cli.migration.following import Follower, Following
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.rdb_file import RdbFile, verify
 from trio_dynomite.cli.migration.replica import Replica
+from trio_dynomite.cli.migration.server import GapError
 from trio_dynomite.errors import MigrationError
 
 _LOOK_S = 0.05
@@ -51,18 +51,40 @@ class Replication:
             for follower in self._followers:
                 nursery.start_soon(follower.run)
 
-    async def catch_up(self) -> None:
-        """Wait for all changes that the sources have made until now."""
-        ends, failure = [], ""
+    async def check(self) -> None:
+        """Raise GapError if changes are missed, after applying those that have arrived."""
+        try:
+            await self.shared.source.check_primaries()
+            self._raise_gap()
+        except GapError:
+            await self._apply_received()
+            raise
+
+    def _raise_gap(self) -> None:
         for follower in self._followers:
-            try:
-                await follower.replica.check()
-                ends.append(await follower.replica.ask_offset())
-            except MigrationError as error:  # what has arrived is applied all the same
-                ends.append(follower.replica.received)
-                failure = str(error)
-        with trio.move_on_after(_REST_S if failure else inf):
+            if follower.replica.gap:
+                raise follower.replica.gap
+
+    async def _apply_received(self) -> None:
+        ends = [follower.replica.received for follower in self._followers]
+        with trio.move_on_after(_REST_S):
             while not all(map(Follower.has_reached, self._followers, ends)):
                 await trio.sleep(_LOOK_S)
-        if failure:
-            raise MigrationError(f"the last changes of the source may be missing in the cluster: {failure}")
+
+    async def catch_up(self) -> None:
+        """Wait for all changes that the sources have made until now."""
+        ends = []
+        try:
+            for follower in self._followers:
+                await follower.replica.check()
+                ends.append(await follower.replica.ask_offset())
+            while not all(map(Follower.has_reached, self._followers, ends)):
+                self._raise_gap()
+                await trio.sleep(_LOOK_S)
+        except MigrationError as error:
+            await self._apply_received()
+            if isinstance(error, GapError):
+                raise
+            raise MigrationError(
+                f"the last changes of the source may be missing in the cluster: {error}"
+            ) from None

@@ -7,8 +7,10 @@ copied or not.
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Sequence
+from contextlib import suppress
 from typing import Any
 
+import trio
 from attrs import define, evolve, field, frozen
 
 from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
@@ -16,6 +18,8 @@ from trio_dynomite.cli.migration.server import (
     OWN_LIBRARY,
     REDIRECTIONS,
     WITH_FUNCTIONS,
+    GapError,
+    LostError,
     Server,
     Size,
     facts_in,
@@ -29,6 +33,7 @@ from trio_dynomite.errors import MigrationError
 from trio_dynomite.wording import quoted_text
 
 _KEYS_MAX = 1000
+_ANSWER_S = 3.0
 _BYTES = 4 << 20
 """The approximate size of a piece. The number of keys is adapted to the size of the last ones."""
 _OWN = (b"\x01", MARK)
@@ -64,9 +69,12 @@ class Running:
     _connections: dict[Address, Server] = field(factory=dict)
 
     async def open(self) -> None:
-        """Find the servers, and the sizes of their databases."""
-        first = self._at(self.options.seeds[0])
-        await first.greet()
+        """Find the servers, and the sizes of their databases. After a gap, it finds them again."""
+        if self.is_cluster:
+            first = (await self._reachable() or self.servers)[0]
+        else:
+            first = self._at(self.options.seeds[0])
+            await (first.read(("PING",)) if self.servers else first.greet())
         await first.inspect()
         self.servers = [first]
         self.is_cluster = not first.is_dynomite and first.facts.get("cluster_enabled") == "1"
@@ -76,6 +84,14 @@ class Running:
             for server in self.servers:
                 await server.greet()
                 await server.inspect()
+
+    async def _reachable(self) -> list[Server]:
+        found = []
+        for server in self.servers:
+            with suppress(LostError), trio.move_on_after(_ANSWER_S):
+                await server.greet()
+                found.append(server)
+        return found
 
     def _at(self, address: Address) -> Server:
         if address not in self._connections:
@@ -107,13 +123,20 @@ class Running:
         """The number of keys."""
         return sum([size.keys for size in self.databases.values()])
 
+    @property
+    def lineage(self) -> list[list[str]]:
+        """For each server, the ids by which it or its successor can be recognised."""
+        names = ("run_id", "master_replid", "master_replid2")
+        ids = [[server.facts.get(name, "") for name in names] for server in self.servers]
+        return [[one for one in each if one.strip("0")] for each in ids]
+
     async def check_primaries(self) -> None:
         """Check that a Redis Cluster has got no other primaries, whose keys would be missed."""
-        for server in self.servers if self.is_cluster else []:
+        for server in await self._reachable() if self.is_cluster else []:
             for id_, address in (await _primaries(server)).items():
                 if id_ not in self._ids:
                     name = self._at(address).name
-                    raise MigrationError(f"{name} has become a primary of the source: start again")
+                    raise GapError(f"{name} has become a primary of the source")
 
     async def pieces(self) -> AsyncIterator[Sequence[Item]]:
         """All items, in pieces of one database each. Afterwards, `databases` has the present sizes."""

@@ -59,6 +59,10 @@ class LostError(MigrationError):
     """A server cannot be reached, or its connection has ended."""
 
 
+class GapError(MigrationError):
+    """Changes of a source are missed for good, so that all its keys must be read again."""
+
+
 @define(eq=False)
 class Server:
     """A connection to a server, which is opened when it is needed."""

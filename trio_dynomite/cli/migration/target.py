@@ -87,6 +87,8 @@ class Target:
     written_bytes: int = 0
     refused: dict[tuple[int, bytes], str] = field(factory=dict)
     """What the cluster lacks, by database and key, with the reason."""
+    cluster_id: str = ""
+    """Empty if the cluster does not show it."""
     _unusable: list[str] = field(factory=list)
     """See `Server.refusals_of_databases`."""
     _evictions: Evictions = field(factory=Evictions)
@@ -114,6 +116,11 @@ class Target:
         """The databases that can be used."""
         return [number for number, why in enumerate(self._unusable) if not why]
 
+    @property
+    def nodes(self) -> dict[str, dict[str, str]]:
+        """The fields of INFO of the nodes that have answered, by run id."""
+        return self._evictions.facts
+
     async def inspect(self) -> None:
         """Learn the cluster's time and databases, and choose the consistency level."""
         async with aclosing(Server(self.options)) as server:
@@ -128,6 +135,7 @@ class Target:
             self._keep_level_reachable([probe])
             self._unusable = await server.refusals_of_databases()
             await self._evictions.begin(server)
+            self.cluster_id = await _id_of(server)
 
     async def check_evictions(self) -> None:
         """Record it if the cluster has evicted keys since `inspect`."""
@@ -318,6 +326,18 @@ async def opened(options: Options, warn: Callable[[str], object]) -> AsyncIterat
     async with open_nursery() as nursery:
         yield Target(options, nursery, warn)
         nursery.cancel_scope.cancel()
+
+
+async def _id_of(server: Server) -> str:
+    """The id of the cluster, which a new one takes a moment to agree on; or else that of the node's data."""
+    for pause_s in (*_AGAIN_S, 0):
+        (info,) = await server.read(("INFO",))
+        facts = {} if is_error(info) else facts_in(info)
+        if facts.get("cluster_id") != "":
+            break
+        await trio.sleep(pause_s)
+    found = facts.get("cluster_id") or facts.get("data_id", "")
+    return found if found.isalnum() else ""  # it becomes part of a file's name
 
 
 def _is_temporary(reply: Any) -> bool:

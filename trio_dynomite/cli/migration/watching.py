@@ -17,7 +17,7 @@ from trio_dynomite.cli.migration.copying import Copy
 from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
 from trio_dynomite.cli.migration.events import Subscriber
 from trio_dynomite.cli.migration.following import Following
-from trio_dynomite.cli.migration.server import PATIENCE_S, Server, facts_in, is_error
+from trio_dynomite.cli.migration.server import PATIENCE_S, GapError, Server, facts_in, is_error
 from trio_dynomite.errors import MigrationError
 
 _AT_ONCE = 100
@@ -86,6 +86,10 @@ class Watcher:
             # A large key that changes all the time must not keep the source busy with DUMP.
             await trio.sleep(min(max(trio.current_time() - began_s, _LOOK_S), _PAUSE_MAX_S))
 
+    async def check(self) -> None:
+        """Raise GapError if the events of a server are missed."""
+        await self.shared.source.check_primaries()
+
     async def catch_up(self) -> None:
         """Wait for all changes whose events the sources have sent until now."""
         now_s = trio.current_time()
@@ -113,7 +117,7 @@ class Watcher:
             # A successor after a failover has the data. An empty server would have all keys deleted.
             histories = (now.get("master_replid", ""), now.get("master_replid2", ""))
             if now.get("run_id") != before.get("run_id") and before.get("master_replid") not in histories:
-                raise MigrationError(f"{server.name} has restarted, so keys may be missing: start again")
+                raise GapError(f"{server.name} has restarted")
             self._must_scan |= any(now.get(name) != before.get(name) for name in _OF_DATABASES)
             if any(now.get(name) != before.get(name) for name in _OF_FUNCTIONS):
                 await self.shared.copy_libraries()

@@ -2,14 +2,16 @@
 
 from collections.abc import Iterator
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 
 from trio_dynomite.cli.migration import ledger as module
 from trio_dynomite.cli.migration.changes import changes_of
-from trio_dynomite.cli.migration.comparison import is_alike
+from trio_dynomite.cli.migration.comparison import is_alike, matches
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.ledger import Ledger
+from trio_dynomite.cli.migration.record import UNKNOWN, Record
 from trio_dynomite.commands.dump.dump import decode
 from trio_dynomite.commands.table import lookup
 
@@ -86,3 +88,28 @@ def test_what_has_expired_makes_no_difference(one: str, other: str, is_equal: bo
     assert (
         is_alike(value(one), value(other), 100, 10) == is_alike(value(other), value(one), 100, 10) == is_equal
     )
+
+
+def test_the_record_outlasts_the_ledger_and_vouches_for_no_unconfirmed_change(tmp_path: Path) -> None:
+    with closing(Ledger(Record.at(tmp_path / "record"))) as ledger:
+        run(ledger, "HSETEX sure PXAT 900 FIELDS 1 a 1; SET unsure 1; SADD gone a")
+        ledger.save()
+        earlier = ledger.get(b"sure")
+        run(ledger, "HINCRBY sure a 1; INCR unsure; SREM gone a")
+        ledger.doubt_last(b"unsure", [False])
+        latest = ledger.get(b"sure")
+    with closing(Record.at(tmp_path / "record")) as record:
+        known = record.get(0, b"sure")
+        assert known is not None
+        assert [matches(known, entry, 0, 0) for entry in (latest, earlier, None)] == [True, False, False]
+        assert (record.get(0, b"unsure"), record.get(0, b"gone")) == (UNKNOWN, None)
+
+
+def test_only_a_source_that_continues_another_inherits_its_keys() -> None:
+    with closing(Record.at(None)) as record:
+        record.note_source([["run1", "history1"], ["run2", "history2"]])
+        record.put(0, b"key", UNKNOWN)
+        record.note_source([["run1", "history1"], ["run3", "history3"]])
+        assert list(record.keys(0)) == []
+        record.note_source([["run4", "history4", "history1"], ["run2", "history5"]])
+        assert list(record.keys(0)) == [[b"key"]]

@@ -6,7 +6,7 @@ from itertools import product
 import pytest
 
 from trio_dynomite.cli.migration.entries import Entry
-from trio_dynomite.cli.migration.removals import by_value
+from trio_dynomite.cli.migration.removals import by_value, without
 from trio_dynomite.cli.migration.replay import Replay
 from trio_dynomite.commands.dump.dump import decode
 
@@ -63,3 +63,27 @@ def test_elements_of_other_clients_stay() -> None:
 @pytest.mark.parametrize("line", ["LREM list 0 a", "RENAME list new", "SET list v"])
 def test_other_commands_are_left_as_they_are(line: str) -> None:
     assert by_value(line.encode().split(), partial(after(DATA).reply, 0)) is None
+
+
+@pytest.mark.parametrize(
+    ("source", "cluster", "left"),
+    [
+        ("SADD k a b", "SADD k b own", "SADD k own"),
+        ("RPUSH k a b a", "RPUSH k own a a a", "RPUSH k own a"),
+        ("ZADD k 1 a 2 b", "ZADD k 1 a 1 own", "ZADD k 1 own"),
+        ("ZADD k 1 a", "ZADD k 2 a 1 own", None),
+        ("HSET k a 1", "HSET k a 1 own 1", None),
+        ("SADD k a", "RPUSH k a", None),
+    ],
+)
+def test_a_deletion_removes_the_elements_that_the_source_had(
+    source: str, cluster: str, left: str | None
+) -> None:
+    replay = after(cluster)
+    deleted, held = after(source).entry(b"k"), replay.entry(b"k")
+    assert deleted is not None
+    assert held is not None
+    commands = without(deleted, held)
+    for words in commands or []:
+        replay.run(words)
+    assert (None if commands is None else values(replay)) == (left and values(after(left)))
