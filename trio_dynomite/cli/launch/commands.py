@@ -57,7 +57,10 @@ def check(settings: Settings) -> int:
     if not all([node.tokens for node in settings.members]):
         nodes = planner.with_even_shares(nodes, {node.name: node.weight for node in settings.nodes})
         print("The planner divides the racks. A new cluster gets shares like these:\n")
-    print(describe.describe(view.View.of(nodes, ring, spread=settings.cluster.spreads)), end="")
+    described = describe.describe(view.View.of(nodes, ring, spread=settings.cluster.spreads))
+    print(described, end="")
+    if settings.cluster.seeds is not None and "\nwarning: " in described:
+        print("This counts only the nodes of the file. If others have joined, add them to [[nodes]].")
     sys.stdout.flush()
     return exits.CLEAN
 
