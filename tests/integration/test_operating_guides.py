@@ -130,7 +130,7 @@ def back_up_redis(reader: Reader, port: int) -> None:
 
 def test_backups_of_each_engine_undo_a_flush_and_runbooks_work(tmp_path: Path, hold_ports: HoldPorts) -> None:
     port = hold_ports(30)[0]
-    reader = Reader(tmp_path, ON_OPERATING, {"db1": HOST, "8102": port, "22222": port + 2})
+    reader = Reader(tmp_path, ON_OPERATING, {"db1": HOST, "8102": port, "7100": port, "7102": port + 2})
     back_up_memory(reader, port)
     back_up_rocksdb(reader, port)
     back_up_redis(reader, port)
