@@ -212,8 +212,9 @@ def test_keys_that_lose_writes_of_the_cluster_are_named(
             run(source, "RPUSH absent b; SELECT 1; FLUSHDB")
             code, last = stop(running)
         assert run(moved, "GET untouched") == b"2"
-    named = {one["key"] for one in last["overwrites"]}
-    assert (code, named) == (1, {*CONFLICTS, "absent", "flushed"})
+    lost, kept = ({one["key"] for one in last[name]} for name in ("overwrites", "conflicts"))
+    assert (code, lost | kept) == (1, {*CONFLICTS, "absent", "flushed"})
+    assert not lost if options else kept == {"absent"}
 
 
 @pytest.mark.parametrize("options", [(), HOSTED], ids=["replica", "events"])

@@ -43,11 +43,12 @@ def moved(cluster: LocalCluster) -> Iterator[Any]:
         yield client
 
 
-def check_merged(moved: Any, code: int, last: Any) -> None:
-    """After DATA, MOVED and LATER, only the key that both sides have changed has lost a write."""
-    assert run(moved, "MGET count stays both") == [b"105", b"2", b"2"]
+def check_merged(moved: Any, code: int, last: Any, *, may_be_older: bool = False) -> None:
+    """After DATA, MOVED and LATER, the cluster has all its own writes, and names what it has not copied."""
+    assert run(moved, "MGET count stays both") == [b"105", b"1" if may_be_older else b"2", None]
     assert (run(moved, "EXISTS jobs session"), run(moved, "XLEN log")) == (0, 2)
-    assert (code, [one["key"] for one in last["overwrites"]]) == (1, ["both"])
+    named = sorted([one["key"] for one in last["conflicts"]])
+    assert (code, last["overwrites"], named) == (1, [], ["both", "stays"] if may_be_older else ["both"])
 
 
 @MODES
@@ -86,7 +87,7 @@ def test_a_restarted_source_is_followed_again_unless_it_has_lost_its_data(
             run(source, LATER)
             running.process.send_signal(signal.SIGCONT)
             code, last = stop(running)
-            check_merged(moved, code, last)
+            check_merged(moved, code, last, may_be_older=True)
             assert ([one["key"] for one in last["refusals"]], run(moved, "GET gone")) == (["gone"], b"1")
             running = stack.enter_context(following(port, cluster))
             outcome_of(running)
@@ -94,6 +95,69 @@ def test_a_restarted_source_is_followed_again_unless_it_has_lost_its_data(
         with serving(REDIS, tmp_path / "empty", port, *options):
             assert "may have lost its data" in running.finish().stderr
     assert (running.process.returncode, contents(cluster["node1"].port, 2)) == (2, before)
+
+
+@pytest.mark.parametrize("flags", [(), ("--scan",)], ids=["replica", "events"])
+def test_a_source_that_restarts_from_an_older_snapshot_takes_nothing_back(
+    flags: tuple[str, ...], cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts
+) -> None:
+    (port,) = hold_ports(1)
+    options = ("--notify-keyspace-events", "EA")
+    with ExitStack() as stack:
+        with serving(REDIS, tmp_path, port, *options) as source:
+            run(source, "SET count 1; RPUSH jobs a; SET stays 1")
+            running = stack.enter_context(following(port, cluster, *flags))
+            outcome_of(running)
+            run(source, "SAVE; INCR count; RPUSH jobs b")
+            wait_until(lambda: (run(moved, "GET count"), run(moved, "LLEN jobs")) == (b"2", 2), "the copy")
+            running.process.send_signal(signal.SIGSTOP)
+        with serving(REDIS, tmp_path, port, *options):
+            running.process.send_signal(signal.SIGCONT)
+            code, last = stop(running)
+    assert (code, sorted([one["key"] for one in last["conflicts"]])) == (1, ["count", "jobs"])
+    assert (run(moved, "GET count"), run(moved, "LLEN jobs")) == (b"2", 2)
+
+
+def test_a_killed_primary_is_replaced_while_the_other_shard_keeps_its_stream(
+    cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts
+) -> None:
+    ports = hold_ports(3)
+    with ExitStack() as stack, ExitStack() as doomed:
+        primary, healthy, replica = (
+            owner.enter_context(serving(REDIS, tmp_path / str(port), port, "--cluster-enabled", "yes"))
+            for owner, port in zip((doomed, stack, stack), ports, strict=True)
+        )
+        run(primary, "CLUSTER ADDSLOTSRANGE 0 5000")  # with {b}
+        run(healthy, "CLUSTER ADDSLOTSRANGE 5001 16383")  # with {c}
+        for one, port in [(primary, ports[1]), (primary, ports[2]), (healthy, ports[2])]:
+            run(one, f"CLUSTER MEET {HOST} {port}")
+        own = run(primary, "CLUSTER MYID").decode()
+        wait_until(lambda: own.encode() in run(replica, "CLUSTER NODES"), "they have met")
+        run(replica, f"CLUSTER REPLICATE {own}")
+        wait_until(
+            lambda: all(
+                b"state:ok" in run(one, "CLUSTER INFO") and b"slave" in run(one, "CLUSTER NODES")
+                for one in (primary, healthy, replica)
+            ),
+            "all know the replica",
+        )
+        wait_until(lambda: facts(replica)["master_link_status"] == "up", "the replica is in step")
+        run(primary, "RPUSH {b} old; WAIT 1 0")
+        run(healthy, "SET {c} 1")
+        with following(ports[0], cluster) as running:
+            outcome_of(running)
+            run(moved, "RPUSH {b} own; INCRBY {c} 100")
+            running.process.send_signal(signal.SIGSTOP)
+            doomed.close()
+            run(replica, "CLUSTER FAILOVER TAKEOVER")
+            wait_until(lambda: facts(replica)["role"] == "master", "the failover")
+            run(replica, "RPUSH {b} new")
+            run(healthy, "INCR {c}")
+            running.process.send_signal(signal.SIGCONT)
+            wait_until(lambda: run(moved, "LLEN {b}") == 3, "the new primary is followed")
+            assert stop(running)[1]["overwrites"] == []
+        assert (run(moved, "GET {c}"), facts(healthy)["sync_full"]) == (b"102", "1")
+    assert run(moved, "LRANGE {b} 0 -1") == [b"old", b"own", b"new"]
 
 
 def test_the_new_primary_of_a_shard_is_followed(

@@ -20,8 +20,8 @@ Keys replace those of the same name, so an interrupted import can be repeated. W
 start copies only what the source has changed, by a record in ~/.local/state/trio-dynomite (XDG_STATE_HOME).
 
 Exit codes: 0 everything was copied and found equal, 1 some keys were refused or differ, a followed source
-still changes, or --follow has replaced what another client had written in the cluster, 2 wrong usage, the
-source or the cluster cannot be used, or --follow needs --replace, 130 interrupted.
+still changes, or --follow has named keys that lack the writes of one side, 2 wrong usage, the source or the
+cluster cannot be used, or --follow needs --replace, 130 interrupted.
 """
 
 

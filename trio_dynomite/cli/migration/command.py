@@ -45,9 +45,10 @@ from trio_dynomite.cli.migration.replica import NoReplicaError
 from trio_dynomite.cli.migration.replication import Replication
 from trio_dynomite.cli.migration.resuming import refuse_lost_data, refuse_unknown_values, remove_deleted
 from trio_dynomite.cli.migration.scan import Running
-from trio_dynomite.cli.migration.server import WITH_EXPIRETIME, GapError, now_ms
+from trio_dynomite.cli.migration.server import WITH_EXPIRETIME, GapError, LostError, now_ms
 from trio_dynomite.cli.migration.watching import Watcher
 from trio_dynomite.client.options import Options
+from trio_dynomite.data.databases import split
 from trio_dynomite.errors import ConfigError, DamagedFile, MigrationError
 from trio_dynomite.wording import counted
 
@@ -57,6 +58,7 @@ _REST_S = 0.3
 _CHECK_S = 2.0
 _SAVE_S, _SAVE_SHARE = 1.0, 0.05
 """The shortest pause between two updates of the record, and the most of the time that they may take."""
+_OPEN_S, _AGAIN_S = 10.0, 0.5
 _GAPS_MAX = 3
 """How often in a row all keys are read without catching up."""
 _CLOSE_S = 2.0
@@ -68,6 +70,7 @@ _KEPT = (
     "Left as the cluster has them, or has deleted them: {} that the source has not changed since the import"
     " recorded in {}. --replace copies them again"
 )
+_MISSING = "The last changes of the source may be missing in the cluster. Start again to copy them"
 _TTL_MS = 100
 """By how much two readings of an expiry time can differ at a server that returns only the time to live."""
 Print = Callable[[str], object]
@@ -139,6 +142,10 @@ class _Import:
                         copy.expected = source.size
                         await (self._follow if self.options.follow else self._from_server)(copy, source)
                 self.is_interrupted = False
+            except MigrationError as error:
+                if self.feed is None:
+                    raise
+                raise MigrationError(f"{error}".rstrip(" .") + f". {_MISSING}") from None
             finally:
                 self.written = cluster.written
             nursery.cancel_scope.cancel()
@@ -150,7 +157,7 @@ class _Import:
 
     def _line(self, copy: Copy) -> str:
         if self.gaps:
-            return "reading all keys again; the cluster is behind the source"
+            return "changes were missed; the cluster is behind the source"
         return _status(self.feed).line() if self.feed else state(copy.read, copy.expected, copy.began_s)
 
     def _print(self, outcome: Outcome | FollowStatus) -> None:
@@ -209,22 +216,27 @@ class _Import:
             shared = Following(source, replacer)
             if not self.options.scan:
                 try:
-                    return await self._follow_by(Replication, shared, copy)
+                    async with open_nursery() as nursery:
+                        await self._follow_by(Replication(shared, nursery), copy)
+                        nursery.cancel_scope.cancel()
+                    return
                 except NoReplicaError as error:
                     if copy.read or self.feed:
                         raise
                     self.print_error(f"{error}".rstrip(" .") + f". {_BY_EVENTS}")
-            return await self._follow_by(Watcher, shared, copy)
+            replacer.has_commands = False
+            await self._follow_by(Watcher(shared), copy)
 
-    async def _follow_by(self, kind: type[Replication | Watcher], shared: Following, copy: Copy) -> None:
-        """Follow until a stop signal. After each gap in the changes, all keys are read again."""
-        source = shared.source
+    async def _follow_by(self, feed: Replication | Watcher, copy: Copy) -> None:
+        """Follow until a stop signal. After each gap in the changes, the keys are read again."""
+        shared, source = feed.shared, feed.shared.source
         lineage: Lineage = source.lineage
+        shared.ledger.record.note_source(lineage)
         while True:
-            feed = kind(shared)
             try:
                 async with open_nursery() as nursery:
-                    await self._copy_all(feed, nursery, copy, lineage)
+                    async with shared.lock:
+                        await self._copy_all(feed, nursery, copy, lineage)
                     lineage = source.lineage
                     nursery.start_soon(feed.run)
                     nursery.start_soon(_keep_record, shared)
@@ -236,34 +248,50 @@ class _Import:
                 if self.gaps > _GAPS_MAX:
                     raise
                 self.print_error(
-                    f"{error}. All keys are read again, and those that it has changed are copied"
+                    f"{error}. Its keys are read again, and those that it has changed are copied"
                 )
-            await source.open()
+            await self._find_again(source)
+            shared.forget_servers(feed.drop_broken())
             refuse_lost_data(source, shared.replacer, lineage)
-            shared.forget_servers()
             copy = Copy(copy.target, copy.put, Sample(0))
+
+    async def _find_again(self, source: Running) -> None:
+        """Find the servers after a gap. In a Redis Cluster, wait until each shard has a primary."""
+        while source.is_cluster:
+            why = "a primary of the source does not answer"
+            try:
+                with trio.move_on_after(_OPEN_S):
+                    return await source.open()
+            except LostError as error:
+                why = str(error)
+            if self.stop.is_set():
+                raise LostError(why)
+            await trio.sleep(_AGAIN_S)
+        return await source.open()
 
     async def _copy_all(
         self, feed: Replication | Watcher, nursery: trio.Nursery, copy: Copy, before: Lineage
     ) -> None:
         """Copy the keys that the source has changed since their last copy. The feed goes on in `nursery`."""
-        source, replacer = feed.shared.source, feed.shared.replacer
+        source, replacer, record = feed.shared.source, feed.shared.replacer, feed.shared.ledger.record
         replacer.is_resuming = True
+        replacer.may_be_older = not continues(before, source.lineage) or any(
+            record.is_ahead_of(server.facts) for server in source.servers
+        )
         replacer.ledger.save()
         replacer.ledger.begin_scan()
-        replacer.ledger.record.note_source(source.lineage)
         await feed.copy(nursery, copy)
         for server in source.servers:  # its first replica gives a server another replication id
             await server.inspect()
-        replacer.ledger.record.note_source(source.lineage)
-        await remove_deleted(source, replacer, is_continued=continues(before, source.lineage))
-        replacer.is_resuming = False
+        await remove_deleted(source, replacer, feed.shared.has_gap)
+        for server in source.servers:  # what it has lost is named now
+            record.note_offset(server.facts.get("master_replid2", ""), 0)
+        record.note_source(source.lineage, is_same=True)
+        replacer.is_resuming = replacer.may_be_older = False
         replacer.ledger.save()
         if self.outcome is None:
-            if replacer.kept:
-                self.print_error(
-                    _KEPT.format(counted(len(replacer.kept), "key"), path_of(copy.target.cluster_id))
-                )
+            if unchanged := len(replacer.kept) - len(replacer.conflicts.keys() & map(split, replacer.kept)):
+                self.print_error(_KEPT.format(counted(unchanged, "key"), path_of(copy.target.cluster_id)))
             copy.leave_out(replacer.kept)
             # Before any change is applied, the cluster must equal what was read, however busy the source is.
             self.outcome = await copy.compare(copy.sizes, None)
@@ -279,7 +307,8 @@ class _Import:
         if not self.may_stop:
             self._print(self.outcome)
         if not self.options.json:
-            self.print_line(_UP_TO_DATE if self.outcome.is_complete else _INCOMPLETE)
+            is_whole = self.outcome.is_complete and not feed.shared.replacer.conflicts
+            self.print_line(_UP_TO_DATE if is_whole else _INCOMPLETE)
         self.may_stop, self.gaps = True, 0
         while not self.stop.is_set():
             await feed.check()
@@ -303,7 +332,7 @@ class _Import:
             await report_skipped(shared.replacer, name)
         await shared.target.check_evictions()
         # What has arrived since then is later than the end.
-        status = evolve(_status(feed), behind_bytes=0, behind_seconds=0.0, is_changing=is_changing)
+        status = evolve(_status(feed), behind_bytes=0, behind_seconds=0.0, silent=[], is_changing=is_changing)
         refusals = ReportedKey.all_of(shared.target.refused)
         overwrites = ReportedKey.all_of(shared.replacer.overwritten)
         self._print(evolve(status, refusals=refusals, overwrites=overwrites))
@@ -352,4 +381,6 @@ def _status(feed: Replication | Watcher) -> FollowStatus:
         behind_seconds=behind_s,
         refused=len(shared.target.refused),
         overwritten=len(shared.replacer.overwritten),
+        conflicts=ReportedKey.all_of(shared.replacer.conflicts),
+        silent=feed.silent,
     )

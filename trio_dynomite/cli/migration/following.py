@@ -74,6 +74,7 @@ class Following:
     """The names of the streams whose groups have advanced."""
     _owners: dict[int, Server | None] = field(factory=dict)
     """The server that has each slot; None if several have had it."""
+    _streamed: set[int] = field(factory=set)
     _libraries: dict[bytes, Library] = field(factory=dict)
 
     @property
@@ -95,9 +96,15 @@ class Following:
             self._owners[slot] = None
         return self._owners[slot] is server
 
-    def forget_servers(self) -> None:
-        """Forget which servers have had which slots, before all keys are read again."""
-        self._owners.clear()
+    def forget_servers(self, streaming: Sequence[Server]) -> None:
+        """Before keys are read again, forget who has had which slots, except for servers without a gap."""
+        known = [*streaming, None] if streaming else []
+        self._owners = {slot: owner for slot, owner in self._owners.items() if owner in known}
+        self._streamed = {slot for slot, owner in self._owners.items() if owner}
+
+    def has_gap(self, key: bytes) -> bool:
+        """Whether changes of a key may have been missed in the last gap."""
+        return not self._streamed or SLOT_OF(key) not in self._streamed
 
     def may_be_at(self, server: Server, key: bytes) -> bool:
         """Whether a server may have had a key's slot."""
@@ -162,6 +169,7 @@ class Follower:
                 shared.deadlines.note_entry(item)
             yield item
         self._database = snapshot.selected
+        shared.ledger.record.note_offset(self.replica.history, self.replica.applied)
 
     def has_reached(self, offset: int) -> bool:
         """Whether the cluster has all changes up to an offset."""
@@ -201,7 +209,9 @@ class Follower:
                 self._database = int(words[1])
                 continue
             self.shared.changes += 1
-            self.shared.writes += words[0] not in _EXPIRATIONS and words[0] not in _MESSAGES
+            if words[0] not in _EXPIRATIONS and words[0] not in _MESSAGES:
+                self.shared.writes += 1
+                self.shared.ledger.record.note_offset(self.replica.history, base + at)
             for change in await self._changes_of(words, base + at):
                 await self._apply(change)
         await self._send()

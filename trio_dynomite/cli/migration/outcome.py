@@ -88,29 +88,40 @@ class FollowStatus:
     overwritten: int = 0
     """Keys that were replaced or deleted although another client had written them in the cluster."""
     overwrites: list[ReportedKey] = field(factory=list)
+    conflicts: list[ReportedKey] = field(factory=list)
+    """Keys that have kept the cluster's value, and lack changes of the source."""
+    silent: list[str] = field(factory=list)
+    """The servers whose changes do not arrive."""
     is_changing: bool = False
     """Whether applications still wrote to the source at the end."""
 
     @property
     def is_complete(self) -> bool:
         """Whether all changes are applied, and no write is lost."""
-        return not (self.behind_bytes or self.refused or self.overwritten or self.is_changing)
+        return not (
+            self.behind_bytes or self.refused or self.overwritten or self.conflicts or self.is_changing
+        )
 
     def line(self) -> str:
         """One line of text."""
         behind = f"{counted(self.behind_bytes, 'byte')} and {self.behind_seconds:.1f} s behind the source"
         state = behind if self.behind_bytes else "in step with the source"
+        if self.silent:
+            state = f"the changes of {', '.join(self.silent)} do not arrive"
         if self.is_changing:
             state = "the source still changes, and the cluster lacks these changes"
         refused = f"; {self.refused:,} refused" if self.refused else ""
         lost = f"; {counted(self.overwritten, 'key')} lost writes of the cluster" if self.overwritten else ""
-        return f"{counted(self.changes, 'change')} copied; {state}{refused}{lost}"
+        lack = counted(len(self.conflicts), "key lacks", "keys lack")
+        kept = f"; {lack} changes of the source" if self.conflicts else ""
+        return f"{counted(self.changes, 'change')} copied; {state}{refused}{lost}{kept}"
 
 
 def described(outcome: Outcome | FollowStatus) -> str:
     """The result as text."""
     if isinstance(outcome, FollowStatus):
-        return "\n".join([outcome.line(), *named(outcome.refusals), *named(outcome.overwrites)])
+        keys = [*named(outcome.refusals), *named(outcome.overwrites), *named(outcome.conflicts)]
+        return "\n".join([outcome.line(), *keys])
     rate = outcome.keys / max(outcome.seconds, 0.001)
     lines = [f"{counted(outcome.keys, 'key')} copied in {span(outcome.seconds)} ({rate:,.0f} a second)"]
     if outcome.libraries:

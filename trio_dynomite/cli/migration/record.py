@@ -29,6 +29,7 @@ PRAGMA synchronous = OFF;
 CREATE TABLE IF NOT EXISTS copied (db, key, digest, expires_ms, source, PRIMARY KEY (db, key)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS sources (id INTEGER PRIMARY KEY, lineage);
 CREATE TABLE IF NOT EXISTS nodes (run_id PRIMARY KEY, flushes);
+CREATE TABLE IF NOT EXISTS offsets (history PRIMARY KEY, offset);
 """
 
 
@@ -53,6 +54,7 @@ class Record:
     """The running source that is copied now."""
     _unsaved: dict[tuple[int, bytes], Digest | None] = field(factory=dict)
     """Transactions are short, since several sources may be imported at once."""
+    _offsets: dict[str, int] = field(factory=dict)
 
     @classmethod
     def at(cls, path: Path | None) -> Record:
@@ -83,6 +85,22 @@ class Record:
         row: Digest | None = self._file.execute(query, (database, key)).fetchone()
         return row
 
+    def is_of_another_source(self, database: int, key: bytes) -> bool:
+        """Whether a key was copied from a server that the present source does not continue."""
+        query = "SELECT 1 FROM copied WHERE db = ? AND key = ? AND source != ?"
+        return self._file.execute(query, (database, key, self._source)).fetchone() is not None
+
+    def note_offset(self, history: str, offset: int) -> None:
+        """Note up to where the cluster may have the writes of a replication id. 0 forgets them."""
+        self._offsets[history] = offset
+
+    def is_ahead_of(self, facts: Mapping[str, str]) -> bool:
+        """Whether the cluster has writes that a server lacked when it restarted or became a primary."""
+        self.save()
+        query = "SELECT 1 FROM offsets WHERE history = ? AND offset >= ?"
+        start = facts.get("master_replid2"), max(1, int(facts.get("second_repl_offset", 0)))
+        return self._file.execute(query, start).fetchone() is not None
+
     def put(self, database: int, key: bytes, digest: Digest | None) -> None:
         """Note that the cluster has got a value of the source, or with None, its deletion."""
         self._unsaved[database, key] = digest
@@ -96,15 +114,19 @@ class Record:
         with self._file:
             self._file.executemany("REPLACE INTO copied VALUES (?, ?, ?, ?, ?)", rows)
             self._file.executemany("DELETE FROM copied WHERE db = ? AND key = ?", gone)
+            self._file.executemany("REPLACE INTO offsets VALUES (?, ?)", self._offsets.items())
         self._unsaved.clear()
+        self._offsets.clear()
 
-    def note_source(self, lineage: Lineage) -> None:
-        """Note the source that is copied. It inherits the keys of the earlier source that it continues."""
+    def note_source(self, lineage: Lineage, *, is_same: bool = False) -> None:
+        """Note the source that is copied. It inherits the keys of the earlier source that it continues.
+
+        With `is_same`, it inherits those of the present one, with which it has just been compared."""
         self.save()
         known = self._file.execute("SELECT id, lineage FROM sources ORDER BY id DESC").fetchall()
         earlier = next((id_ for id_, text in known if continues(json.loads(text), lineage)), None)
         with self._file:
-            row = earlier, json.dumps(lineage)
+            row = self._source if is_same else earlier, json.dumps(lineage)
             self._source = self._file.execute("REPLACE INTO sources VALUES (?, ?)", row).lastrowid
 
     def keys(self, database: int, *, of_any_source: bool = False) -> Iterator[list[bytes]]:

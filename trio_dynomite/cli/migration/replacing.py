@@ -5,16 +5,21 @@ of an earlier import.
 
 A value that the import cannot have left there (`ledger.py`) was written by another client. A script returns
 the value that it replaces, so that no write can come in between.
+
+A comparison never destroys a value that exists only in the cluster. What it does not copy, the source still
+has.
 """
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any
 
 from attrs import define, field
 
+from trio_dynomite.cli.migration.additions import additions
 from trio_dynomite.cli.migration.changes import DRIFT_MS
 from trio_dynomite.cli.migration.comparison import Digest, is_alike, matches, whole_digest
 from trio_dynomite.cli.migration.entries import Entry
@@ -33,9 +38,21 @@ _SWAP = (
     " if #ARGV > 0 then redis.call(unpack(ARGV)) end return held"
 )
 """Executes the command in its arguments, and returns what the first key was before."""
+_SWAP_SAME = _SWAP.replace("#ARGV > 0", "redis.sha1hex(held[1] or '') == ARGV[1]").replace(
+    "(ARGV)", "(ARGV, 2)"
+)
+"""Like `_SWAP`, if the key's DUMP has the hash in the first argument."""
 _SWAPPED_BYTES = 1 << 20
 """From this size on, a value is written in pieces after the check, since the script would block a node."""
 _WRITTEN = "{} although another client had written it in the cluster"
+_BOTH = (
+    "both sides have changed it, so it keeps the cluster's value. The source's changes are missing, and are"
+    " still at the source; --replace takes the source's value"
+)
+_OLDER = (
+    "the source may have gone back in a restart or a failover, so it keeps the cluster's value. Any later"
+    " changes are missing, and are still at the source; --replace takes the source's value"
+)
 _UNREADABLE = "{} although the cluster does not show whether another client had written it"
 
 
@@ -58,6 +75,12 @@ class Replacer:
     """Whether all keys are being read, at the start or after a gap."""
     kept: set[bytes] = field(factory=set)
     """The keys that were left alone then, since the source had not changed them after an earlier import."""
+    may_be_older: bool = False
+    """Whether the keys that are being read may be older than their last copies."""
+    has_commands: bool = True
+    """Whether the source sends its commands. Otherwise, each of its changes is found by a comparison."""
+    conflicts: dict[tuple[int, bytes], str] = field(factory=dict)
+    """The keys that have kept the cluster's value although the source's has changed, with the reason."""
 
     async def note_present_keys(self) -> None:
         """Note the keys that the cluster has before the copy."""
@@ -133,34 +156,90 @@ class Replacer:
         # A stream that was built from commands, or loaded from a file, has another encoding.
         return is_alike(last, entry, self.target.now_ms, self.tolerance_ms, is_exact=not self.is_resuming)
 
-    async def _overwrite(self, database: int, values: Mapping[bytes, Entry | None]) -> None:
+    async def _overwrite(
+        self, database: int, values: Mapping[bytes, Entry | None], *, is_first: bool = True
+    ) -> None:
         # The reply of the script can get lost, and with it the value. So that is read before, too.
         swaps: dict[bytes, Request] = {}
         rest: list[bytes] = []
+        guards: dict[bytes, str] = {}
+        again: dict[bytes, Entry | None] = {}
         for key, held in (await self.read_all(database, list(values))).items():
-            entry = values[key]
+            name, entry = name_of(database, key), values[key]
             if entry is None and (
-                held is None or self._is_renewed(name_of(database, key), held) or await self._subtract(held)
+                held is None
+                or self._is_renewed(name, held)
+                or (not self._may_be_older(name) and await self._subtract(held))
             ):
                 self._note(database, key, None)
                 continue
+            if why := self._why_kept(name, held, entry):
+                if not await self._merge(held, entry):
+                    self._name(self.conflicts, database, key, why)
+                if self.is_resuming:
+                    self.kept.add(name)
+                self._note(database, key, entry)
+                continue
             self.check(database, key, held, entry)
+            command = ("DEL", key) if entry is None else (*_restore(entry), "REPLACE")
             if entry and len(entry.payload) >= (LARGE_BYTES if held is None else _SWAPPED_BYTES):
                 rest.append(key)
+            elif is_first and self._is_compared(name):
+                guards[key] = _hash_of(held)
+                swaps[key] = ("EVAL", _SWAP_SAME, 1, key, guards[key], *command)
             else:
-                swaps[key] = swap([key], ("DEL", key) if entry is None else (*_restore(entry), "REPLACE"))
+                swaps[key] = swap([key], command)
         for key, reply in zip(swaps, await self.target.execute(database, list(swaps.values())), strict=True):
             if isinstance(reply, ClientError):  # too large for one command, or scripts are forbidden
                 rest.append(key)
+            elif key in guards and guards[key] != _hash_of(held_in(database, key, reply)):
+                again[key] = values[key]
             else:
                 self.check(database, key, held_in(database, key, reply), values[key])
                 self._note(database, key, values[key])
+        if again:  # another client has just written them
+            await self._overwrite(database, again, is_first=False)
         await self.target.put([entry for entry in map(values.get, rest) if entry])
         await self.target.delete(database, [key for key in rest if values[key] is None])
         for key in rest:
             if (database, key) not in self.target.refused:
                 self.ledger.put(name_of(database, key), values[key])
                 self.present.pop(name_of(database, key), None)
+
+    def _is_compared(self, name: bytes) -> bool:
+        """Whether a key's change was found by a comparison, and the user has not asked to replace it."""
+        if self.starts_over and self.present.get(name):
+            return False
+        return self.is_resuming or not self.has_commands or name in self.present
+
+    def _may_be_older(self, name: bytes) -> bool:
+        """Whether the source's value may be older than the last copy."""
+        if self._earlier(name) and self.ledger.record.is_of_another_source(*split(name)):
+            return True
+        return self.may_be_older
+
+    def _why_kept(self, name: bytes, held: Entry | ClientError | None, new: Entry | None) -> str:
+        """Why the cluster's value must not be replaced; "" if it may."""
+        if not self._is_compared(name) or split(name)[0] not in self.target.databases:
+            return ""
+        if isinstance(held, ClientError) or not self._is_own(name, held, [new]):
+            return _BOTH
+        return _OLDER if held and self._may_be_older(name) and not self._is_among(held, [new]) else ""
+
+    async def _merge(self, held: Entry | ClientError | None, new: Entry | None) -> bool:
+        """Add the source's new elements to the cluster's value. Returns whether that was all its change."""
+        if new is None or isinstance(held, ClientError) or self.ledger.is_in_doubt(new.name):
+            return False
+        last = self.ledger.get(new.name)
+        try:
+            commands = additions(last, new) if last else None
+        except CommandError:
+            return False
+        if commands is None:
+            return False
+        self.ledger.doubt_since(new.name, last)  # if this is cancelled, nothing is added twice
+        replies = await self.target.attempt(new.database, commands) if commands else []
+        return not any(isinstance(reply, ClientError) for reply in replies)
 
     async def _subtract(self, held: Entry | ClientError) -> bool:
         """Remove only the source's elements from a key that others have written. Returns whether it could."""
@@ -207,30 +286,37 @@ class Replacer:
         own: Iterable[Entry | None] = (),
     ) -> None:
         """Report a key that changes from `held` to `new`, unless `held` is in the ledger or in `own`."""
-        name = name_of(database, key)
-        earlier = self._earlier(name)
         if isinstance(held, ClientError):
             if database not in self.target.databases:
                 return
             why = _UNREADABLE
-        elif self._is_among(held, chain(own, [] if earlier else self.ledger.possible(name), [new])) or (
-            (known := earlier or self.present.get(name))
-            and matches(known, held, self.target.now_ms + DRIFT_MS, self.tolerance_ms)
-        ):
+        elif self._is_own(name_of(database, key), held, [*own, new]):
             return
         else:
             why = _WRITTEN
         self.report(database, key, why.format("deleted" if new is None else "replaced"))
+
+    def _is_own(self, name: bytes, held: Entry | None, others: Iterable[Entry | None]) -> bool:
+        """Whether an import has left this value, or it is among `others`."""
+        earlier = self._earlier(name)
+        if self._is_among(held, chain(others, [] if earlier else self.ledger.possible(name))):
+            return True
+        known = earlier or self.present.get(name)
+        return known is not None and matches(known, held, self.target.now_ms + DRIFT_MS, self.tolerance_ms)
 
     def _is_among(self, held: Entry | None, entries: Iterable[Entry | None]) -> bool:
         soon_ms = self.target.now_ms + DRIFT_MS
         return any(is_alike(held, entry, soon_ms, self.tolerance_ms) for entry in entries)
 
     def report(self, database: int, key: bytes, why: str) -> None:
-        """Record a key that has lost a write. The first are named at once, however the import ends."""
-        if (database, key) not in self.overwritten:
-            self.overwritten[database, key] = why
-            if len(self.overwritten) <= SHOWN:
+        """Record a key that has lost a write."""
+        self._name(self.overwritten, database, key, why)
+
+    def _name(self, reasons: dict[tuple[int, bytes], str], database: int, key: bytes, why: str) -> None:
+        """Add a key to a report. The first are named at once, however the import ends."""
+        if (database, key) not in reasons:
+            reasons[database, key] = why
+            if len(reasons) <= SHOWN:
                 self.warn(named([ReportedKey.of(database, key, why)])[0].strip())
 
     def _note(self, database: int, key: bytes, entry: Entry | None) -> None:
@@ -253,6 +339,10 @@ def held_in(database: int, key: bytes, reply: Sequence[Any]) -> Entry | ClientEr
     if error := next((one for one in reply if isinstance(one, ClientError)), None):
         return error
     return None if payload is None else Entry(database, key, payload, max(expires_ms, 0))
+
+
+def _hash_of(held: Entry | ClientError | None) -> str:
+    return hashlib.sha1(held.payload if isinstance(held, Entry) else b"", usedforsecurity=False).hexdigest()
 
 
 def _restore(entry: Entry) -> Request:

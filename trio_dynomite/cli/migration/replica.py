@@ -84,6 +84,8 @@ class Replica:
     """Set when data arrives."""
     gap: GapError | None = None
     """Why nothing more can be received. What has arrived can still be applied."""
+    heard_s: float = field(factory=trio.current_time)
+    """When the server last answered."""
     _presence: Presence = field(factory=Presence)
     _wanted: int = 0
     """The offset up to which it receives even while it is in the server's way."""
@@ -119,7 +121,10 @@ class Replica:
         self._check_ids(facts_in(await self.server.call("INFO", "replication")))
 
     def _check_ids(self, facts: dict[str, str]) -> None:
-        if self.history not in (facts.get("master_replid", self.history), facts.get("master_replid2")):
+        if self.history == facts.get("master_replid", self.history):
+            return
+        # A server that has restarted from an older snapshot also names our history as its former one.
+        if self.history != facts.get("master_replid2") or int(facts["second_repl_offset"]) <= self.received:
             raise self._too_late()
 
     def _mark(self, facts: dict[str, str], asked_s: float) -> int:
@@ -156,7 +161,11 @@ class Replica:
                     task_status.started()
             except GapError as error:
                 self.gap = error
-                await trio.sleep_forever()
+            except LostError as error:
+                if not self.history or self.server.facts.get("cluster_enabled") != "1":
+                    raise
+                self.gap = GapError(str(error))  # its shard may yet get another primary
+            await trio.sleep_forever()
 
     async def _check_permission(self) -> None:
         """Raise NoReplicaError if a FAILOVER that begins because of this replica could not be aborted."""
@@ -183,6 +192,7 @@ class Replica:
             asked_s, history = trio.current_time(), self.history
             facts = facts_in(await server.call("INFO", "server") + await server.call("INFO", "replication"))
             offset = self._mark(facts, asked_s) if history else 0
+            self.heard_s = trio.current_time()
             lacked_replicas, was_stuck = presence.lacks_replicas, presence.is_stuck
             presence.note(facts, await server.settings("min-slaves-*") if has_minimum(facts) else {})
             if presence.is_stopping or not lacked_replicas:

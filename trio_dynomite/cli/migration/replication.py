@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
+from functools import partial
 from pathlib import Path
 
 import trio
@@ -13,7 +15,7 @@ from trio_dynomite.cli.migration.following import Follower, Following
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.rdb_file import RdbFile, verify
 from trio_dynomite.cli.migration.replica import Replica
-from trio_dynomite.cli.migration.server import GapError
+from trio_dynomite.cli.migration.server import SILENT_S, GapError, LostError, Server
 from trio_dynomite.errors import MigrationError
 
 _LOOK_S = 0.05
@@ -26,30 +28,72 @@ class Replication:
     """The followers of all servers of a source. Its methods raise MigrationError."""
 
     shared: Following
-    _followers: list[Follower] = field(factory=list)
+    nursery: trio.Nursery
+    """It outlasts a gap, so that the other shards keep their streams."""
+    _followers: dict[Follower, trio.Nursery] = field(factory=dict)
+    _running: set[Follower] = field(factory=set)
 
     @property
     def behind(self) -> tuple[int, float]:
         """The bytes that are not applied yet, and the age of the oldest in seconds."""
         replicas = [follower.replica for follower in self._followers]
-        return sum([one.behind for one in replicas]), max([one.behind_s for one in replicas])
+        return sum([one.behind for one in replicas]), max([0.0, *[one.behind_s for one in replicas]])
 
-    async def copy(self, nursery: trio.Nursery, copy: Copy) -> None:
-        """Copy the snapshots. The replicas go on receiving in `nursery`."""
-        for server in self.shared.source.servers:
+    @property
+    def silent(self) -> list[str]:
+        """The servers whose changes do not arrive."""
+        replicas, since_s = [one.replica for one in self._followers], trio.current_time() - SILENT_S
+        return [one.server.name for one in replicas if one.gap or one.heard_s < since_s]
+
+    def drop_broken(self) -> list[Server]:
+        """Stop following the servers that have a gap or are no primaries any more. Returns the others."""
+        for one in list(self._followers):
+            if not self._is_intact(one):
+                self._followers.pop(one).cancel_scope.cancel()
+                self._running.discard(one)
+        return [one.replica.server for one in self._followers]
+
+    def _is_intact(self, follower: Follower) -> bool:
+        replica, source = follower.replica, self.shared.source
+        if replica.gap or follower not in self._running or replica.server not in source.servers:
+            return False
+        # The replica may not have noticed yet what the search for the servers has shown.
+        return source.is_cluster and replica.history == replica.server.facts.get("master_replid")
+
+    async def copy(self, _: trio.Nursery, copy: Copy) -> None:
+        """Copy the snapshots of the servers that are not followed yet. Their replicas go on receiving."""
+        followed = [one.replica.server for one in self._followers]
+        for server in [one for one in self.shared.source.servers if one not in followed]:
             replica = Replica(server, self.shared.replacer.warn)
-            self._followers.append(Follower(replica, self.shared))
-            await nursery.start(replica.run)
+            follower = Follower(replica, self.shared)
+            self._followers[follower] = await self.nursery.start(self._receive, replica)
             with mapped(Path(replica.snapshot.name)) as data:
                 await trio.to_thread.run_sync(verify, data)  # or changes would pile up in the source's memory
-                await copy.run(in_pieces(self._followers[-1].noting(RdbFile(data))))
+                await copy.run(in_pieces(follower.noting(RdbFile(data))))
             replica.delete_snapshot()
 
-    async def run(self) -> None:
-        """Apply changes until cancelled."""
+    async def _receive(self, replica: Replica, *, task_status: trio.TaskStatus[trio.Nursery]) -> None:
         async with open_nursery() as nursery:
-            for follower in self._followers:
-                nursery.start_soon(follower.run)
+            await nursery.start(replica.run)
+            task_status.started(nursery)
+
+    async def run(self) -> None:
+        """Begin to apply the changes of the new followers."""
+        for follower, nursery in self._followers.items():
+            if follower not in self._running:
+                self._running.add(follower)
+                nursery.start_soon(self._until_gap, follower.replica, follower.run)
+
+    async def _until_gap(self, replica: Replica, work: Callable[[], Awaitable[None]]) -> None:
+        """Do some work for one server. A gap there, or the loss of a shard, does not end that of others."""
+        try:
+            await work()
+        except GapError as error:
+            replica.gap = error
+        except LostError as error:
+            if not self.shared.source.is_cluster:
+                raise
+            replica.gap = GapError(str(error))
 
     async def check(self) -> None:
         """Raise GapError if changes are missed, after applying those that have arrived."""
@@ -74,17 +118,18 @@ class Replication:
     async def catch_up(self) -> None:
         """Wait for all changes that the sources have made until now."""
         ends = []
+
+        async def ask(replica: Replica) -> None:
+            await replica.check()
+            ends.append(await replica.ask_offset())
+
         try:
             for follower in self._followers:
-                await follower.replica.check()
-                ends.append(await follower.replica.ask_offset())
+                await self._until_gap(follower.replica, partial(ask, follower.replica))
+                self._raise_gap()
             while not all(map(Follower.has_reached, self._followers, ends)):
                 self._raise_gap()
                 await trio.sleep(_LOOK_S)
-        except MigrationError as error:
+        except MigrationError:
             await self._apply_received()
-            if isinstance(error, GapError):
-                raise
-            raise MigrationError(
-                f"the last changes of the source may be missing in the cluster: {error}"
-            ) from None
+            raise

@@ -6,7 +6,7 @@ that, and the keys that the source no longer has.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from trio_dynomite.cli.migration.comparison import is_alike
 from trio_dynomite.cli.migration.entries import Entry
@@ -19,7 +19,9 @@ from trio_dynomite.errors import MigrationError
 from trio_dynomite.wording import counted
 
 _AT_ONCE = 100
-_KEPT = "the source lacks it after a restart, by a deletion or a loss, so it stays in the cluster"
+_KEPT = (
+    "the source lacks it after a restart or a failover, by a deletion or a loss, so it stays in the cluster"
+)
 
 
 async def refuse_unknown_values(source: Running, replacer: Replacer) -> None:
@@ -57,14 +59,14 @@ def refuse_lost_data(source: Running, replacer: Replacer, before: Lineage) -> No
         )
 
 
-async def remove_deleted(source: Running, replacer: Replacer, *, is_continued: bool) -> None:
+async def remove_deleted(source: Running, replacer: Replacer, has_gap: Callable[[bytes], bool]) -> None:
     """After a copy of all keys, delete those that came from the source and that it no longer has.
 
-    A source that is empty, or that does not continue the earlier one, may have lost them instead."""
-    ledger, is_continued = replacer.ledger, is_continued and source.size > 0
+    A source that is empty, or that may have gone back, may have lost them instead."""
+    ledger, is_continued = replacer.ledger, not replacer.may_be_older and source.size > 0
     for database in replacer.target.databases:
         for keys in ledger.unseen(database):
-            gone = await _gone(source, replacer, database, keys)
+            gone = await _gone(source, replacer, database, list(filter(has_gap, keys)))
             if is_continued:
                 await replacer.replace(database, dict.fromkeys(gone))
             for key in [] if is_continued else gone:
@@ -73,7 +75,7 @@ async def remove_deleted(source: Running, replacer: Replacer, *, is_continued: b
                 if entry and not 0 < entry.expires_ms <= replacer.target.now_ms:
                     replacer.target.refuse(database, key, _KEPT)
         for keys in ledger.record.keys(database) if source.size else []:
-            unseen = [key for key in keys if not ledger.has_seen(database, key)]
+            unseen = [key for key in keys if has_gap(key) and not ledger.has_seen(database, key)]
             await replacer.replace(database, dict.fromkeys(await _gone(source, replacer, database, unseen)))
     ledger.begin_scan()
 

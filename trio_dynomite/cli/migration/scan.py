@@ -66,31 +66,39 @@ class Running:
     """The servers that together have all keys: the primaries of a Redis Cluster, or the only one."""
     is_cluster: bool = False
     _ids: set[str] = field(factory=set)
+    _replicas: list[Server] = field(factory=list)
+    """If no primary of a Redis Cluster answers, these know the next ones."""
     _connections: dict[Address, Server] = field(factory=dict)
 
     async def open(self) -> None:
         """Find the servers, and the sizes of their databases. After a gap, it finds them again."""
         if self.is_cluster:
-            first = (await self._reachable() or self.servers)[0]
+            first = (await self._views() or [(self.servers[0], {})])[0][0]
+            await first.greet()
         else:
             first = self._at(self.options.seeds[0])
             await (first.read(("PING",)) if self.servers else first.greet())
         await first.inspect()
-        self.servers = [first]
+        servers = [first]
         self.is_cluster = not first.is_dynomite and first.facts.get("cluster_enabled") == "1"
         if self.is_cluster:
             primaries = await _primaries(first)
-            self._ids, self.servers = set(primaries), list(map(self._at, primaries.values()))
-            for server in self.servers:
+            servers = list(map(self._at, primaries.values()))
+            for server in servers:
                 await server.greet()
                 await server.inspect()
+            places = [words[1].partition("@")[0] for words in await _nodes(first) if "slave" in words[2]]
+            self._ids, self._replicas = set(primaries), [self._at(_address(one, first)) for one in places]
+        self.servers = servers
 
-    async def _reachable(self) -> list[Server]:
-        found = []
-        for server in self.servers:
-            with suppress(LostError), trio.move_on_after(_ANSWER_S):
-                await server.greet()
-                found.append(server)
+    async def _views(self) -> list[tuple[Server, dict[str, Address]]]:
+        """The primaries according to each primary that answers soon, or else to each such replica."""
+        found: list[tuple[Server, dict[str, Address]]] = []
+        for servers in (self.servers, self._replicas):
+            for server in [] if found else servers:
+                with suppress(LostError), trio.move_on_after(_ANSWER_S):
+                    await server.greet()
+                    found.append((server, await _primaries(server)))
         return found
 
     def _at(self, address: Address) -> Server:
@@ -132,8 +140,8 @@ class Running:
 
     async def check_primaries(self) -> None:
         """Check that a Redis Cluster has got no other primaries, whose keys would be missed."""
-        for server in await self._reachable() if self.is_cluster else []:
-            for id_, address in (await _primaries(server)).items():
+        for _, primaries in await self._views() if self.is_cluster else []:
+            for id_, address in primaries.items():
                 if id_ not in self._ids:
                     name = self._at(address).name
                     raise GapError(f"{name} has become a primary of the source")

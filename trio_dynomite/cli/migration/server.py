@@ -30,6 +30,8 @@ OWN_LIBRARY = "trio_dynomite_"
 """The prefix of the libraries that a node loads into its storage server."""
 PATIENCE_S = 60.0
 """Seconds without progress after which a server or a cluster counts as down."""
+SILENT_S = 1.0
+"""Seconds without an answer after which the status says that a server's changes do not arrive."""
 CONNECT_S = 10.0
 LEVEL = "DYNO_CONFIG:CONN_CONSISTENCY"
 TEMPORARY_CODES = TEMPORARY | (REFUSALS - {"MISCONF"}) | {"UNKNOWN", "BUSY"}

@@ -17,7 +17,7 @@ from trio_dynomite.cli.migration.copying import Copy
 from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
 from trio_dynomite.cli.migration.events import Subscriber
 from trio_dynomite.cli.migration.following import Following
-from trio_dynomite.cli.migration.server import PATIENCE_S, GapError, Server, facts_in, is_error
+from trio_dynomite.cli.migration.server import PATIENCE_S, SILENT_S, GapError, Server, facts_in, is_error
 from trio_dynomite.errors import MigrationError
 
 _AT_ONCE = 100
@@ -44,6 +44,17 @@ class Watcher:
         """The size of the keys that wait, and for how many seconds the oldest may have waited."""
         size = sum([len(key) for one in self._subscribers for _, key in one.changed])
         return size, trio.current_time() - self._copied_s if size else 0.0
+
+    @property
+    def silent(self) -> list[str]:
+        """The servers whose events do not arrive."""
+        since_s = trio.current_time() - SILENT_S
+        return [one.server.name for one in self._subscribers if one.heard_s < since_s]
+
+    def drop_broken(self) -> list[Server]:
+        """After a gap, forget all servers. Returns those that are still followed: none."""
+        self._subscribers, self._marks = [], {}
+        return []
 
     async def copy(self, nursery: trio.Nursery, copy: Copy) -> None:
         """Subscribe, and then copy all keys."""
@@ -97,7 +108,7 @@ class Watcher:
             while min([subscriber.heard_s for subscriber in self._subscribers]) < now_s:
                 await trio.sleep(_LOOK_S)
         if waiting.cancelled_caught:
-            raise MigrationError("the last changes of the source may be missing in the cluster: it is silent")
+            raise MigrationError("the source is silent")
         while self._copied_s < now_s:
             await trio.sleep(_LOOK_S)
 
@@ -107,17 +118,20 @@ class Watcher:
 
     async def _look(self) -> None:
         """Find the commands that cause no events, by the servers' statistics."""
-        self._looked_s = trio.current_time()
+        shared, self._looked_s = self.shared, trio.current_time()
         for server in self.shared.source.servers:
             replies = await server.read(
                 *[("INFO", part) for part in ("server", "replication", "commandstats")]
             )
             now = facts_in(b"".join([reply for reply in replies if not is_error(reply)]))
             before, self._marks[server] = self._marks.get(server, now), now
-            # A successor after a failover has the data. An empty server would have all keys deleted.
-            histories = (now.get("master_replid", ""), now.get("master_replid2", ""))
-            if now.get("run_id") != before.get("run_id") and before.get("master_replid") not in histories:
-                raise GapError(f"{server.name} has restarted")
+            if now.get("run_id") != before.get("run_id") or (
+                now.get("master_replid") != before.get("master_replid")
+                and shared.ledger.record.is_ahead_of(now)
+            ):
+                raise GapError(f"{server.name} has restarted or failed over")
+            if "master_replid" in now:
+                shared.ledger.record.note_offset(now["master_replid"], int(now["master_repl_offset"]))
             self._must_scan |= any(now.get(name) != before.get(name) for name in _OF_DATABASES)
             if any(now.get(name) != before.get(name) for name in _OF_FUNCTIONS):
                 await self.shared.copy_libraries()
