@@ -70,7 +70,7 @@ _KEPT = (
     "Left as the cluster has them, or has deleted them: {} that the source has not changed since the import"
     " recorded in {}. --replace copies them again"
 )
-_MISSING = "The last changes of the source may be missing in the cluster. Start again to copy them"
+_MISSING = "So the last changes of the source may be missing in the cluster. Start again to copy them"
 _TTL_MS = 100
 """By how much two readings of an expiry time can differ at a server that returns only the time to live."""
 Print = Callable[[str], object]
