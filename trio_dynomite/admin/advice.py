@@ -147,7 +147,8 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{name} cannot open its shard_port",
             "{reason} Cluster clients use its client_port, and count keys more than once.",
-            "Set another shard_port, or stop the other program. Then restart the node.",
+            "Stop the other program, and restart the node. Or set another shard_port in every copy of the"
+            " file, and restart all nodes, one at a time.",
         ),
         "admin_port_closed": Advice(
             WARNING,
