@@ -78,8 +78,18 @@ def test_info_shows_as_many_replicas_as_wait_can_count() -> None:
         cluster.pass_time(5)
 
 
-def test_info_shows_a_silent_replica_for_a_minute_but_no_stopped_one() -> None:
+def test_info_of_a_minority_always_shows_a_replica() -> None:
     """With none, Redisson would take locks on a node that is cut off."""
+    cluster = Cluster()
+    name, *others = cluster.names
+    for other in others:
+        cluster.crash(other)
+    cluster.pass_time(70)
+    assert info(cluster.client(name), "replication")["connected_slaves"] == "1"
+    assert ask(cluster.client(name), "WAIT", "1", "1000") == 0
+
+
+def test_info_of_two_racks_shows_a_silent_replica_for_a_minute_but_no_stopped_one() -> None:
     cluster = Cluster(settings=layout([1, 1]))
     name, other = cluster.names
     client = cluster.client(name)

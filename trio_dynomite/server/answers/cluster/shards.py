@@ -89,14 +89,15 @@ def replication_offset(roster: Roster) -> int:
 def counted_replicas(table: RouteTable, now_s: float) -> list[Node]:
     """Return as many other nodes as WAIT can count: the serving replicas of the keys that have the fewest.
 
-    If all are silent, this node may be the one that is cut off. Then one of them still counts for a while, so
-    that a client waits for it in vain, instead of taking a lock that no replica has."""
+    If none serves, this node may be the one that is cut off. Then one of them still counts, so that a client
+    waits for it in vain, instead of taking a lock that the majority grants, too. Two racks have no majority,
+    and must go on without each other: there, a replica counts only as long as it would in Valkey."""
 
     def others(route: Route) -> list[Node]:
         peers = [peer for peer in route.copies if route.is_replica or peer is not route.primary]
         serving = [peer for peer in peers if peer.is_up and peer.state is NodeState.NORMAL]
         silent = [peer for peer in peers if not peer.was_refused and now_s < peer.since_s + _SILENT_S]
-        return [peer.node for peer in serving or silent[:1]]
+        return [peer.node for peer in serving or (peers if len(peers) > 1 else silent)[:1]]
 
     own_first = sorted(table.routes, key=lambda route: not route.is_replica)
     return min(map(others, own_first), key=len, default=[])
