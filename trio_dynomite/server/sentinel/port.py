@@ -54,10 +54,11 @@ class SentinelPort:
 
     def __attrs_post_init__(self) -> None:
         server, name = self.server, self.server.engine.node.name
-        self._ports[name] = server.started_ms, server.settings.node(name).sentinel_port
-        server.engine.common.topics[PORTS] = Topic(lambda: list(self._ports.items()), self._merge)
-        server.sentinel.audiences.append(self._tell)
-        server.sentinel_clients = self.sessions
+        if port := server.settings.node(name).sentinel_port:
+            self._ports[name] = server.started_ms, port
+            server.engine.common.topics[PORTS] = Topic(lambda: list(self._ports.items()), self._merge)
+            server.sentinel.audiences.append(self._tell)
+            server.sentinel_clients = self.sessions
 
     def of(self, name: str) -> int:
         """Return the `sentinel_port` of a node; 0 if it has none."""
@@ -67,7 +68,7 @@ class SentinelPort:
         news = {
             name: (started_ms, port)
             for name, (started_ms, port) in entries
-            if started_ms > self._ports.get(name, (0, 0))[0] and (port or self.of(name))
+            if started_ms > self._ports.get(name, (0, 0))[0]
         }
         if news:
             self._ports |= news
