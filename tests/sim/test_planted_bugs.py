@@ -178,7 +178,7 @@ def collect_without_the_replicas(patch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("plant", "kind", "known"),
     [
-        (skip_the_repair, "storm", 96),
+        (skip_the_repair, "storm", 62),
         (count_an_acknowledgement_twice, "succession", 13),
         (drop_the_stamp_check, "storm", 0),
         (forget_a_digest, "storm", 0),
@@ -189,7 +189,7 @@ def collect_without_the_replicas(patch: pytest.MonkeyPatch) -> None:
         (tally_on_any_base, "parted", 210),
         (patch_any_parent, "parted", 0),
         (forget_an_elements_digest, "storm", 0),
-        (tell_a_transaction_in_two_frames, "storm", 3),
+        (tell_a_transaction_in_two_frames, "storm", 12),
         (acknowledge_what_a_successor_overruled, "succession", 27),
         (serve_a_waiter_twice, "parted", 0),
         (collect_without_the_replicas, "collecting", 117),
