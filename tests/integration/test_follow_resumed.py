@@ -118,6 +118,27 @@ def test_a_source_that_restarts_from_an_older_snapshot_takes_nothing_back(
     assert (run(moved, "GET count"), run(moved, "LLEN jobs")) == (b"2", 2)
 
 
+def test_a_primary_that_is_demoted_after_its_last_writes_takes_nothing_back(
+    cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts
+) -> None:
+    """Sentinel promotes a replica first, and demotes the old primary seconds later."""
+    old_port, new_port = hold_ports(2)
+    with serving(REDIS, tmp_path / "old", old_port) as old, serving(REDIS, tmp_path / "new", new_port) as new:
+        run(old, "SET count 1")
+        run(new, f"REPLICAOF {HOST} {old_port}")
+        wait_until(lambda: run(new, "EXISTS count"), "the replica has the key")
+        with following(old_port, cluster) as running:
+            outcome_of(running)
+            run(new, "REPLICAOF NO ONE; SET other 1")
+            run(old, "INCRBY count 10; SET order paid")
+            wait_until(lambda: run(moved, "EXISTS order"), "the copy")
+            run(old, f"REPLICAOF {HOST} {new_port}")
+            wait_until(lambda: run(moved, "EXISTS other"), "the new primary's key is copied")
+            code, last = stop(running)
+    assert run(moved, "MGET count order") == [b"11", b"paid"]
+    assert (code, [one["key"] for one in last["conflicts"]]) == (1, ["count"])
+
+
 def test_a_killed_primary_is_replaced_while_the_other_shard_keeps_its_stream(
     cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:

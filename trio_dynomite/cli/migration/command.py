@@ -241,7 +241,8 @@ class _Import:
                     nursery.start_soon(feed.run)
                     nursery.start_soon(_keep_record, shared)
                     await self._until_stopped(feed)
-                    nursery.cancel_scope.cancel()
+                    async with shared.lock:  # the record could not tell whether a batch under way has run
+                        nursery.cancel_scope.cancel()
                 return
             except GapError as error:
                 self.gaps += 1

@@ -19,7 +19,7 @@ from trio_dynomite.cli.migration.comparison import Digest
 from trio_dynomite.cli.migration.target import Target
 
 Lineage: TypeAlias = Sequence[Sequence[str]]
-"""For each server of a source, its run id and its replication ids."""
+"""For each server of a source: its run id (for a replica, its replication id), then its replication ids."""
 UNKNOWN: Digest = (b"", 0)
 """Stands for a value that the import may not have written completely. It equals no other digest."""
 _PAGE = 1000

@@ -6,7 +6,7 @@ copied or not.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -133,10 +133,16 @@ class Running:
 
     @property
     def lineage(self) -> list[list[str]]:
-        """For each server, the ids by which it or its successor can be recognised."""
-        names = ("run_id", "master_replid", "master_replid2")
-        ids = [[server.facts.get(name, "") for name in names] for server in self.servers]
-        return [[one for one in each if one.strip("0")] for each in ids]
+        """For each server, the ids by which it or its successor can be recognised.
+
+        The run of a replica proves nothing about its data, which a sync can replace with older data."""
+
+        def ids(facts: Mapping[str, str]) -> list[str]:
+            first = "master_replid" if facts.get("role") == "slave" else "run_id"
+            found = [facts.get(name, "") for name in (first, "master_replid", "master_replid2")]
+            return [one for one in found if one.strip("0")]
+
+        return [ids(server.facts) for server in self.servers]
 
     async def check_primaries(self) -> None:
         """Check that a Redis Cluster has got no other primaries, whose keys would be missed."""
