@@ -22,6 +22,7 @@ from trio_dynomite.testing.local import PATIENCE_S, wait_until
 NOT_RUN = {
     "need a container runtime or Kubernetes": r"(docker|helm|kubectl|\$run) |run=.kubectl |for pod in ",
     "change the system": r"(systemctl|sudo|useradd|install|git tag) |(ln -s|python3 -m venv) /opt/",
+    "need systemd": r"journalctl ",
     "need a package index": r"(/opt/\S+/)?pip (install|wheel) ",
     "need Cassandra": r"cqlsh ",
     "need the search module": r"redis-cli .* FT\.CREATE ",
