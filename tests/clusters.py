@@ -2,6 +2,7 @@
 
 from uuid import uuid4
 
+from tests.needs import need
 from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, Sections, wait_until
 
 PATIENT: Sections = {
@@ -25,6 +26,8 @@ class PatientCluster(LocalCluster):
         merged = {
             name: {**PATIENT.get(name, {}), **sections.get(name, {})} for name in {**PATIENT, **sections}
         }
+        if merged.get("storage", {}).get("engine") == "memcached":
+            need("memcached")
         super().configure(merged)
 
     def start(self, timeout_s: float = PATIENCE_S) -> None:

@@ -1,6 +1,5 @@
 """For all tests: what holds of a store holds of each engine's, and a test that hangs is stopped."""
 
-import faulthandler
 import gc
 import os
 import signal
@@ -9,7 +8,9 @@ from contextlib import ExitStack
 
 import pytest
 
+from tests import time_limit
 from tests.engines import MAKERS, MakeStore
+from tests.needs import need
 from tests.search import TIMES
 from tests.servers import SHARED, HoldPorts
 from trio_dynomite.testing.local import held_ports
@@ -32,14 +33,9 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def _limit(item: pytest.Item) -> None:
-    """End this process if the test hangs, with the stacks of its threads.
-
-    pytest-xdist then tells which test it was, and goes on with another process. An exception would not do:
-    Hypothesis would run the test again, and nothing on Trio would run after it."""
     if not item.config.getoption("usepdb"):
         mark = item.get_closest_marker("ends_within")
-        limit_s = TIMEOUT_S if mark is None else mark.args[0]
-        faulthandler.dump_traceback_later(limit_s, exit=True, file=item.config.stash[STDERR])
+        time_limit.start(TIMEOUT_S if mark is None else mark.args[0], item.config.stash[STDERR])
 
 
 @pytest.hookimpl(wrapper=True)
@@ -49,7 +45,7 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     try:
         return (yield)
     finally:
-        faulthandler.cancel_dump_traceback_later()
+        time_limit.stop()
 
 
 @pytest.hookimpl(trylast=True)
@@ -57,6 +53,14 @@ def pytest_exception_interact(node: pytest.Item | pytest.Collector) -> None:
     """Nor does the end of one that has failed, for which pytest has just lifted the limit."""
     if isinstance(node, pytest.Item):
         _limit(node)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """The programs that a test needs are there before its fixtures."""
+    for mark in item.iter_markers("needs"):
+        for name in mark.args:
+            need(name)
 
 
 def pytest_sessionstart() -> None:

@@ -6,7 +6,6 @@ a get of too long a key in a pipeline, which takes earlier replies away.
 """
 
 import re
-import shutil
 import socket
 import subprocess
 from collections.abc import Iterator
@@ -23,7 +22,7 @@ from tests.unit.server.memcached_subject import Alone
 from trio_dynomite.testing.local import HOST, held_ports, wait_until
 
 pytestmark = [
-    pytest.mark.skipif(shutil.which("memcached") is None, reason="needs Debian's memcached"),
+    pytest.mark.needs("memcached"),
     pytest.mark.usefixtures("few_slots"),
 ]
 MARK, MARKED = b"mg mark:of:the:end k O77\r\n", b"EN kmark:of:the:end O77\r\n"

@@ -14,6 +14,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from tests.integration import forking
+from tests.needs import need
 from tests.servers import listens
 from tests.tidy import pages
 from tests.tidy.source import ROOT
@@ -60,6 +61,8 @@ class Reader:
     """Follows some pages in `path`. `changes` has the test's hosts, ports and paths for theirs."""
 
     def __init__(self, path: Path, followed: Sequence[Path], changes: Mapping[str, object]) -> None:
+        for program in ("redis-cli", "curl", "openssl"):
+            need(program)
         self.path, self.changes = path, {**changes}
         self._all = [text for page in followed for text in to_run(page)]
         self.left = {*self._all}

@@ -16,7 +16,7 @@ from typing import Any
 import trio
 from attrs import define, field
 
-from tests.servers import MEMCACHED, program
+from tests.servers import MEMCACHED, binary_of
 from trio_dynomite.model import Endpoint
 from trio_dynomite.network.hub.dialling import call
 from trio_dynomite.network.hub.hub import Hub
@@ -39,8 +39,7 @@ def ask(kind: str) -> bytes:
 
 def managed(kind: str, path: Path, log: Callable[..., None], append_only: str = "everysec") -> ManagedServer:
     """A managed server of this kind in the directory `path`."""
-    found = program(kind)
-    assert found is not None
+    found = binary_of(kind)
     redis = RedisOptions(append_only=append_only)
     memcached = MemcachedOptions(is_root=os.geteuid() == 0)
     return ManagedServer(

@@ -31,6 +31,7 @@ def torment(seconds: int, *options: str) -> str:
     return ran.stdout
 
 
+@pytest.mark.needs("ip", "faketime")
 @pytest.mark.ends_within(SECONDS + AROUND_S + 10)
 def test_six_nodes_under_all_faults_keep_their_promises(tmp_path: Path) -> None:
     """Two nodes of the second datacenter run the latest release, if this checkout has it."""

@@ -13,6 +13,7 @@ from benchmarks.servers import redis, valkey_cluster
 from benchmarks.wire import Client, parse_info
 from tests.clusters import SUSPICIOUS
 from tests.integration.conftest import MakeCluster
+from tests.needs import need
 from tests.unit.client.drivers import every_driver, run, together
 from trio_dynomite.client.errors import ClientError, OutcomeUnknown, ResponseError
 from trio_dynomite.client.link import Link
@@ -127,6 +128,8 @@ def test_a_subscription_moves_and_says_so(make_cluster: MakeCluster) -> None:
 @pytest.fixture(scope="module")
 def others() -> Iterator[dict[str, str]]:
     """A single Valkey, and a Redis Cluster of three primaries."""
+    need("redis-server")
+    need("valkey-server")
     with redis() as single, valkey_cluster() as several:
         yield {
             "single": f"redis://127.0.0.1:{single.port}",

@@ -3,7 +3,6 @@
 import gc
 import subprocess
 from collections.abc import Iterator
-from shutil import which
 
 import coredis
 import pytest
@@ -128,8 +127,6 @@ def goes_on(connected: RedisCluster, word: bytes) -> None:
 
 # ---- redis-cli ----------------------------------------------------------------------------------------
 
-needs_redis_cli = pytest.mark.skipif(which("redis-cli") is None, reason="redis-cli is not installed")
-
 
 def redis_cli(node: LocalNode, *words: str, given: str = "") -> str:
     done = subprocess.run(
@@ -144,7 +141,7 @@ def redis_cli(node: LocalNode, *words: str, given: str = "") -> str:
     return done.stdout + done.stderr
 
 
-@needs_redis_cli
+@pytest.mark.needs("redis-cli")
 @pytest.mark.parametrize("mode", [[], ["-c"], ["-3"], ["-c", "-3"]], ids=" ".join)
 def test_redis_cli(cluster: LocalCluster, mode: list[str]) -> None:
     lines = [line for key in KEYS[:20] for line in (f"SET {key} 'a b'", f"GET {key}")]
@@ -152,7 +149,7 @@ def test_redis_cli(cluster: LocalCluster, mode: list[str]) -> None:
     assert said.split("\n")[:-1] == ["OK", "a b"] * 20
 
 
-@needs_redis_cli
+@pytest.mark.needs("redis-cli")
 def test_redis_cli_reads_from_the_terminal_and_counts(cluster: LocalCluster) -> None:
     node = cluster["node2"]
     assert redis_cli(node, "PING") == "PONG\n"
@@ -163,14 +160,14 @@ def test_redis_cli_reads_from_the_terminal_and_counts(cluster: LocalCluster) -> 
     assert "keys=" in redis_cli(node, "INFO", "keyspace")
 
 
-@needs_redis_cli
+@pytest.mark.needs("redis-cli")
 def test_redis_cli_pipe_loads_many_keys(cluster: LocalCluster) -> None:
     commands = "".join(f"SET pipe:{number} {number}\r\n" for number in range(5000))
     said = redis_cli(cluster["node3"], "--pipe", given=commands)
     assert "errors: 0, replies: 5000" in said
 
 
-@needs_redis_cli
+@pytest.mark.needs("redis-cli")
 def test_redis_cli_checks_the_cluster(cluster: LocalCluster) -> None:
     node = cluster["node1"]
     said = redis_cli(node, "--cluster", "check", f"{node.host}:{node.port}")

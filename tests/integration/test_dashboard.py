@@ -1,20 +1,18 @@
 """The dashboard in a real browser, over documents that are made here; the network is played by the test."""
 
 import json
-import shutil
 from binascii import crc_hqx
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+from playwright import sync_api as playwright
 
+from tests.needs import need
 from tests.unit.cli.documents import document, down, hint, node, warm_up
 from trio_dynomite.testing.local import LocalCluster
 
-playwright = pytest.importorskip("playwright.sync_api", reason="needs the package playwright")
-
-CHROMIUM = shutil.which("chromium")
 PAGE = Path(__file__).parents[2] / "trio_dynomite" / "admin" / "page"
 TYPES = {".html": "text/html", ".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
 ORIGIN = "http://node1.example:22222/"
@@ -22,17 +20,14 @@ PHONE = {"width": 390, "height": 844}
 DASH = "\N{EN DASH}"
 LONG = "storage-node-0017.rack-b.frankfurt.europe.production.example.com"
 
-pytestmark = [
-    pytest.mark.integration,
-    pytest.mark.skipif(CHROMIUM is None, reason="needs Debian's chromium"),
-]
+pytestmark = pytest.mark.integration
 
 
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Any]:
-    options = ["--no-sandbox", "--disable-gpu", "--disable-software-rasterizer"]
+    chromium, options = need("chromium"), ["--no-sandbox", "--disable-gpu", "--disable-software-rasterizer"]
     with playwright.sync_playwright() as started:
-        browser = started.chromium.launch(executable_path=CHROMIUM, args=options)
+        browser = started.chromium.launch(executable_path=chromium, args=options)
         yield browser
         browser.close()
 

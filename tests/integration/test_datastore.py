@@ -1,6 +1,5 @@
 """A node's server as the settings describe it: one that is found and managed, or an external one with TLS."""
 
-import os
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -12,7 +11,8 @@ import trustme
 from attrs import define, evolve
 
 from tests.integration.storage_servers import asked
-from tests.servers import HoldPorts, program
+from tests.needs import need
+from tests.servers import HoldPorts, binary_of
 from trio_dynomite.config import Memcached, Redis, Settings, Storage, kinds
 from trio_dynomite.errors import ConfigError, DynomiteError
 from trio_dynomite.model import Endpoint
@@ -76,15 +76,6 @@ def wishes(told: list[str]) -> Wishes:
     return Wishes(on_up=lambda pipe: told.append("up"), on_down=lambda reason: told.append(f"down: {reason}"))
 
 
-def need(kind: str) -> str:
-    """The path of a server, without which a test is skipped; where CI=true it must be there."""
-    found = program(kind)
-    if found is None and os.environ.get("CI") != "true":
-        pytest.skip(f"{kind} is not installed")
-    assert found is not None
-    return found
-
-
 async def connected(connection: Connection) -> None:
     while connection.pipe is None:
         await trio.sleep(0.01)
@@ -103,7 +94,7 @@ async def run_while(hub: Hub, store: Datastore, what: object) -> None:
 async def test_a_managed_redis_with_a_library_of_the_engines(
     hub: Hub, tmp_path: Path, wishes: Wishes, told: list[str]
 ) -> None:
-    need("redis")
+    need("redis-server")
     library = "#!lua name=own\nredis.register_function('hello', function() return 'world' end)"
     load = Step(packed("FUNCTION", "LOAD", "REPLACE", library), failed)
     settings = Settings(storage=ON_REDIS, redis=Redis(memory=1 << 30, append_only="always"), nodes=())
@@ -145,11 +136,10 @@ async def test_a_managed_memcached(hub: Hub, tmp_path: Path, wishes: Wishes) -> 
 async def test_the_package_has_a_server_where_the_machine_has_none(
     hub: Hub, tmp_path: Path, wishes: Wishes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    need("valkey")
     monkeypatch.setenv("PATH", str(tmp_path))
     store = datastore_of(Settings(storage=ON_REDIS, nodes=()), tmp_path, hub, wishes)
     assert store.managed is not None
-    assert store.managed.program == program("valkey")
+    assert store.managed.program == binary_of("valkey")
     monkeypatch.setattr(storage_session, "find_spec", lambda name: None)
     with pytest.raises(ConfigError, match="found neither valkey-server nor redis-server on PATH"):
         datastore_of(Settings(storage=ON_REDIS, nodes=()), tmp_path, hub, wishes)
@@ -182,7 +172,7 @@ def secured(authority: trustme.CA, tmp_path: Path, hold_ports: HoldPorts) -> Ite
     """A Redis that speaks TLS only, with a password."""
     (port,) = hold_ports(1)
     command = [
-        *(need("redis"), "--port", "0", "--tls-port", str(port), "--bind", "127.0.0.1"),
+        *(binary_of("redis"), "--port", "0", "--tls-port", str(port), "--bind", "127.0.0.1"),
         *("--tls-cert-file", "db.pem", "--tls-key-file", "db.key", "--tls-ca-cert-file", "ca.pem"),
         *("--tls-auth-clients", "no", "--requirepass", "hush", "--save", ""),
     ]

@@ -1,7 +1,6 @@
 """`export` and `redis-cli --rdb` write files that real servers load, and `import` reads back."""
 
 import json
-import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import suppress
@@ -14,6 +13,7 @@ import redis
 from tests.clusters import PatientCluster
 from tests.integration.forking import run
 from tests.integration.moving import HOUR_MS, Contents, command, contents, differences, plain, serving
+from tests.needs import need
 from tests.servers import REDIS, REDIS_8, VALKEY, HoldPorts
 from trio_dynomite.testing.local import HOST, LocalCluster
 
@@ -87,7 +87,7 @@ def test_fields_expire_in_the_format_of_a_newer_server(
 def test_redis_cli_gets_the_whole_cluster(
     cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
-    port, program = cluster["node2"].port, shutil.which("redis-cli") or pytest.skip("there is no redis-cli")
+    port, program = cluster["node2"].port, need("redis-cli")
     subprocess.run(
         [program, "-p", str(port), "--rdb", tmp_path / "dump.rdb"], check=True, capture_output=True
     )

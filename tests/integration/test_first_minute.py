@@ -19,8 +19,9 @@ import pytest
 import redis
 
 from tests import servers
-from tests.integration import forking, others
+from tests.integration import forking
 from tests.integration.manual import ON_ONE_MACHINE, Reader
+from tests.needs import need
 from tests.servers import HoldPorts
 from tests.tidy.pages import blocks
 from trio_dynomite.testing.local import HOST, PATIENCE_S, wait_until
@@ -321,4 +322,4 @@ def test_guides_work_on_the_cluster_of_run(
     follow_the_readme(reader)
     queue = f"import rq\n{reader.take('rq.Queue')}queue.enqueue('os.getpid')\nassert len(queue) == 1"
     assert not reader.left
-    reader.shell(shlex.quote(others.python()), given=queue)  # last, since it may skip the test
+    reader.shell(shlex.quote(need("python-clients")), given=queue)  # last, since it may skip the test

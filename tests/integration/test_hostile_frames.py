@@ -7,7 +7,6 @@ Redis's own words, then the connection ends.
 import socket
 import subprocess
 from collections.abc import Iterator
-from shutil import which
 
 import pytest
 
@@ -18,7 +17,7 @@ from trio_dynomite.testing.local import HOST, PATIENCE_S, held_ports, wait_until
 
 pytestmark = [
     pytest.mark.integration,
-    pytest.mark.skipif(which("redis-server") is None, reason="redis-server is not installed"),
+    pytest.mark.needs("redis-server"),
 ]
 
 MARK = b"*2\r\n$4\r\nECHO\r\n$8\r\n<marker>\r\n"

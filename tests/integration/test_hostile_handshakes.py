@@ -8,7 +8,6 @@ import struct
 import subprocess
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
-from shutil import which
 from typing import Any
 
 import pytest
@@ -319,7 +318,7 @@ def test_changed_record_does_not_fail_the_next_client(subject: Subject) -> None:
                 heard(bad.sock)
 
 
-@pytest.mark.skipif(which("openssl") is None, reason="there is no openssl")
+@pytest.mark.needs("openssl")
 @pytest.mark.parametrize(("version", "wish"), [("-tls1_2", b"R\n"), ("-tls1_3", b"K\n")])
 def test_new_keys_in_the_middle_of_requests(subject: Subject, version: str, wish: bytes) -> None:
     """A key update is part of TLS 1.3. Another handshake on an old connection, as in TLS 1.2, is refused."""

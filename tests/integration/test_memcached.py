@@ -1,7 +1,6 @@
 """memcached's clients on real nodes: pymemcache (classic), meta-memcache (meta), sockets; a killed node."""
 
 import gc
-import shutil
 import socket
 import threading
 import time
@@ -318,11 +317,6 @@ def test_without_a_port_there_is_no_memcached(make_cluster: MakeCluster) -> None
 
 @pytest.mark.parametrize("engine", ["memory", "rocksdb", "redis", "memcached"])
 def test_over_any_storage(make_cluster: MakeCluster, tmp_path: Path, engine: str) -> None:
-    if (
-        engine in ("redis", "memcached")
-        and shutil.which({"redis": "redis-server"}.get(engine, engine)) is None
-    ):
-        pytest.skip(f"{engine} is not installed")
     cluster = make_cluster({"dc1": [1]}, sections={"storage": {"engine": engine, "path": str(tmp_path)}})
     (node,) = cluster
     assert raw(node, b"set k 7 100 2\r\nhi\r\nappend k 0 0 1\r\n!\r\nget k none\r\nmg k t f\r\n") == (

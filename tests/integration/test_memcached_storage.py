@@ -4,7 +4,6 @@ import os
 import socket
 import subprocess
 from pathlib import Path
-from shutil import which
 from urllib.request import urlopen
 
 import pytest
@@ -17,7 +16,7 @@ from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, wait_unt
 
 pytestmark = [
     pytest.mark.integration,
-    pytest.mark.skipif(which("memcached") is None, reason="memcached is not installed"),
+    pytest.mark.needs("memcached"),
 ]
 
 

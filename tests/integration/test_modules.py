@@ -1,6 +1,5 @@
 """Commands of modules on real clusters: a module of the tests' own, and the vector sets of Redis 8."""
 
-import os
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -26,22 +25,14 @@ from tests.integration.cluster import (
 )
 from tests.integration.conftest import MakeCluster
 from tests.integration.probe import TYPE, built
-from tests.integration.storage_servers import kill_server, program, server_of, wait_replaced
+from tests.integration.storage_servers import kill_server, server_of, wait_replaced
 from tests.integration.test_redis_storage import ServerSide
+from tests.servers import binary_of
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 LEVELS = (ONE, QUORUM, SAFE, EACH)
 FAR_S = 4_102_444_800
-
-
-def need(server: str) -> str:
-    """The path of a server, without which a test is skipped; where CI=true it must be there."""
-    found = program(server)
-    if found is None and os.environ.get("CI") != "true":
-        pytest.skip(f"{server} is not installed")
-    assert found is not None
-    return found
 
 
 @pytest.fixture(scope="module")
@@ -51,7 +42,7 @@ def module(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module", params=["redis", "valkey"])
 def server_path(request: pytest.FixtureRequest) -> str:
-    return need(request.param)
+    return binary_of(request.param)
 
 
 @pytest.fixture(scope="module")
@@ -384,7 +375,7 @@ def test_a_flush_is_a_flush(cluster: LocalCluster) -> None:
 
 def test_racks_that_cannot_run_it_hold_it(make_cluster: Any, module: Path, tmp_path: Path) -> None:
     engines = {"node1": "memory", "node2": "rocksdb", "node3": "redis"}
-    given = sections(tmp_path, need("redis"), module)
+    given = sections(tmp_path, binary_of("redis"), module)
     del given["storage"]["engine"]
     cluster = make_cluster(None, given, start=False)
     for node in cluster:
@@ -414,7 +405,7 @@ def test_racks_that_cannot_run_it_hold_it(make_cluster: Any, module: Path, tmp_p
 def dumped(module: Path, folder: Path) -> bytes:
     """What a server with the module tells of the number 42."""
     words = [
-        need("redis"),
+        binary_of("redis"),
         "--port",
         "0",
         "--unixsocket",
@@ -437,7 +428,7 @@ def dumped(module: Path, folder: Path) -> bytes:
 def test_a_module_that_comes_later_finds_what_is_beside(
     make_cluster: Any, module: Path, tmp_path: Path
 ) -> None:
-    alone = make_cluster({"dc1": [1]}, sections(tmp_path, need("redis")))["node1"]
+    alone = make_cluster({"dc1": [1]}, sections(tmp_path, binary_of("redis")))["node1"]
     payload = dumped(module, tmp_path)
     with client(alone) as connected:
         assert connected.restore("kept", 0, payload) in (True, b"OK")
@@ -457,7 +448,7 @@ def test_a_module_that_comes_later_finds_what_is_beside(
 def test_a_server_that_dies_of_it_leaves_the_outcome_open(
     make_cluster: Any, module: Path, tmp_path: Path
 ) -> None:
-    cluster = make_cluster(None, sections(tmp_path, need("redis"), module))
+    cluster = make_cluster(None, sections(tmp_path, binary_of("redis"), module))
     node = cluster["node1"]
     key, server = key_led_by(cluster, node, "dies"), server_of(node)
     with client(cluster["node2"], QUORUM) as connected:
@@ -470,7 +461,7 @@ def test_a_server_that_dies_of_it_leaves_the_outcome_open(
 
 
 def test_vector_sets_of_redis_8_in_both_protocols(make_cluster: Any, tmp_path: Path) -> None:
-    cluster = make_cluster(None, sections(tmp_path, need("redis8")))
+    cluster = make_cluster(None, sections(tmp_path, binary_of("redis8")))
     node = cluster["node1"]
     for number in range(6):
         for name, vector in (("near", ("1", "1")), ("far", ("-1", "1"))):

@@ -4,7 +4,6 @@ import json
 import os
 from collections.abc import Iterator
 from pathlib import Path
-from shutil import which
 from typing import Any
 
 import pytest
@@ -66,7 +65,7 @@ def operator(cluster: LocalCluster, capsys: pytest.CaptureFixture[str]) -> Opera
     return made
 
 
-@pytest.mark.skipif(which("memcached") is None, reason="memcached is not installed")
+@pytest.mark.needs("memcached")
 def test_slots_that_come_back_to_a_memcached_bring_no_old_values(capsys: pytest.CaptureFixture[str]) -> None:
     with PatientCluster({"dc1": [2]}, SECTIONS | {"storage": {"engine": "memcached"}}) as cache:
         first, operator, keys = cache["node1"], Operator(cache, capsys), [f"k{at}" for at in range(20)]

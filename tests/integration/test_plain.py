@@ -3,7 +3,6 @@
 import socket
 from collections.abc import Iterator
 from pathlib import Path
-from shutil import which
 from typing import Any
 
 import pytest
@@ -19,7 +18,7 @@ from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, LocalNod
 
 pytestmark = [
     pytest.mark.integration,
-    pytest.mark.skipif(which("redis-server") is None, reason="redis-server is not installed"),
+    pytest.mark.needs("redis-server"),
 ]
 
 

@@ -10,13 +10,13 @@ import redis
 
 from tests.clusters import PatientCluster, wait_logged
 from tests.integration.storage_servers import facts
-from tests.servers import REDIS, program, started
+from tests.servers import REDIS, started
 from trio_dynomite.storage.redis.layout import OWN, cells_at
 from trio_dynomite.testing.local import LocalNode, wait_until
 
 pytestmark = [
     pytest.mark.integration,
-    pytest.mark.skipif(program(REDIS) is None, reason="redis-server is not installed"),
+    pytest.mark.needs("redis-server"),
 ]
 LIMIT = 4 << 20
 VALUE = b"x" * 25_000

@@ -19,13 +19,13 @@ from redis.retry import Retry
 
 from tests.clusters import PatientCluster, wait_logged
 from tests.integration.cluster import sized
-from tests.integration.storage_servers import program
+from tests.servers import binary_of
 from trio_dynomite.native import why_missing
 from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
 
 pytestmark = [
     pytest.mark.integration,
-    pytest.mark.skipif(program("redis") is None, reason="redis-server is not installed"),
+    pytest.mark.needs("redis-server"),
 ]
 
 
@@ -223,7 +223,7 @@ def test_refused_write_keeps_the_storage_connection(node: LocalNode) -> None:
 
 def test_foreign_data_is_reported_and_a_read_only_server_is_read(tmp_path: Path) -> None:
     path = tmp_path / "socket"
-    command = [str(program("redis")), "--port", "0", "--unixsocket", str(path), "--save", ""]
+    command = [binary_of("redis"), "--port", "0", "--unixsocket", str(path), "--save", ""]
     with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.DEVNULL) as server:
         try:
             other = redis.Redis(unix_socket_path=str(path))

@@ -15,7 +15,6 @@ from tests.integration.admin_port import has_problem
 from tests.integration.cluster import HASTY, QUORUM, Writers, client, stat, wait_missed
 from tests.integration.conftest import MakeCluster
 from tests.integration.released_data import READS, WRITES
-from tests.servers import REDIS, program
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
@@ -124,8 +123,6 @@ def imported(source: Path, node: LocalNode) -> subprocess.CompletedProcess[str]:
 def test_scheduled_backups_are_imported_into_a_cluster_of_another_size(
     make_cluster: MakeCluster, tmp_path: Path, engine: str
 ) -> None:
-    if engine == "redis" and program(REDIS) is None:
-        pytest.skip("redis-server is not installed")
     settings = sections(tmp_path)
     settings["storage"]["engine"] = engine
     settings["rocksdb"]["backup_every"] = "1s"

@@ -13,7 +13,7 @@ import trio
 from attrs import define
 
 from tests.integration.storage_servers import Events, asked, connection, managed
-from tests.servers import CHOSEN, MEMCACHED, REDIS, VALKEY, program
+from tests.servers import CHOSEN, MEMCACHED, REDIS, VALKEY
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.model import Endpoint
 from trio_dynomite.network.hub.hub import Hub
@@ -31,13 +31,7 @@ ROOT = Path(__file__).parents[2]
 
 @pytest.fixture(params=[VALKEY, REDIS, MEMCACHED])
 def kind(request: pytest.FixtureRequest) -> str:
-    """A kind of server that is here; where CI=true, all must be."""
-    found: str = request.param
-    if program(found) is None:
-        if os.environ.get("CI") == "true":
-            pytest.fail(f"{found} is not installed")
-        pytest.skip(f"{found} is not installed")
-    return found
+    return request.param
 
 
 @define

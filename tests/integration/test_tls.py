@@ -7,7 +7,6 @@ import ssl
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
-from shutil import which
 from typing import Any
 
 import pymemcache
@@ -22,6 +21,7 @@ from tests.integration.admin_port import get, has_problem
 from tests.integration.certificates import certify
 from tests.integration.cluster import QUORUM, Writers, assert_kept, client
 from tests.integration.conftest import MakeCluster
+from tests.needs import need
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
@@ -58,10 +58,8 @@ def test_clients_connect_with_tls(secure: tuple[LocalCluster, str]) -> None:
 
 
 def test_redis_cli_connects(secure: tuple[LocalCluster, str]) -> None:
-    if which("redis-cli") is None:
-        pytest.skip("there is no redis-cli")
     cluster, trusted = secure
-    command = ["redis-cli", "--tls", "--cacert", trusted, "-p", str(cluster["node2"].tls_port), "ping"]
+    command = [need("redis-cli"), "--tls", "--cacert", trusted, "-p", str(cluster["node2"].tls_port), "ping"]
     assert subprocess.run(command, capture_output=True, check=True, timeout=PATIENCE_S).stdout == b"PONG\n"
 
 

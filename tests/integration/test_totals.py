@@ -4,7 +4,6 @@ import json
 import re
 import subprocess
 from collections.abc import Iterator
-from shutil import which
 
 import pytest
 
@@ -39,7 +38,7 @@ def test_clients_for_python(cluster: LocalCluster) -> None:
     assert done.returncode == 0, done.stdout
 
 
-@pytest.mark.skipif(which("redis-cli") is None, reason="redis-cli is not installed")
+@pytest.mark.needs("redis-cli")
 def test_redis_cli_reports_how_many_keys_the_cluster_has(cluster: LocalCluster) -> None:
     for port in (cluster["node2"].port, cluster["node2"].shard_port):
         command = ["redis-cli", "--cluster", "info", f"127.0.0.1:{port}"]

@@ -16,7 +16,6 @@ from attrs import define, field
 
 from tests.caching import OnReply, Search, Words
 from tests.integration.conftest import MakeCluster
-from tests.integration.storage_servers import program
 from trio_dynomite.testing.local import PATIENCE_S, LocalNode
 
 pytestmark = pytest.mark.integration
@@ -135,8 +134,6 @@ class Real:
 def test_no_cache_stays_stale(
     make_cluster: MakeCluster, tmp_path: Path, racks: list[int], engine: str
 ) -> None:
-    if engine == "redis" and program("redis") is None:
-        pytest.skip("redis-server is not installed")
     # With so small a cache, requests keep waiting for the server.
     storage = {"engine": engine, "path": str(tmp_path), "cache": "1kb"}
     cluster = make_cluster({"dc1": racks}, {"storage": storage})

@@ -63,7 +63,7 @@ def _python() -> list[str]:
 def _node() -> list[str]:
     """The libraries are those of the integration tests."""
     if not (ROOT / "tests/integration/node/node_modules/.installed").exists():
-        _run("sh", "scripts/clients.sh")
+        _run("sh", "scripts/node.sh")
     return [which("node") or str(ROOT / ".servers/nodejs/bin/node"), str(HERE / "node" / "main.mjs")]
 
 

@@ -10,17 +10,16 @@ from typing import Any
 import pytest
 import yaml
 
+from tests.needs import need
 from trio_dynomite.config import Settings, load
 from trio_dynomite.membership.seeds import DnsSeeds
 
 CHART = Path(__file__).parents[3] / "deploy" / "helm" / "trio-dynomite"
 
-pytestmark = pytest.mark.skipif(shutil.which("helm") is None, reason="helm is not installed")
-
 
 def render(chart: Path = CHART, **values: Any) -> dict[str, Any]:
     """The objects by kind and name."""
-    command = ["helm", "template", "db", str(chart), "--values", "-"]
+    command = [need("helm"), "template", "db", str(chart), "--values", "-"]
     done = subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return {f"{one['kind']}/{one['metadata']['name']}": one for one in yaml.safe_load_all(done.stdout)}

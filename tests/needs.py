@@ -1,0 +1,78 @@
+"""Programs that tests need beside `.venv`. Under `./test`, the first test that needs one installs it.
+
+A test calls `need("memcached")`, or has the mark `needs("memcached")`. `python -m tests.needs` installs all.
+"""
+
+import fcntl
+import os
+import subprocess
+import sys
+from functools import cache
+from pathlib import Path
+from shutil import which
+from typing import NoReturn
+
+import pytest
+
+from tests import time_limit
+
+_ROOT = Path(__file__).parents[1]
+_ENVIRONMENT = {**os.environ}
+"""Before a test changes it."""
+_DEBIAN = {
+    "cc": "gcc libc6-dev",
+    "chromium": "chromium",
+    "curl": "curl",
+    "faketime": "faketime",
+    "ip": "iproute2",
+    "javac": "default-jdk-headless",
+    "memcached": "memcached",
+    "mvn": "maven",
+    "openssl": "openssl",
+    "redis-cli": "redis-tools",
+    "redis-server": "redis-server",
+}
+_NEEDS = {
+    **{name: (name, f"sh scripts/debian.sh {name} {packages}") for name, packages in _DEBIAN.items()},
+    "helm": (".servers/helm/bin/helm", "sh scripts/conda.sh helm kubernetes-helm=4.2"),
+    "redis8": (".servers/redis-server/bin/redis-server", "sh scripts/servers.sh"),
+    "valkey-server": (".servers/valkey-server/bin/valkey-server", "sh scripts/servers.sh"),
+    "python-clients": (".venv-clients/bin/python", "VENV=.venv-clients sh scripts/venv.sh clients"),
+    "node-clients": ("tests/integration/node/node_modules/.installed", "sh scripts/node.sh"),
+}
+"""Where each program is, and the command that installs it. That does nothing if all is up to date."""
+
+
+def need(name: str) -> str:
+    """The path of a program, without which the test cannot run."""
+    return _found(name) or missing(f"{name} is not installed: {_NEEDS[name][1]}")
+
+
+def missing(reason: str) -> NoReturn:
+    """Skip the test, which pytest's summary tells. In continuous integration, fail."""
+    if _ENVIRONMENT.get("CI") == "true":
+        pytest.fail(reason)
+    pytest.skip(reason)
+
+
+@cache
+def _found(name: str) -> str | None:
+    if _ENVIRONMENT.get("INSTALL_NEEDS") == "1" and not _install(name):
+        return None
+    place = _NEEDS[name][0]
+    if "/" in place:
+        return str(_ROOT / place) if (_ROOT / place).exists() else None
+    return which(place, path=_ENVIRONMENT.get("PATH"))
+
+
+def _install(name: str) -> bool:
+    with open(__file__, "rb") as lock, time_limit.lifted():
+        fcntl.flock(lock, fcntl.LOCK_EX)  # workers may need the same, and apt runs only once at a time
+        command = _NEEDS[name][1]
+        done = subprocess.run(command, shell=True, cwd=_ROOT, env=_ENVIRONMENT, stdin=subprocess.DEVNULL)
+        return done.returncode == 0
+
+
+if __name__ == "__main__":
+    absent = [name for name in _NEEDS if not _install(name)]
+    sys.exit(f"Not installed, so their tests are skipped: {', '.join(absent)}" if absent else 0)
