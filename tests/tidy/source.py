@@ -31,16 +31,16 @@ class Module:
         """The part of the house that it belongs to: the first word of its name."""
         return self.name.partition(".")[0]
 
-    def nodes(self) -> Iterator[ast.AST]:
+    @cache  # noqa: B019 - modules are kept anyhow
+    def nodes(self) -> list[ast.AST]:
         """Every node that is there at run time: what `if TYPE_CHECKING` guards is not."""
-        stack: list[ast.AST] = [self.tree]
-        while stack:
-            node = stack.pop()
-            yield node
+        found: list[ast.AST] = [self.tree]
+        for node in found:
             if isinstance(node, ast.If) and getattr(node.test, "id", "") == "TYPE_CHECKING":
-                stack += node.orelse
+                found += node.orelse
             else:
-                stack += ast.iter_child_nodes(node)
+                found += ast.iter_child_nodes(node)
+        return found
 
     @cache  # noqa: B019 - modules are kept anyhow
     def imports(self, *, has_types: bool = False) -> set[str]:
@@ -61,25 +61,39 @@ class Module:
         yield from _functions(self.tree, "")
 
     def calls(self, name: str) -> Iterator[str]:
-        """Where `name` is called (`print`, `trio.open_nursery`): `module:function`, once a call."""
+        """Where `name` is called (`open`, `trio.open_nursery`): `module:function`, once a call."""
         return (f"{self.name}:{where}" for where, called in self._calls() if called == name)
 
     @cache  # noqa: B019 - modules are kept anyhow
     def _calls(self) -> list[tuple[str, str]]:
         """The functions that call something, and what."""
         return [
-            (where, _name_of(node.func))
+            (where, self.full_name(node.func))
             for where, function in [("", self.tree), *self.functions()]
             for node in _own_nodes(function)
             if isinstance(node, ast.Call)
         ]
 
+    @cache  # noqa: B019 - modules are kept anyhow
+    def uses(self) -> set[str]:
+        """The names in its code, called or not: `sys.stdout.write` gives that, `sys.stdout` and `sys`."""
+        return {self.full_name(node) for node in self.nodes() if isinstance(node, ast.Name | ast.Attribute)}
 
-def _name_of(function: ast.expr) -> str:
-    """`trio.open_nursery`; what is no plain name has none. To unparse every call would take seconds."""
-    if isinstance(function, ast.Attribute):
-        return f"{_name_of(function.value)}.{function.attr}"
-    return function.id if isinstance(function, ast.Name) else ""
+    def full_name(self, node: ast.expr) -> str:
+        """`trio.open_nursery`, however it was imported; what is no plain name has none."""
+        if isinstance(node, ast.Attribute):
+            return f"{self.full_name(node.value)}.{node.attr}"
+        return self._aliases().get(node.id, node.id) if isinstance(node, ast.Name) else ""
+
+    @cache  # noqa: B019 - modules are kept anyhow
+    def _aliases(self) -> dict[str, str]:
+        """What the names that imports bind stand for."""
+        found: dict[str, str] = {}
+        for node in self.nodes():
+            if isinstance(node, ast.Import | ast.ImportFrom):
+                prefix = f"{node.module}." if isinstance(node, ast.ImportFrom) else ""
+                found |= {alias.asname or alias.name: prefix + alias.name for alias in node.names}
+        return found
 
 
 def _own(dotted: str) -> str:
@@ -122,7 +136,13 @@ def modules(*folders: str) -> list[Module]:
     return [module for folder in folders or (PACKAGE,) for module in _read(folder)]
 
 
+def sample(code: str) -> Module:
+    """A module that is in no file, to try a rule on."""
+    return Module(ROOT / PACKAGE / "sample.py", ast.parse(code))
+
+
 @cache
 def _read(folder: str) -> list[Module]:
     paths = sorted((ROOT / folder).rglob("*.py"))
+    assert paths, f"{folder} has no modules"
     return [Module(path, ast.parse(path.read_text(encoding="utf-8"))) for path in paths]

@@ -14,13 +14,14 @@ from trio_dynomite.cli import _parsers
 from trio_dynomite.config.load import KEYS
 
 PAGES = [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md")), *sorted(ROOT.glob("examples/*/README.md"))]
+COMMAND = re.compile(r"(?m)^[$ ]*(?:sudo -u \S+ |\w+=\$\(.*?\) )?(?:trio-dynomite|\./run) ([^|>&;\n]*)")
 
 pytestmark = pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 
 
 def test_the_commands_of_a_page_are_accepted(page: Path) -> None:
     text = "".join([*blocks(page, ""), *blocks(page, "sh")]).replace("\\\n", "")
-    for line in re.findall(r"^[$ ]*(?:trio-dynomite|\./run) ([^|>&;\n]*)", text, re.MULTILINE):
+    for line in COMMAND.findall(text):
         words = shlex.split(line, comments=True)
         command = words[0] if words and words[0] in _parsers.summaries() else ""
         options = _parsers.parser_of(command).parse_args(words[1:] if command else words)

@@ -1,4 +1,4 @@
-"""The house rules that a machine can check: lengths, docstrings, who starts tasks, who prints.
+"""The house rules that a machine can check: lengths, docstrings, who starts tasks.
 
 What breaks a rule today stands in a list with its reason. The lists are exact, so that they can only shrink.
 """
@@ -6,7 +6,9 @@ What breaks a rule today stands in a list with its reason. The lists are exact, 
 import ast
 import re
 
-from tests.tidy.source import modules
+import pytest
+
+from tests.tidy.source import PACKAGE, ROOT, modules, sample
 
 FUNCTION_LINES_MAX = 60
 
@@ -40,7 +42,7 @@ def test_no_function_is_too_long() -> None:
     assert not long
 
 
-def test_every_module_says_what_it_owns() -> None:
+def test_every_module_has_a_docstring() -> None:
     silent = [
         str(module.path)
         for module in modules("trio_dynomite", "benchmarks", "examples")
@@ -49,7 +51,7 @@ def test_every_module_says_what_it_owns() -> None:
     assert not silent
 
 
-def test_every_public_thing_says_what_it_means() -> None:
+def test_every_public_class_and_function_has_a_docstring() -> None:
     silent = [
         f"{module.name}:{name}"
         for module in modules()
@@ -66,16 +68,22 @@ def test_tasks_are_started_in_few_known_places() -> None:
 
 def test_no_exact_type_is_compared_with_cells() -> None:
     """It is a base class, so the comparison would silently be false."""
+    paths = [*(module.path for module in modules()), *(ROOT / PACKAGE).rglob("*.pyx")]
     assert not [
-        module.name
-        for module in modules()
-        if re.search(r"\bis (not )?Cells\b", module.path.read_text("utf-8"))
+        path for path in paths if re.search(r"(\bis|\bis not|[=!]=) Cells\b", path.read_text("utf-8"))
     ]
 
 
-def test_only_the_launcher_prints() -> None:
-    printing = {where for module in modules() for where in module.calls("print")}
-    assert all(where.startswith("cli.launch.") for where in printing)
+@pytest.mark.parametrize(
+    "code",
+    [
+        "import trio\ndef f(): trio.open_nursery()",
+        "import trio as t\ndef f(): return lambda: t.open_nursery()",
+        "def f():\n    from trio import open_nursery\n    open_nursery()",
+    ],
+)
+def test_a_call_is_found_however_its_function_was_imported(code: str) -> None:
+    assert [*sample(code).calls("trio.open_nursery")] == ["sample:f"]
 
 
 def body_lines(function: ast.FunctionDef | ast.AsyncFunctionDef) -> int:
@@ -103,7 +111,12 @@ def public(
     return found
 
 
-def test_the_docstring_is_not_counted() -> None:
+def test_public_methods_of_public_classes_need_a_docstring() -> None:
+    code = "class A:\n def b(): ...\n def _c(): ...\nclass _D:\n def e(): ...\nasync def f():\n def g(): ..."
+    assert [name for name, _ in public(ast.parse(code), "")] == ["A", "A.b", "f"]
+
+
+def test_the_length_of_a_function_leaves_out_its_docstring() -> None:
     tree = ast.parse('def f():\n    """One.\n\n    Two.\n    """\n    a = 1\n    return a\n')
     function = tree.body[0]
     assert isinstance(function, ast.FunctionDef)

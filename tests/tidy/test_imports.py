@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.tidy.source import Module, modules
+from tests.tidy.source import modules
 
 LAYERS: tuple[tuple[frozenset[str], ...], ...] = (
     (frozenset({"wording"}),),
@@ -76,6 +76,7 @@ def test_imports_point_one_way() -> None:
 @pytest.mark.parametrize("part", FOLDERS)
 def test_imports_between_the_folders_of_a_part_point_one_way(part: str) -> None:
     layers = FOLDERS[part]
+    assert {f"{part}.{inner}".strip(".") for layer in layers for inner in layer} <= names()
 
     def place(name: str) -> tuple[int, str]:
         inner = name.removeprefix(part).lstrip(".").partition(".")[0]
@@ -95,7 +96,8 @@ def test_imports_between_the_folders_of_a_part_point_one_way(part: str) -> None:
 
 
 def test_no_import_circle_exists_at_run_time() -> None:
-    graph = {module.name: {name for name in module.imports() if name in names()} for module in modules()}
+    ours = names()
+    graph = {module.name: module.imports() & ours for module in modules()}
     while leaves := {name for name, imported in graph.items() if not imported}:
         graph = {name: imported - leaves for name, imported in graph.items() if name not in leaves}
     assert not graph, f"imports go round among these, or lead into a round: {sorted(graph)}"
@@ -120,7 +122,7 @@ def names() -> set[str]:
         ("server", "client", False),
     ],
 )
-def test_the_rule_itself(importer: str, imported: str, allowed: bool) -> None:
+def test_a_part_may_import_only_lower_layers(importer: str, imported: str, allowed: bool) -> None:
     assert may_import(importer, imported) is allowed
 
 
@@ -137,5 +139,4 @@ def test_imports_inside_functions_count() -> None:
 
 
 def test_every_module_is_read() -> None:
-    assert all(isinstance(module, Module) for module in modules())
     assert {"", "__main__", "node", "coordinator.engine", "server.session"} <= names()

@@ -11,7 +11,7 @@ from tests.tidy.source import ROOT
 PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), *ROOT.glob("examples/**/*.md")])
 LINK = re.compile(r"\]\((?![a-z]+:)([^)#\s]*)#?([^)\s]*)\)")
 MENTION = re.compile(r"(?<![/\w])docs/[\w-]+\.md")
-MENTIONING = ("cluster.toml", "trio_dynomite/**/*.py", "tests/**/*.py", "benchmarks/*.py", "deploy/**/*.*")
+MENTIONING = ("*.toml", "trio_dynomite/**/*.py", "tests/**/*.py", "benchmarks/*.py", "deploy/**/*.*")
 
 
 def prose(page: Path) -> str:
@@ -40,7 +40,9 @@ def test_a_page_links_to_what_is_there(page: Path) -> None:
     assert not dead
 
 
-def test_pages_that_are_mentioned_are_there() -> None:
-    files = [path for pattern in MENTIONING for path in ROOT.glob(pattern) if path.is_file()]
+@pytest.mark.parametrize("pattern", MENTIONING)
+def test_pages_that_are_mentioned_are_there(pattern: str) -> None:
+    files = [path for path in ROOT.glob(pattern) if path.is_file()]
+    assert files
     mentions = {(path, name) for path in files for name in MENTION.findall(path.read_text(encoding="utf-8"))}
     assert not [f"{path.relative_to(ROOT)}: {name}" for path, name in mentions if not (ROOT / name).exists()]

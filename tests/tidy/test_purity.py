@@ -6,7 +6,9 @@ reason; the list is exact, so that it can only shrink.
 
 import ast
 
-from tests.tidy.source import Module, modules
+import pytest
+
+from tests.tidy.source import Module, modules, sample
 
 PURE_PARTS = {
     "wording",
@@ -14,7 +16,7 @@ PURE_PARTS = {
     *("native", "storage", "cluster", "coordinator", "membership"),
 }
 PURE_MODULES = {
-    *("cli.launch.backoff", "cli.launch.exits", "cli.launch.welcome", "engine_factory"),
+    *("cli.launch.backoff", "cli.launch.exits", "cli.launch.welcome"),
     *("node.passthrough.engine", "node.passthrough.outcomes", "node.passthrough.store"),
 }
 NOT_PURE = {
@@ -59,7 +61,11 @@ def is_pure(module: Module) -> bool:
     return (module.part in PURE_PARTS or module.name in PURE_MODULES) and module.name not in NOT_PURE
 
 
-def test_pure_modules_know_nothing_of_the_world() -> None:
+def test_the_lists_name_modules_that_exist() -> None:
+    assert {*PURE_PARTS, *PURE_MODULES, *NOT_PURE} <= {module.name for module in modules()}
+
+
+def test_pure_modules_import_no_sockets_tasks_clocks_or_randomness() -> None:
     wrong = {
         f"{module.name} → {outside}"
         for module in modules()
@@ -98,22 +104,40 @@ def test_only_configuration_and_package_files_are_read() -> None:
     assert readers | openers == {"config.load", "config.secrets", "config.sources", "config.text", *shipped}
 
 
-def test_simulator_uses_only_virtual_time() -> None:
+def simulator() -> list[Module]:
+    """The modules of `testing`, except those for real processes."""
     outside = {"testing.__main__", "testing.local", "testing.processes"}
-    simulated = [module for module in modules() if module.part == "testing" and module.name not in outside]
-    assert simulated
-    for module in simulated:
+    found = [module for module in modules() if module.part == "testing" and module.name not in outside]
+    assert found
+    return found
+
+
+def test_simulator_uses_only_virtual_time() -> None:
+    for module in simulator():
         others = {name[1:].partition(".")[0] for name in module.imports() if name.startswith("!")}
         files = {"os", "tempfile"} if module.name == "testing.slow_disk" else set()  # for a real RocksDB
         assert others & IMPURE <= {"random", *files}, module.name
 
 
+def unseeded(module: Module) -> set[str]:
+    """The module's uses of the global generator, and of generators without a seed."""
+    shared = {name for name in module.uses() if name.startswith("random.") and name != "random.Random"}
+    calls = [node for node in module.nodes() if isinstance(node, ast.Call) and not node.args]
+    return shared | {"Random()" for call in calls if module.full_name(call.func) == "random.Random"}
+
+
 def test_the_simulator_draws_from_its_seed_only() -> None:
-    drawn = {
-        (module.name, node.attr)
-        for module in modules()
-        if module.part == "testing"
-        for node in module.nodes()
-        if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id == "random"
-    }
-    assert {attribute for _, attribute in drawn} <= {"Random"}, drawn
+    assert not {module.name: found for module in simulator() if (found := unseeded(module))}
+
+
+@pytest.mark.parametrize(
+    ("code", "found"),
+    [
+        ("import random\nrandom.choice('ab')", {"random.choice"}),
+        ("from random import choice\nchoice('ab')", {"random.choice"}),
+        ("from random import Random\nRandom()", {"Random()"}),
+        ("from random import Random\nRandom(7).choice('ab')", set()),
+    ],
+)
+def test_a_draw_without_a_seed_is_found(code: str, found: set[str]) -> None:
+    assert unseeded(sample(code)) == found

@@ -1,12 +1,14 @@
 """An operator who reads only `status` misses nothing: each warning of a node has a problem, or a reason."""
 
 import ast
+import re
 
-from tests.tidy.source import modules
+from tests.tidy.source import Module, modules, sample
 from trio_dynomite.admin.advice import ADVICE
 from trio_dynomite.node.events import WARNINGS
 
 PROBLEMS = {
+    "admin_port_closed": ["no admin port yet: it is tried again from time to time"],
     "backup_fails": ["backup.failed"],
     "certificate_expires": ["a certificate has expired", "a certificate expires soon"],
     "certificates_unused": ["new certificates are not used, the old ones stay"],
@@ -64,23 +66,34 @@ REASONS = {
         "the admin port begins again after a mistake in the node",
         "the configuration cannot be written",
     ],
+    "It marks a gap in the log, and matters only to its reader. INFO counts the lines.": [
+        "log lines were dropped: nobody read them, or the disk is full"
+    ],
     "It is a normal step of a change that needs a restart.": ["setting not changed"],
 }
 """Why the other warnings are no problem of `status`."""
+_WARNS = re.compile(r"\.(warning|exception|critical)$|(log|logger|^)\.error$")
+
+
+def warnings_of(module: Module) -> set[str]:
+    """Return the texts of the warnings and errors that a module logs; for a variable, where it is logged."""
+    found: set[str] = set()
+    for call in module.nodes():
+        if isinstance(call, ast.Call) and _WARNS.search(module.full_name(call.func)):
+            texts = [getattr(node, "value", None) for node in ast.walk(call.args[0])]
+            found |= {text for text in texts if isinstance(text, str)} or {f"a variable in {module.name}"}
+    return found
 
 
 def logged_directly() -> set[str]:
-    """Return the texts of the warnings and errors that the shell of a node logs."""
-    return {
-        text.value
-        for module in modules()
-        if module.part in ("node", "network", "admin")
-        for call in module.nodes()
-        if isinstance(call, ast.Call)
-        and ast.unparse(call.func) in ("log.warning", "log.error", "log.exception")
-        for text in ast.walk(call.args[0])
-        if isinstance(text, ast.Constant) and isinstance(text.value, str)
-    }
+    """Return the warnings that a node logs without `node.events`, which has `WARNINGS`."""
+    of_nodes = [module for module in modules() if module.part not in ("cli", "client", "testing")]
+    return {text for module in of_nodes if module.name != "node.events" for text in warnings_of(module)}
+
+
+def test_a_warning_is_found_with_any_logger_and_any_text() -> None:
+    code = "log.error('a' if x else 'b'); get_logger().warning('c'); self._log.warning(text); log.info('d')"
+    assert warnings_of(sample(code)) == {"a", "b", "c", "a variable in sample"}
 
 
 def test_each_warning_has_a_problem_or_a_reason() -> None:
@@ -88,7 +101,7 @@ def test_each_warning_has_a_problem_or_a_reason() -> None:
     assert sorted(listed) == sorted(WARNINGS.keys() | logged_directly())
 
 
-def test_nodes_look_for_these_problems() -> None:
+def test_each_problem_of_a_warning_has_advice_and_is_reported() -> None:
     texts = {
         node.value
         for module in modules()

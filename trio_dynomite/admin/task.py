@@ -91,8 +91,11 @@ class AdminTask:
                 reason = f"another program has it; set {port.setting}" if taken else str(why.strerror or why)
                 self._closed[port.setting] = f"{endpoint(address)}: {reason}"
                 if not has_warned:
-                    event = "no admin port yet: it is tried again from time to time"
-                    log.warning(event, address=endpoint(address), reason=reason)
+                    log.warning(
+                        "no admin port yet: it is tried again from time to time",
+                        address=endpoint(address),
+                        reason=reason,
+                    )
                 has_warned = True
                 await trio.sleep(pause_s)
                 pause_s = min(2 * pause_s, _AGAIN_MOST_S)
