@@ -143,7 +143,7 @@ def test_rules_make_the_same_users(administrators: Pair, steps: list[tuple[bytes
 @example([b"+@all", b"%R~a", b"(+@all %W~b)"], [(b"COPY", b"a", b"b"), (b"COPY", b"b", b"a")])
 @example([b"resetdbs"], [(b"SELECT", b"1")])
 @example([b"+select|0", b"+select|X"], [(b"SELECT", b"0"), (b"SELECT", b"x"), (b"SELECT", b"1")])
-def test_the_same_is_forbidden(
+def test_acl_dryrun_refuses_the_same_requests_as_valkey(
     administrators: Pair, rules: list[bytes], requests: list[tuple[bytes, ...]]
 ) -> None:
     begin(administrators)
@@ -189,7 +189,7 @@ def test_invalid_acl_requests_get_the_same_errors(administrators: Pair) -> None:
 
 
 @pytest.mark.parametrize("bits", ["1", "4", "5", "255", "256", "4096"])
-def test_passwords_are_as_long(administrators: Pair, bits: str) -> None:
+def test_acl_genpass_gives_passwords_as_long_as_valkeys(administrators: Pair, bits: str) -> None:
     ours, theirs = (side("ACL", "GENPASS", bits) for side in (administrators.ours, administrators.theirs))
     assert len(ours) == len(theirs)
     assert re.fullmatch(rb"\$[0-9]+\r\n[0-9a-f]+\r\n", ours)
@@ -242,7 +242,7 @@ _USERS = st.lists(
     False,
     [("AUTH", "x"), ("AUTH", "alice", "a"), ("GET", "a"), ("GET", "a")],
 )
-def test_the_same_people_get_in(
+def test_logins_succeed_and_fail_as_in_valkey(
     administrators: Pair,
     path: str,
     default: list[str],

@@ -1,4 +1,4 @@
-"""A machine that gives random commands of all types to a cluster and to Valkey, as two clients, side by side.
+"""A state machine gives random commands of all types to a cluster and to Valkey, from two clients.
 
 Each client's next command goes to a node drawn by chance; a transaction stays on the node where it began.
 Nothing is known of what commands do: both must reply the same, and in the end every node must hold what

@@ -33,7 +33,7 @@ pytestmark = [
 
 
 @pytest.mark.parametrize("family", FAMILIES, ids=lambda family: family.name)
-def test_the_keys_apart_have_different_primaries(family: Family) -> None:
+def test_sample_keys_are_on_several_primaries_or_in_one_slot_as_intended(family: Family) -> None:
     assert primaries([APART[key] for key in family.keys]) > 1
     assert len({redis_slot(TOGETHER[key]) for key in family.keys}) == 1
 

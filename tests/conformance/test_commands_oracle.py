@@ -210,7 +210,7 @@ def test_command_list_has_all_of_valkeys(valkey: Connection, resp: int) -> None:
 
 
 @pytest.mark.parametrize("name", SUBCOMMANDS)
-def test_a_containers_own_fields_are_valkeys(valkey: Connection, resp: int, name: str) -> None:
+def test_command_info_of_a_container_matches_valkey(valkey: Connection, resp: int, name: str) -> None:
     row = named(name.encode())
     assert row is not None
     ours, theirs = command_info(row, resp), valkey(b"COMMAND", b"INFO", name.encode())
@@ -250,7 +250,9 @@ def test_a_containers_own_fields_are_valkeys(valkey: Connection, resp: int, name
         b"nosuch",
     ],
 )
-def test_command_answers_the_same(valkey: Connection, resp: int, request_line: bytes) -> None:
+def test_subcommands_of_command_get_the_same_replies(
+    valkey: Connection, resp: int, request_line: bytes
+) -> None:
     args = [b"COMMAND", *request_line.split()]
     try:
         lookup(args)

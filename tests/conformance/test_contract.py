@@ -1,4 +1,4 @@
-"""The contract of storage: every engine does what a model does that is too simple to be wrong.
+"""The contract of storage: every engine behaves like a simple model.
 
 A node over the engine and another author write the same keys; what both tell arrives late, doubled and in any
 order, mixed with flushes, expiry, collections, restarts and crashes. After every step everything that a store
@@ -330,14 +330,14 @@ def test_an_engine_does_what_the_model_does(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ENGINES)
-def test_an_engine_is_known_by_what_it_can_do(name: str) -> None:
+def test_an_engine_reports_its_declared_capabilities(name: str) -> None:
     engine = ENGINES[name]()
     assert engine.open(redis_slot).capabilities == capabilities(name)
     engine.end()
 
 
 @pytest.mark.parametrize("name", [name for name in ENGINES if not name.startswith("memory")])
-def test_an_engine_keeps_whose_data_it_has_also_after_a_flush(name: str) -> None:
+def test_an_engine_keeps_its_identity_and_libraries_after_a_flush(name: str) -> None:
     engine = ENGINES[name]()
     try:
         store = engine.open(redis_slot)

@@ -1,4 +1,4 @@
-"""The contract of a store on a server, when the connection ends in the middle of what is under way.
+"""The contract of a store on a server, when the connection ends during requests.
 
 Several turns are on their way at once; of what was sent a part arrives, and of the answers a part. Then
 another life begins. What the gate said to be safe is there, and every key is as that turn left it or a later.
@@ -94,7 +94,7 @@ class Lives:
 
 
 @pytest.mark.parametrize("name", ON_SERVERS)
-def test_a_connection_that_ends_takes_nothing_that_was_safe(name: str) -> None:
+def test_a_lost_server_connection_loses_no_confirmed_write(name: str) -> None:
     @histories("crashes")
     @given(seed=st.integers(0, 2**32))
     def check(seed: int) -> None:

@@ -1,4 +1,4 @@
-"""The laws of what is forgotten: what was collected or flushed stays dead, whoever tells of it.
+"""Collected and flushed records stay deleted, whichever replica sends them again.
 
 And nothing else is dead by that. Two replicas, one over each engine and one in memory; before one of them
 collects, both have heard of everything that is as old.
@@ -214,7 +214,9 @@ def test_effect_repeated_after_tombstone_collection_is_ignored(
 
 
 @pytest.mark.parametrize("kind", EFFECTS)
-def test_replica_with_an_equal_cutoff_is_believed(here: Replica, there: Replica, kind: str) -> None:
+def test_a_record_from_a_replica_with_an_equal_cutoff_is_merged(
+    here: Replica, there: Replica, kind: str
+) -> None:
     add, _ = EFFECTS[kind]
     here.hear(THERE, there.run(add, 1))
     there.collect(2)

@@ -1,4 +1,4 @@
-"""The laws of the join, as stores keep them: the order does not matter, twice is once, engines are alike."""
+"""Merges in every engine are commutative and idempotent, and all engines agree."""
 
 from random import Random
 from typing import Any
@@ -50,7 +50,7 @@ def contents(engine: Engine, store: Store) -> dict[bytes, Any]:
 
 
 @pytest.mark.parametrize("name", LISTING)
-def test_stores_that_receive_the_same_hold_the_same(name: str) -> None:
+def test_stores_that_receive_the_same_effects_in_any_order_hold_the_same_records(name: str) -> None:
     @histories(name if name in ON_SERVERS else "slow")
     @given(seed=st.integers(0, 2**20), order=st.randoms(use_true_random=False))
     def check(seed: int, order: Random) -> None:

@@ -1,4 +1,4 @@
-"""OBJECT ENCODING against a real Valkey 9: the same name of the form, of values that were written just so."""
+"""OBJECT ENCODING against a real Valkey 9: newly written values have the same encoding."""
 
 import pytest
 from hypothesis import given
@@ -26,7 +26,9 @@ def assert_same(valkey: Connection, subject: Subject, *requests: tuple[bytes, ..
 
 @ordinary
 @given(key=st.integers(1, 140), value=st.integers(0, 140), expires=st.booleans())
-def test_strings(valkey: Connection, resp: int, key: int, value: int, expires: bool) -> None:
+def test_strings_have_valkeys_encoding(
+    valkey: Connection, resp: int, key: int, value: int, expires: bool
+) -> None:
     valkey(b"FLUSHALL")
     lifetime = (b"EX", b"1000") if expires else ()
     assert_same(valkey, memory_subject(resp), (b"SET", b"k" * key, b"v" * value, *lifetime))
@@ -34,7 +36,7 @@ def test_strings(valkey: Connection, resp: int, key: int, value: int, expires: b
 
 @ordinary
 @given(first=st.lists(TEXTS, min_size=1, max_size=400), last=st.integers(0, 8300))
-def test_lists(valkey: Connection, resp: int, first: list[bytes], last: int) -> None:
+def test_lists_have_valkeys_encoding(valkey: Connection, resp: int, first: list[bytes], last: int) -> None:
     valkey(b"FLUSHALL")
     assert_same(
         valkey,
@@ -47,7 +49,9 @@ def test_lists(valkey: Connection, resp: int, first: list[bytes], last: int) -> 
 @pytest.mark.parametrize("count", [1, 128, 129, 512, 513])
 @pytest.mark.parametrize("width", [1, 2, 64, 65])
 @pytest.mark.parametrize("name", [b"SADD", b"ZADD", b"HSET"])
-def test_collections(valkey: Connection, resp: int, name: bytes, width: int, count: int) -> None:
+def test_sets_sorted_sets_and_hashes_have_valkeys_encoding(
+    valkey: Connection, resp: int, name: bytes, width: int, count: int
+) -> None:
     valkey(b"FLUSHALL")
     elements = [b"%0*d" % (width, n) for n in range(count)]
     pairs = {b"SADD": (b"%b",), b"ZADD": (b"1", b"%b"), b"HSET": (b"%b", b"v")}[name]
@@ -55,7 +59,7 @@ def test_collections(valkey: Connection, resp: int, name: bytes, width: int, cou
     assert_same(valkey, memory_subject(resp), (name, b"key", *words))
 
 
-def test_a_hash_with_an_expiring_field(valkey: Connection, resp: int) -> None:
+def test_a_hash_with_an_expiring_field_has_valkeys_encoding(valkey: Connection, resp: int) -> None:
     expire = (b"HEXPIRE", b"key", b"1000", b"FIELDS", b"1", b"f")
     subject = memory_subject(resp)
     subject(b"HSET", b"key", b"f", b"v")

@@ -114,7 +114,7 @@ def compare(port: int, lines: list[bytes]) -> None:
 @given(lines=conversations(CLASSIC))
 @example(lines=[b"set n1 7 0 3\r\n100", b"decr n1 1", b"get n1", b"incr n1 18446744073709551615", b"gets n1"])
 @example(lines=[b"set c\td 0 0 1\r\nx", b"gets c\td", b"cas c\td 0 0 1 <unique>\r\ny", b"gets a c\td"])
-def test_classic_conversations(port: int, lines: list[bytes]) -> None:
+def test_classic_commands_get_memcacheds_replies(port: int, lines: list[bytes]) -> None:
     compare(port, lines)
 
 
@@ -133,13 +133,13 @@ def test_classic_conversations(port: int, lines: list[bytes]) -> None:
 )
 @example(lines=[b"mg a N500 c v t", b"mg a v N500 t", b"ms a 1 C<unique> T0\r\nx", b"mg a v t", b"mg a R5 t"])
 @example(lines=[b"ms a 1 T500\r\nx", b"mg a c", b"md a I T600", b"ms a 1 I C<unique>\r\ny", b"mg a v t f"])
-def test_meta_conversations(port: int, lines: list[bytes]) -> None:
+def test_meta_commands_get_memcacheds_replies(port: int, lines: list[bytes]) -> None:
     compare(port, lines)
 
 
 @quickly
 @given(lines=conversations([*CLASSIC, *META]))
-def test_both_together(port: int, lines: list[bytes]) -> None:
+def test_mixed_classic_and_meta_commands_get_memcacheds_replies(port: int, lines: list[bytes]) -> None:
     compare(port, lines)
 
 
@@ -175,14 +175,14 @@ def raw(port: int, data: bytes) -> bytes:
 @example(data=b"x" * 3000)
 @example(data=b"get " + b"a " * 3000 + b"\r\nversion\r\n")
 @example(data=b"quit\r\nversion\r\n")
-def test_mess_and_broken_frames(port: int, data: bytes) -> None:
+def test_garbage_and_broken_frames_get_memcacheds_replies(port: int, data: bytes) -> None:
     data += b"\r\n" * 4 + b"mn\r\n"  # so that nothing is unfinished: memcached would forget its last replies
     assert Ours().send(data) == raw(port, data)
 
 
 @pytest.mark.parametrize("spare", [0, 1])
 @pytest.mark.parametrize("flags", [0, 5])
-def test_how_large_an_item_may_be(port: int, flags: int, spare: int) -> None:
+def test_the_size_limit_of_an_item_is_that_of_memcached(port: int, flags: int, spare: int) -> None:
     size = (1 << 20) - 48 - 8 - 1 - 2 - len(b"key") - (4 if flags else 0) + spare
     data = b"set key %d 0 %d\r\n%b\r\nmg key s\r\n" % (flags, size, b"x" * size)
 

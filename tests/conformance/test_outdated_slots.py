@@ -1,4 +1,4 @@
-"""What a memcached still has of a slot that comes back counts as evicted, also after the node's restart."""
+"""Old records in a memcached count as evicted when their slot returns to the node, also after a restart."""
 
 from contextlib import ExitStack
 

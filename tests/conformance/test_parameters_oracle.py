@@ -1,4 +1,4 @@
-"""CONFIG SET against a real Valkey 9: what has no effect here refuses values of another kind in its words."""
+"""CONFIG SET against a real Valkey 9: parameters without effect refuse invalid values with its errors."""
 
 import pytest
 

@@ -72,7 +72,7 @@ _OTHER = _NO_ORDER | _TIMES | _OURS
         st.tuples(st.sampled_from(CALLS), st.one_of(STRINGS + GENERIC + HASHES)), max_size=20
     )
 )
-def test_commands_say_the_same_in_scripts(
+def test_commands_called_from_scripts_get_the_same_replies(
     valkey: Connection,
     resp: int,
     conversation: list[tuple[bytes, tuple[bytes, ...]]],
@@ -113,7 +113,7 @@ FLUSHED = [
 @settings_for(300)
 @given(conversation=st.lists(st.one_of(EVALS + SCRIPTS), max_size=30))
 @example(FLUSHED)
-def test_random_conversations_about_scripts(
+def test_random_script_commands_get_the_same_replies(
     valkey: Connection, resp: int, conversation: list[tuple[bytes, ...]]
 ) -> None:
     valkey(b"FLUSHALL")
@@ -125,7 +125,7 @@ def test_random_conversations_about_scripts(
 
 @settings_for(300)
 @given(conversation=st.lists(st.one_of(FUNCTIONS), max_size=30))
-def test_random_conversations_about_functions(
+def test_random_function_commands_get_the_same_replies(
     valkey: Connection, resp: int, conversation: list[tuple[bytes, ...]]
 ) -> None:
     valkey(b"FLUSHALL")

@@ -229,7 +229,7 @@ def then_written(*requests: str) -> list[tuple[int, str]]:
 @example(
     [(0, "MULTI"), (0, "SUBSCRIBE a b"), (0, "PUBLISH a hello"), (0, "PING"), (0, "DBSIZE"), (0, "EXEC")]
 )
-def test_two_clients_are_sent_the_same(
+def test_two_clients_in_any_mode_get_the_same_bytes_as_from_valkey(
     wires: list[socket.socket], resp: int, conversation: list[tuple[int, str]]
 ) -> None:
     assume(not tracks_in_transaction(conversation))

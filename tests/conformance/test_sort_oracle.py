@@ -53,7 +53,7 @@ SPELLINGS = st.one_of(
 
 @settings_for(200)
 @given(texts=st.lists(SPELLINGS, min_size=1, max_size=3))
-def test_the_same_numbers_are_read(
+def test_sort_parses_numbers_as_valkey_does(
     make_subject: MakeSubject, valkey: Connection, resp: int, texts: list[bytes]
 ) -> None:
     valkey(b"FLUSHALL")

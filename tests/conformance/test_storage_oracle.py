@@ -82,7 +82,9 @@ def make(few_slots: None, request: pytest.FixtureRequest) -> Any:
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.test.__name__)
-def test_replies_are_the_same(case: Case, valkey: Connection, resp: int, make: Any) -> None:
+def test_commands_on_rocksdb_and_redis_get_valkeys_replies(
+    case: Case, valkey: Connection, resp: int, make: Any
+) -> None:
     @settings_for(case.examples if make is rocks_subject else max(4, case.examples // 4))
     @given(st.fixed_dictionaries(case.drawn))
     def check(drawn: dict[str, Any]) -> None:
@@ -97,4 +99,6 @@ def test_storms_of_streams_get_the_same_replies(valkey: Connection, resp: int, m
 
 @pytest.mark.parametrize("trimming", [b"MAXLEN ~ 0 LIMIT 150", b"MINID = 250"])
 def test_trimming_gets_the_same_replies(valkey: Connection, resp: int, trimming: bytes, make: Any) -> None:
-    test_streams_oracle.test_trimming_by_nodes(make, valkey, resp, trimming)
+    test_streams_oracle.test_trimming_a_stream_of_many_nodes_gets_the_same_replies(
+        make, valkey, resp, trimming
+    )

@@ -2,7 +2,7 @@
 
 After every request both sides tell all they know of both streams (XINFO STREAM FULL). Times may differ by
 what passes between the two servers, and nothing else. Valkey's trimming with `~` depends on the nodes of its
-tree; the streams of the conversations stay within one node, and `test_trimming_by_nodes` fills several.
+tree; the streams of the conversations stay within one node, and the test of trimming fills several.
 """
 
 from random import Random
@@ -74,7 +74,9 @@ def test_storms_get_the_same_replies(
         b"MINID ~ 1000",
     ],
 )
-def test_trimming_by_nodes(make_subject: MakeSubject, valkey: Connection, resp: int, trimming: bytes) -> None:
+def test_trimming_a_stream_of_many_nodes_gets_the_same_replies(
+    make_subject: MakeSubject, valkey: Connection, resp: int, trimming: bytes
+) -> None:
     subject = make_subject(resp)
     how = trimming.split()
     adds = [(b"XADD", b"a", b"%d" % number, b"field", b"%d" % number) for number in range(1, 451)]

@@ -1,4 +1,4 @@
-"""Clients that send nonsense: a node with the native core says and does what one without it does."""
+"""Invalid input from clients has the same replies and effects with and without the native core."""
 
 import socket
 from itertools import pairwise

@@ -84,7 +84,7 @@ def test_a_configuration_gives_settings_or_mistakes(tmp_path: Path) -> None:
     fuzz(read, [SETTINGS], spoil_text)
 
 
-def test_so_does_what_comes_from_elsewhere(tmp_path: Path) -> None:
+def test_a_damaged_override_gives_settings_or_mistakes(tmp_path: Path) -> None:
     path = tmp_path / "cluster.toml"
     path.write_bytes(SETTINGS)
 

@@ -115,7 +115,7 @@ def test_a_snapshot_is_loaded_whole_or_not_at_all(tmp_path: Path) -> None:
     fuzz(read, [data], partial(spoil_frames, mark=snapshot.MARK, seal=sealed_records), RUNS // 4)
 
 
-def test_damaged_summaries_of_rocksdb_are_a_mistake_in_words(tmp_path: Path) -> None:
+def test_damaged_rocksdb_summaries_are_refused_or_lose_no_key(tmp_path: Path) -> None:
     place = str(tmp_path / "data")
 
     def opened() -> RocksStore:

@@ -33,7 +33,7 @@ FRAME = [
 
 
 @pytest.mark.skipif(bool(why_missing()), reason="needs the native core")
-def test_damaged_frames(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_damaged_long_frame_is_decoded_or_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(long_frames, "LONG", 16)
     monkeypatch.setattr(long_frames, "_A_STEP", 8)
     read, rng, whole, decoded = (

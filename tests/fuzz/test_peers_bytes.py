@@ -1,4 +1,4 @@
-"""Peers that send nonsense: their connection ends, and nothing else does; what is known stays sound."""
+"""Invalid input from a peer ends at most its connection, and the node's data stays consistent."""
 
 from random import Random
 

@@ -32,11 +32,11 @@ def careful_reader() -> RequestReader:
     return reader
 
 
-def test_requests_of_redis() -> None:
+def test_redis_readers_agree_on_damaged_requests() -> None:
     makers = (careful_reader, partial(RequestReader, Limits()))
     fuzz(lambda data: find_the_same(data, *makers), [ARRAYS, OTHER_STRINGS, INLINE])
 
 
-def test_requests_of_memcached() -> None:
+def test_the_memcached_reader_reads_damaged_requests_alike_however_they_are_cut() -> None:
     make = partial(memcached.RequestReader, item_max=300, unfinished_max=10_000)
     fuzz(lambda data: find_the_same(data, make), [CLASSIC, META])

@@ -21,7 +21,7 @@ def node(make_cluster: MakeCluster) -> Iterator[LocalNode]:
 
 
 @pytest.mark.parametrize("protocol", [2, 3])
-def test_redis_py_manages_users_and_is_one(node: LocalNode, protocol: int) -> None:
+def test_redis_py_manages_users_and_logs_in_as_one(node: LocalNode, protocol: int) -> None:
     with client(node, protocol=protocol, decode_responses=True) as root:
         assert root.acl_setuser(
             "shop",

@@ -1,4 +1,4 @@
-"""The admin port of real nodes: health, changes with the token, and who is kept out."""
+"""The admin port of real nodes: health, changes with the token, and refused requests."""
 
 import resource
 import socket
@@ -39,8 +39,8 @@ def post(
     return request(node, "POST", path, json=body or {}, headers=BEARER if headers is None else headers)
 
 
-def test_every_path_answers_as_it_says(own_cluster: LocalCluster) -> None:
-    """Those that are asked with GET; `test_changes_do_what_the_commands_do` has the others."""
+def test_every_get_route_answers_with_its_documented_status_and_type(own_cluster: LocalCluster) -> None:
+    """Those that are asked with GET; `test_post_routes_have_the_effect_of_their_commands` has the others."""
     node = own_cluster["node2"]
     known = {"name": "dashboard.css", "key": "user:42", "factor": "1", "level": "6", "peer": "all"}
     refused = {"backup": 409, "takesnapshot": 409, "plan": 409}  # it has no snapshots, and fixed members
@@ -95,7 +95,7 @@ def test_a_node_that_compares_everything_serves_again_by_itself(own_cluster: Loc
     wait_until(lambda: get(node, "/readyz").status_code == 200, "it serves again")
 
 
-def test_changes_do_what_the_commands_do(own_cluster: LocalCluster) -> None:
+def test_post_routes_have_the_effect_of_their_commands(own_cluster: LocalCluster) -> None:
     node = own_cluster["node3"]
     assert post(node, "/api/consistency", {"read": "dc_quorum"}).json() == {
         "read": "DC_QUORUM",
@@ -154,7 +154,7 @@ def test_long_answers_are_compressed(cluster: LocalCluster) -> None:
     assert reply.json()["answered_by"] == "node1"
 
 
-def test_a_name_that_somebody_gave_to_this_address_is_refused(cluster: LocalCluster) -> None:
+def test_an_unknown_host_header_is_refused(cluster: LocalCluster) -> None:
     assert get(cluster["node1"], "/livez", Host="rebound.example").status_code == 421
     assert get(cluster["node1"], "/livez", Host="localhost:1").status_code == 200
 

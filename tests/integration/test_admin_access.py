@@ -1,4 +1,4 @@
-"""Who may read and change what on the admin port, and requests that hide another one."""
+"""Who may read and change what on the admin port, and request smuggling."""
 
 import re
 import signal
@@ -66,7 +66,7 @@ def test_the_host_header_does_not_select_a_cached_reply(node: LocalNode) -> None
     assert "answered_by" not in get(node, "/", Host=f"{HOST}:{node.admin_port}/api/cluster?").text
 
 
-def test_health_checks_and_the_page_need_none(node: LocalNode) -> None:
+def test_health_checks_and_the_dashboard_need_no_token(node: LocalNode) -> None:
     for path in OPEN:
         assert (path, get(node, path).status_code) == (path, 200)
     assert change(node, headers=bearer("do")).status_code == 200
@@ -135,7 +135,7 @@ def test_tokens_change_without_a_restart(node: LocalNode) -> None:
         "X\x00: 1",
     ],
 )
-def test_no_request_hides_another(node: LocalNode, headers: str) -> None:
+def test_a_request_smuggled_in_a_body_is_not_served(node: LocalNode, headers: str) -> None:
     with socket.create_connection((HOST, node.admin_port), PATIENCE_S) as wire:
         wire.sendall(f"POST /livez HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n\r\n{HIDDEN}".encode())
         heard = b""

@@ -1,4 +1,4 @@
-"""What was made for Dynomite finds a cluster by its admin port: Netflix's Dyno client in Java, and nodes."""
+"""Clients of Dynomite's routes find a cluster by its admin port: Netflix's Dyno client in Java, and nodes."""
 
 from collections.abc import Iterator
 from pathlib import Path

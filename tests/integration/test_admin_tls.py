@@ -55,7 +55,7 @@ def test_a_plain_text_request_gets_an_error(beside: Beside) -> None:
     assert (reply.status_code, "https://" in reply.json()["error"]) == (400, True)
 
 
-def test_clients_who_never_agree_take_no_place(beside: Beside) -> None:
+def test_connections_without_a_tls_handshake_do_not_block_others(beside: Beside) -> None:
     _, port, trusted = beside
     with ExitStack() as silent:
         for _ in range(CONNECTIONS_MAX + 20):

@@ -36,7 +36,9 @@ def signum(number: int) -> signal.Signals:
     return (signal.SIGTERM, signal.SIGINT)[number % 2]
 
 
-def test_a_signal_while_a_node_starts(make_cluster: MakeCluster, request: pytest.FixtureRequest) -> None:
+def test_a_signal_during_the_start_stops_a_node_cleanly(
+    make_cluster: MakeCluster, request: pytest.FixtureRequest
+) -> None:
     node = make_cluster(sections=NO_TIMEOUTS)["node1"]
     node.stop()
     request.getfixturevalue("new_interpreters")

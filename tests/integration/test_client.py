@@ -109,7 +109,7 @@ def test_a_program_goes_on_while_nodes_die_and_hang(make_cluster: MakeCluster, d
     run(driver, url_of(cluster), program, decode_responses=True)
 
 
-def test_a_subscription_moves_and_says_so(make_cluster: MakeCluster) -> None:
+def test_a_subscription_moves_off_a_killed_node_and_reports_the_gap(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
 
     async def program(db: Any) -> None:
@@ -139,7 +139,9 @@ def others() -> Iterator[dict[str, str]]:
 
 @every_driver
 @pytest.mark.parametrize("kind", ["single", "cluster"])
-def test_other_servers(others: dict[str, str], driver: str, kind: str) -> None:
+def test_the_client_works_with_redis_and_redis_cluster(
+    others: dict[str, str], driver: str, kind: str
+) -> None:
     async def program(db: Any) -> None:
         await db.flushall()
         values = {f"many:{number}": str(number) for number in range(100)}
@@ -253,7 +255,7 @@ def test_replicas_of_a_redis_cluster_answer_reads_and_take_over(others: dict[str
 
 
 @every_driver
-def test_a_slot_of_a_redis_cluster_moves(others: dict[str, str], driver: str) -> None:
+def test_the_client_follows_a_moving_slot_of_a_redis_cluster(others: dict[str, str], driver: str) -> None:
     key = f"moving:{driver}"
 
     async def program(db: Any) -> None:
@@ -288,7 +290,7 @@ def test_a_slot_of_a_redis_cluster_moves(others: dict[str, str], driver: str) ->
 
 
 @pytest.mark.parametrize("kind", ["single", "cluster"])
-def test_redis_pys_client_over_ours(others: dict[str, str], kind: str) -> None:
+def test_compat_works_with_redis_and_redis_cluster(others: dict[str, str], kind: str) -> None:
     compat = pytest.importorskip("trio_dynomite.client.compat", exc_type=ImportError)
     client = compat.Redis.from_url(others[kind], decode_responses=True)
     client.flushall()

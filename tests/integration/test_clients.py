@@ -100,7 +100,7 @@ def tried(cluster: LocalCluster) -> Callable[[Client], tuple[Told, str]]:
     [(client, part) for client in CLIENTS for part in PARTS if offers(client, part)],
     ids=str,
 )
-def test_a_client_finds_what_it_knows(client: Client, part: str, tried: Any) -> None:
+def test_each_client_library_passes_its_checks(client: Client, part: str, tried: Any) -> None:
     told, wrote = tried(client)
     assert part in told, f"{client} did not come to this part:\n{wrote[-4000:]}"
     assert told[part] is None, f"{client}, {part}:\n{told[part]}"

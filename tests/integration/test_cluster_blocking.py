@@ -1,4 +1,4 @@
-"""Clients that block while their key's primary dies: all are served, or told; nothing is lost or doubled."""
+"""Blocked clients are served or get an error when their primary dies; no element is lost or doubled."""
 
 from contextlib import ExitStack
 

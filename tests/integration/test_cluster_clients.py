@@ -88,7 +88,7 @@ async def test_coredis_on_trio_goes_straight_to_the_primary(cluster: LocalCluste
 
 
 @leaves_streams_behind
-async def test_plain_coredis_on_trio(cluster: LocalCluster) -> None:
+async def test_coredis_on_trio_works_without_cluster_mode(cluster: LocalCluster) -> None:
     node = cluster["node1"]
     async with coredis.Redis(host=node.host, port=node.port) as connected:
         assert await connected.set("coredis", b"\x00\xff")
@@ -143,7 +143,7 @@ def redis_cli(node: LocalNode, *words: str, given: str = "") -> str:
 
 @pytest.mark.needs("redis-cli")
 @pytest.mark.parametrize("mode", [[], ["-c"], ["-3"], ["-c", "-3"]], ids=" ".join)
-def test_redis_cli(cluster: LocalCluster, mode: list[str]) -> None:
+def test_redis_cli_writes_and_reads_keys(cluster: LocalCluster, mode: list[str]) -> None:
     lines = [line for key in KEYS[:20] for line in (f"SET {key} 'a b'", f"GET {key}")]
     said = redis_cli(cluster["node1"], *mode, given="\n".join(lines))
     assert said.split("\n")[:-1] == ["OK", "a b"] * 20

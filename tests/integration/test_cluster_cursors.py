@@ -1,4 +1,4 @@
-"""Cursors over a cluster that changes, and loses a node: what is there all the time is found.
+"""SCAN finds every lasting key while the cluster is written to and loses a node.
 
 Redis's guarantee of SCAN and its kind (https://valkey.io/commands/scan/): an element that is there from the
 first call of an iteration to the last is returned. Here any node may take an iteration up where another left

@@ -1,4 +1,4 @@
-"""Tombstones in real nodes: forgotten when all have heard of them, not while one is away."""
+"""Real nodes collect tombstones when all replicas have them, and not while one is down."""
 
 from pathlib import Path
 

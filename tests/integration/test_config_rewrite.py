@@ -132,7 +132,7 @@ def test_reload_reads_the_rewritten_file_as_unchanged(make_cluster: MakeCluster)
     assert "idle = 0" in (node.directory / "cluster.toml").read_text(encoding="utf-8")
 
 
-def test_the_reply_says_what_will_be_otherwise(make_cluster: MakeCluster) -> None:
+def test_rewrite_names_a_variable_that_overrides_the_file(make_cluster: MakeCluster) -> None:
     cluster = make_cluster({"dc1": [1]}, start=False)
     node = cluster["node1"]
     node.variables["TRIO_DYNOMITE__LIMITS__CLIENTS"] = "300"

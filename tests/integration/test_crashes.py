@@ -1,4 +1,4 @@
-"""Nodes that are killed, frozen, too few, or back: what was acknowledged is kept, the rest is refused."""
+"""Nodes are killed, frozen and restarted: acknowledged writes are kept, and writes without a quorum fail."""
 
 from collections.abc import Callable
 from typing import Any
@@ -28,7 +28,7 @@ def survivors(cluster: LocalCluster) -> list[LocalNode]:
     return [cluster["node2"], cluster["node3"]]
 
 
-def test_flushall_right_after_the_start(make_cluster: MakeCluster) -> None:
+def test_flushall_works_right_after_the_start(make_cluster: MakeCluster) -> None:
     for node in make_cluster():
         assert node.command("FLUSHALL") == b"OK"
 

@@ -207,7 +207,9 @@ def test_unknown_values_are_dashes(dashboard: Dashboard) -> None:
     ],
     ids=["plain", "admin_port with TLS", "admin_tls_port"],
 )
-def test_a_node_that_stops_answering(open_page: Open, origin: str, links: list[str]) -> None:
+def test_the_dashboard_links_to_other_nodes_when_its_own_stops_answering(
+    open_page: Open, origin: str, links: list[str]
+) -> None:
     dashboard = open_page(origin=origin)
     nodes = [node(f"node{at}", rack=f"r{at}", host=f"10.0.0.{at}", admin_port=8000 + at) for at in (1, 2, 3)]
     page = dashboard.show(document(*nodes))
@@ -245,7 +247,7 @@ def test_a_token_is_typed_where_reading_needs_one(open_page: Open) -> None:
     assert not page.locator("main").is_visible()
 
 
-def test_all_of_it_works_from_the_keyboard(dashboard: Dashboard) -> None:
+def test_the_dashboard_works_from_the_keyboard(dashboard: Dashboard) -> None:
     dashboard.position = 6000
     page = dashboard.show(document())
     page.keyboard.press("/")
@@ -294,7 +296,7 @@ def test_hidden_dashboard_polls_less_often(dashboard: Dashboard) -> None:
         page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
 
 
-def test_pause_and_a_saved_document(dashboard: Dashboard) -> None:
+def test_the_dashboard_pauses_and_shows_a_saved_document(dashboard: Dashboard) -> None:
     page = dashboard.show(document())
     page.locator("#live").click()
     dashboard.sees("h1", "At 02:26:04 every key could be read and written.")
@@ -323,7 +325,7 @@ def test_every_cluster_fits_on_a_phone(open_page: Open) -> None:
     assert not dashboard.errors
 
 
-def test_a_real_node_serves_it(browser: Any, make_cluster: Callable[[], LocalCluster]) -> None:
+def test_a_real_node_serves_the_dashboard(browser: Any, make_cluster: Callable[[], LocalCluster]) -> None:
     cluster = make_cluster()
     errors: list[str] = []
     with browser.new_context() as context:

@@ -91,7 +91,7 @@ async def run_while(hub: Hub, store: Datastore, what: object) -> None:
         nursery.cancel_scope.cancel()
 
 
-async def test_a_managed_redis_with_a_library_of_the_engines(
+async def test_a_managed_redis_loads_the_engines_library_at_the_start(
     hub: Hub, tmp_path: Path, wishes: Wishes, told: list[str]
 ) -> None:
     need("redis-server")
@@ -116,7 +116,9 @@ async def test_a_managed_redis_with_a_library_of_the_engines(
     assert facts["storage_server_crashes"] == facts["storage_server_up"] == 0
 
 
-async def test_a_managed_memcached(hub: Hub, tmp_path: Path, wishes: Wishes) -> None:
+async def test_a_managed_memcached_gets_the_configured_item_size(
+    hub: Hub, tmp_path: Path, wishes: Wishes
+) -> None:
     need("memcached")
     settings = Settings(storage=ON_MEMCACHED, memcached=Memcached(item_size=1 << 21), nodes=())
     store = datastore_of(settings, tmp_path, hub, wishes)
@@ -145,7 +147,7 @@ async def test_the_package_has_a_server_where_the_machine_has_none(
         datastore_of(Settings(storage=ON_REDIS, nodes=()), tmp_path, hub, wishes)
 
 
-async def test_a_program_that_is_none_ends_the_node_in_words(
+async def test_a_server_program_that_is_no_redis_ends_the_node_with_an_error(
     hub: Hub, tmp_path: Path, wishes: Wishes
 ) -> None:
     settings = Settings(storage=ON_REDIS, redis=Redis(server=shutil.which("sh") or ""), nodes=())
@@ -181,7 +183,7 @@ def secured(authority: trustme.CA, tmp_path: Path, hold_ports: HoldPorts) -> Ite
         server.kill()
 
 
-async def test_an_external_server_with_tls_and_a_password(
+async def test_an_external_server_is_reached_with_tls_and_a_password(
     hub: Hub, tmp_path: Path, secured: Endpoint, wishes: Wishes, told: list[str]
 ) -> None:
     redis = Redis(address=secured, password=b"hush", tls=True, tls_ca=str(tmp_path / "ca.pem"))
@@ -228,7 +230,7 @@ async def test_a_wrong_password_is_named(hub: Hub, tmp_path: Path, secured: Endp
     assert "guess" not in str(facts_of(store.connection, store.managed))
 
 
-async def test_certificates_that_are_not_there_are_a_mistake(
+async def test_missing_certificates_are_a_configuration_error(
     hub: Hub, tmp_path: Path, wishes: Wishes
 ) -> None:
     redis = Redis(address=Endpoint(host="a", port=1), tls=True, tls_ca=str(tmp_path / "none.pem"))
@@ -239,7 +241,7 @@ async def test_certificates_that_are_not_there_are_a_mistake(
         await datastore_of(settings, tmp_path, hub, wishes).connection.dial()
 
 
-async def test_a_server_that_wants_tls_is_guessed(
+async def test_a_server_that_needs_tls_gets_a_hint_at_the_setting(
     hub: Hub, tmp_path: Path, secured: Endpoint, wishes: Wishes
 ) -> None:
     redis = Redis(address=secured, password=b"hush", silent_after=0.3)

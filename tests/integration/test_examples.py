@@ -70,7 +70,7 @@ def test_an_example_runs_as_it_is(name: str) -> None:
         assert words in done.stdout, done.stdout
 
 
-def test_levels_are_kept_to_while_nodes_die() -> None:
+def test_the_consistency_example_shows_each_level_while_nodes_die() -> None:
     said = example("consistency_levels.py").stdout
     three, two, one, back = (part.splitlines() for part in said.split("\n\n"))
     for part, value in ((three, "with-three"), (two, "with-two")):

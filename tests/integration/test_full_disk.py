@@ -1,4 +1,4 @@
-"""A disk that is really full: a clear refusal, reads, and life goes on when there is room."""
+"""A disk that is really full: writes are refused, reads work, and writes resume when there is room."""
 
 import os
 import resource

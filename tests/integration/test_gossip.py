@@ -1,4 +1,4 @@
-"""Gossip between real processes: a death is known, a short pause is none, a stop is said, garbage is nil."""
+"""Gossip between real processes: crashes, short pauses, clean stops and garbage datagrams."""
 
 import socket
 
@@ -25,7 +25,7 @@ def wait_held(node: LocalNode, **wanted: int) -> None:
     wait_until(lambda: held(node) == expected, f"{node.name} holds {expected}")
 
 
-def test_a_killed_node_is_dead_to_the_others_and_back_when_it_is(make_cluster: MakeCluster) -> None:
+def test_a_killed_node_is_declared_dead_and_is_alive_after_its_restart(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     others = [cluster["node1"], cluster["node2"]]
     cluster["node3"].kill()

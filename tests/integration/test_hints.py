@@ -1,4 +1,4 @@
-"""Hints in files: who keeps them is killed, and whoever was away gets them all the same."""
+"""Hints in files reach a returning replica although the nodes that keep them were killed."""
 
 import re
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Clients that take and never give: the node's memory stays bounded, and the others keep their pace."""
+"""Clients that send without reading: the node's memory stays bounded, and other clients are not slowed."""
 
 import os
 import resource
@@ -42,7 +42,7 @@ def test_a_client_that_never_reads_costs_little(make_cluster: MakeCluster, size:
     bystander.assert_kept_its_pace()
 
 
-def test_a_client_that_never_reads_what_others_must_answer(make_cluster: MakeCluster) -> None:
+def test_a_client_that_never_reads_forwarded_replies_costs_little_memory(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     node = cluster["node1"]
     key = key_led_by(cluster, cluster["node2"])
@@ -87,7 +87,7 @@ def test_clients_that_hang_up_in_the_middle_leave_nothing_behind(make_cluster: M
         assert connected.get("k0") == b"v" * 100
 
 
-def test_a_client_that_says_no_more_still_gets_its_replies(make_cluster: MakeCluster) -> None:
+def test_a_client_that_closes_its_sending_side_still_gets_its_replies(make_cluster: MakeCluster) -> None:
     """Also those that wait for the disk."""
     sections = {"storage": {"engine": "rocksdb"}, "rocksdb": {"durability": "always"}}
     node = make_cluster({"dc1": [1]}, sections)["node1"]
@@ -100,7 +100,7 @@ def test_a_client_that_says_no_more_still_gets_its_replies(make_cluster: MakeClu
     assert said == b"$4\r\nlast\r\n" * 1000 + b"+OK\r\n"
 
 
-def test_a_value_of_100_mb(make_cluster: MakeCluster) -> None:
+def test_a_value_of_100_mb_is_written_and_read_through_other_nodes(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     value = os.urandom(MB) * 100
     with Bystander(cluster["node3"]).watching():
@@ -112,7 +112,7 @@ def test_a_value_of_100_mb(make_cluster: MakeCluster) -> None:
             assert connected.delete("huge") == 1
 
 
-def test_thousands_of_connections(make_cluster: MakeCluster) -> None:
+def test_thousands_of_connections_are_served_up_to_the_limit(make_cluster: MakeCluster) -> None:
     count = allowed_connections()
     node = make_cluster({"dc1": [1]}, {"limits": {"clients": count + 1}})["node1"]
     with ExitStack() as stack:

@@ -121,7 +121,9 @@ def talk(port: int, *pieces: bytes) -> bytes:
 
 
 @pytest.mark.parametrize("name", FATAL)
-def test_a_fatal_frame_gets_rediss_words_and_the_end(redis_port: int, node_port: int, name: str) -> None:
+def test_a_fatal_frame_gets_the_error_of_redis_and_closes_the_connection(
+    redis_port: int, node_port: int, name: str
+) -> None:
     frame = b"*1\r\n$4\r\nPING\r\n" + FATAL[name]
     theirs = talk(redis_port, frame)
     assert theirs.endswith(b"<closed>"), "this frame does not end a connection; it belongs to HARMLESS"
@@ -156,7 +158,7 @@ def test_requests_that_redis_never_finishes_are_refused(node_port: int) -> None:
     assert said.endswith(b"<closed>")
 
 
-def test_other_clients_notice_nothing(node_port: int) -> None:
+def test_fatal_frames_do_not_affect_other_clients(node_port: int) -> None:
     class Node:
         host, port = HOST, node_port
 

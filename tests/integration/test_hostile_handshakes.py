@@ -320,7 +320,9 @@ def test_changed_record_does_not_fail_the_next_client(subject: Subject) -> None:
 
 @pytest.mark.needs("openssl")
 @pytest.mark.parametrize(("version", "wish"), [("-tls1_2", b"R\n"), ("-tls1_3", b"K\n")])
-def test_new_keys_in_the_middle_of_requests(subject: Subject, version: str, wish: bytes) -> None:
+def test_a_key_update_is_accepted_and_a_renegotiation_refused(
+    subject: Subject, version: str, wish: bytes
+) -> None:
     """A key update is part of TLS 1.3. Another handshake on an old connection, as in TLS 1.2, is refused."""
     node = subject.node
     shown = ["-cert", subject.cert, "-key", subject.key, "-CAfile", subject.ca]
@@ -358,7 +360,7 @@ def test_new_keys_in_the_middle_of_requests(subject: Subject, version: str, wish
         client.kill()
 
 
-def test_a_client_cannot_choose_an_expensive_way_to_agree(subject: Subject) -> None:
+def test_a_client_cannot_choose_an_expensive_curve(subject: Subject) -> None:
     context = subject.context
     context.set_ecdh_curve("secp521r1")
     with (

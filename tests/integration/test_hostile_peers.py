@@ -276,7 +276,7 @@ def test_silent_connections_do_not_block_others(guarded: LocalCluster) -> None:
         prove(slow, SECRET)
 
 
-def test_silent_strangers_have_as_long_as_a_peer(make_cluster: MakeCluster) -> None:
+def test_unfinished_peer_handshakes_time_out(make_cluster: MakeCluster) -> None:
     node = make_cluster({"dc1": [1]}, {"peers": {"secret": SECRET.decode()}, **SUSPICIOUS})["node1"]
     with ExitStack() as stack:
         wires = [stack.enter_context(closing(call(node))) for _ in range(STRANGERS_MAX)]
@@ -343,7 +343,7 @@ def refused_tls(node: LocalNode, context: ssl.SSLContext) -> str:
     return str(refused.value).lower().replace("_", " ")
 
 
-def test_only_certificates_of_the_authority_agree(secure: LocalCluster) -> None:
+def test_the_peer_port_accepts_only_certificates_of_its_authority(secure: LocalCluster) -> None:
     node, folder = secure["node1"], secure.directory
     trusted = str(folder / "certs" / "ca.pem")
     (folder / "others").mkdir()

@@ -1,4 +1,4 @@
-"""Real nodes with equal names: the second of two is told why it must end, and the others go on."""
+"""Real nodes with equal names: the second one exits with the reason, and the others go on."""
 
 import shutil
 from pathlib import Path

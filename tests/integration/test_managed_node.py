@@ -1,4 +1,4 @@
-"""Real nodes with a server of their own: it is told in INFO, outlives lives of the node, and not the node."""
+"""Real nodes with a managed server: INFO reports it, a crash replaces it, and it ends with the node."""
 
 import os
 import shutil
@@ -187,7 +187,7 @@ def test_a_clean_stop_is_not_logged_as_a_lost_server(node: LocalNode) -> None:
 
 
 @pytest.mark.parametrize("engine", ["redis"])
-def test_no_loop_holds_where_a_write_waits_for_its_record(node: LocalNode, engine: str) -> None:
+def test_noloop_holds_for_a_write_that_waits_for_its_record(node: LocalNode, engine: str) -> None:
     with socket.create_connection((node.host, node.port), PATIENCE_S) as wire:
         wire.sendall(b"HELLO 3\r\nCLIENT TRACKING ON BCAST NOLOOP\r\nINCR own\r\n")
         told = b""
@@ -200,7 +200,7 @@ def test_no_loop_holds_where_a_write_waits_for_its_record(node: LocalNode, engin
 
 
 @notices_silence
-def test_a_server_that_stood_still_has_what_it_had(node: LocalNode) -> None:
+def test_a_frozen_server_keeps_its_data_and_is_used_again(node: LocalNode) -> None:
     assert node.command("SET", "key", "value") == b"OK"
     server = server_of(node)
     freeze(server)

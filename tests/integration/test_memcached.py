@@ -93,7 +93,7 @@ def test_counters_are_exact_from_every_node(clients: list[Client]) -> None:
     settled(lambda: clients[0].get("n"), b"5  ")
 
 
-def test_the_keys_are_those_of_redis(cluster: LocalCluster, clients: list[Client]) -> None:
+def test_memcached_and_redis_clients_share_their_keys(cluster: LocalCluster, clients: list[Client]) -> None:
     with client(cluster["node2"], QUORUM) as over:
         over.set("shared", b"by redis")
         settled(lambda: clients[0].get("shared"), b"by redis")
@@ -127,7 +127,7 @@ def test_a_pipeline_is_answered_in_its_order(cluster: LocalCluster) -> None:
         assert raw(node, b"".join(lines)) == b"".join(wanted)
 
 
-def test_a_client_over_all_nodes(cluster: LocalCluster, clients: list[Client]) -> None:
+def test_a_hashing_client_works_over_all_nodes(cluster: LocalCluster, clients: list[Client]) -> None:
     over = HashClient([(node.host, node.memcached_port) for node in cluster], timeout=PATIENCE_S)
     keys = {f"hashed:{number}": b"%d" % number for number in range(100)}
     assert over.set_many(keys, noreply=False) == []
@@ -152,7 +152,7 @@ class TestMeta:
         yield
         gc.collect()
 
-    def test_values_counters_and_versions(self, cluster: LocalCluster) -> None:
+    def test_meta_memcache_uses_values_counters_and_cas_tokens(self, cluster: LocalCluster) -> None:
         over = meta(cluster["node1"])
         assert over.set(Key("meta"), {"any": [1, 2]}, ttl=100)
         assert over.get(Key("meta")) == {"any": [1, 2]}
@@ -165,7 +165,7 @@ class TestMeta:
         assert over.delete(Key("meta"))
         assert over.get(Key("meta")) is None
 
-    def test_keys_of_any_bytes(self, cluster: LocalCluster) -> None:
+    def test_meta_memcache_uses_long_and_binary_keys(self, cluster: LocalCluster) -> None:
         over = meta(*cluster)
         assert over.set(Key("schlüssel mit leerzeichen"), "v", ttl=100)
         settled(lambda: over.get(Key("schlüssel mit leerzeichen")), "v")
@@ -176,13 +176,13 @@ class TestMeta:
             Key("no"): None,
         }
 
-    def test_of_all_who_miss_one_gets_the_lease(self, cluster: LocalCluster) -> None:
+    def test_only_one_of_the_clients_that_miss_gets_the_lease(self, cluster: LocalCluster) -> None:
         sides = [meta(node) for node in cluster]
         policy = LeasePolicy(ttl=30, miss_retries=1, miss_retry_wait=0.01)
         assert [side.get_or_lease(Key("lease"), lease_policy=policy) for side in sides] == [None] * 3
         assert raw(cluster["node1"], b"mg lease v\r\n").startswith(b"VA 0 Z")
 
-    def test_a_stale_value_is_refreshed_by_one(self, cluster: LocalCluster) -> None:
+    def test_only_one_client_is_asked_to_refresh_a_stale_value(self, cluster: LocalCluster) -> None:
         node, other = cluster["node1"], cluster["node2"]
         assert raw(node, b"ms stale 1\r\nx\r\nmd stale I T30\r\n") == b"HD\r\nHD\r\n"
         settled(lambda: raw(other, b"mg stale s\r\nmg stale k\r\n")[:7], b"HD s1 X")
@@ -283,7 +283,7 @@ def test_unreachable_level_gives_a_server_error(make_cluster: MakeCluster) -> No
     assert raw(first, f"get {key} {key}\r\nversion\r\n".encode()).endswith(b"\r\nVERSION 1.6.18\r\n")
 
 
-def test_passwords_and_permissions(make_cluster: MakeCluster) -> None:
+def test_memcached_clients_log_in_and_obey_permissions(make_cluster: MakeCluster) -> None:
     cluster = make_cluster({"dc1": [1]}, sections=ACCESS)
     (node,) = cluster
     with redis.Redis(node.host, node.port, password="secret") as admin:
@@ -316,7 +316,9 @@ def test_without_a_port_there_is_no_memcached(make_cluster: MakeCluster) -> None
 
 
 @pytest.mark.parametrize("engine", ["memory", "rocksdb", "redis", "memcached"])
-def test_over_any_storage(make_cluster: MakeCluster, tmp_path: Path, engine: str) -> None:
+def test_memcached_commands_work_on_every_engine(
+    make_cluster: MakeCluster, tmp_path: Path, engine: str
+) -> None:
     cluster = make_cluster({"dc1": [1]}, sections={"storage": {"engine": engine, "path": str(tmp_path)}})
     (node,) = cluster
     assert raw(node, b"set k 7 100 2\r\nhi\r\nappend k 0 0 1\r\n!\r\nget k none\r\nmg k t f\r\n") == (

@@ -1,4 +1,4 @@
-"""Racks of one cluster with different engines: they hold the same, whoever wrote and whoever was away."""
+"""Racks of one cluster with different engines hold the same data, also after a node was down."""
 
 from pathlib import Path
 
@@ -54,7 +54,9 @@ def test_returning_node_catches_up_from_another_engine(make_cluster: MakeCluster
         assert_kept(writers, node, QUORUM)
 
 
-def test_a_server_that_is_killed_costs_nothing(make_cluster: MakeCluster, tmp_path: Path) -> None:
+def test_a_killed_storage_server_loses_no_acknowledged_write(
+    make_cluster: MakeCluster, tmp_path: Path
+) -> None:
     cluster = mixed(make_cluster, tmp_path)
     node = cluster["node3"]
     with Writers(list(cluster)) as writers:
@@ -68,9 +70,7 @@ def test_a_server_that_is_killed_costs_nothing(make_cluster: MakeCluster, tmp_pa
         assert_kept(writers, each, QUORUM)
 
 
-def test_an_engine_that_cannot_be_had_is_a_mistake_in_words(
-    make_cluster: MakeCluster, tmp_path: Path
-) -> None:
+def test_a_missing_server_program_is_a_configuration_error(make_cluster: MakeCluster, tmp_path: Path) -> None:
     cluster = make_cluster({"dc1": [1]}, {"storage": {"path": str(tmp_path)}}, start=False)
     node = cluster["node1"]
     node.variables |= {

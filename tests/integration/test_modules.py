@@ -100,7 +100,7 @@ def test_module_command_runs_through_any_node(cluster: LocalCluster) -> None:
 
 
 @pytest.mark.parametrize("level", LEVELS)
-def test_at_every_level(cluster: LocalCluster, level: str) -> None:
+def test_module_commands_work_at_every_consistency_level(cluster: LocalCluster, level: str) -> None:
     for at, node in enumerate(cluster, 1):
         with client(node, level) as connected:
             assert connected.execute_command("PROBE.ADD", f"at:{level}", 5) == 5 * at
@@ -109,7 +109,7 @@ def test_at_every_level(cluster: LocalCluster, level: str) -> None:
         assert connected.execute_command("PROBE.GET", f"at:{level}") == 15
 
 
-def test_a_key_is_like_any_other(cluster: LocalCluster) -> None:
+def test_key_commands_and_expiry_work_on_a_modules_key(cluster: LocalCluster) -> None:
     node, other = cluster["node1"], cluster["node2"]
     with client(node, QUORUM) as one, client(other, QUORUM) as two:
         assert one.execute_command("PROBE.ADD", "{a}k", 7) == 7
@@ -136,7 +136,7 @@ def test_a_key_is_like_any_other(cluster: LocalCluster) -> None:
         assert one.execute_command("PROBE.ADD", "{a}k", 2) == 2
 
 
-def test_several_keys(cluster: LocalCluster) -> None:
+def test_a_module_command_takes_several_keys_of_one_slot_only(cluster: LocalCluster) -> None:
     with client(cluster["node1"], QUORUM) as one, client(cluster["node3"], QUORUM) as other:
         for name in "abc":
             assert one.execute_command("PROBE.ADD", f"{{m}}{name}", 10) == 10
@@ -190,7 +190,7 @@ def test_keyless_command_goes_to_the_local_server(cluster: LocalCluster) -> None
     assert all(type(count) is int and count > 0 for count in counts)
 
 
-def test_the_command_table_lists_it(cluster: LocalCluster) -> None:
+def test_command_info_and_getkeys_know_module_commands(cluster: LocalCluster) -> None:
     node = cluster["node1"]
     (told,) = node.command("COMMAND", "INFO", "PROBE.MOVE")
     assert told[0] == b"probe.move"
@@ -269,7 +269,7 @@ def test_primary_whose_server_refuses_module_writes_is_replaced(own_cluster: Loc
     assert primary_of(own_cluster, key) is not node
 
 
-def test_its_events_are_published(own_cluster: LocalCluster) -> None:
+def test_a_modules_keyspace_events_are_published(own_cluster: LocalCluster) -> None:
     node = primary_of(own_cluster, "heard")
     with client(node) as connected, client(node) as listener:
         connected.config_set("notify-keyspace-events", "EA")
@@ -350,7 +350,7 @@ def test_acknowledged_writes_survive_killed_servers_and_nodes(own_cluster: Local
         wait_equal(cluster, "DUMP", key)
 
 
-def test_a_flush_is_a_flush(cluster: LocalCluster) -> None:
+def test_flushes_remove_a_modules_keys_in_pipeline_order(cluster: LocalCluster) -> None:
     keys, rounds = [key_led_by(cluster, node, "flushed") for node in cluster], sized(3, 10)
     for node in cluster:
         with client(node, QUORUM) as connected:
@@ -373,7 +373,9 @@ def test_a_flush_is_a_flush(cluster: LocalCluster) -> None:
     assert wait_equal(cluster, "DBSIZE") == 0
 
 
-def test_racks_that_cannot_run_it_hold_it(make_cluster: Any, module: Path, tmp_path: Path) -> None:
+def test_replicas_without_the_module_store_its_values(
+    make_cluster: Any, module: Path, tmp_path: Path
+) -> None:
     engines = {"node1": "memory", "node2": "rocksdb", "node3": "redis"}
     given = sections(tmp_path, binary_of("redis"), module)
     del given["storage"]["engine"]
@@ -425,7 +427,7 @@ def dumped(module: Path, folder: Path) -> bytes:
             server.terminate()
 
 
-def test_a_module_that_comes_later_finds_what_is_beside(
+def test_a_module_that_is_loaded_later_finds_its_restored_values(
     make_cluster: Any, module: Path, tmp_path: Path
 ) -> None:
     alone = make_cluster({"dc1": [1]}, sections(tmp_path, binary_of("redis")))["node1"]
@@ -445,7 +447,7 @@ def test_a_module_that_comes_later_finds_what_is_beside(
     assert alone.command("PROBE.ADD", "kept", "1") == 43
 
 
-def test_a_server_that_dies_of_it_leaves_the_outcome_open(
+def test_a_module_command_that_crashes_its_server_gets_unknown(
     make_cluster: Any, module: Path, tmp_path: Path
 ) -> None:
     cluster = make_cluster(None, sections(tmp_path, binary_of("redis"), module))
@@ -460,7 +462,7 @@ def test_a_server_that_dies_of_it_leaves_the_outcome_open(
     assert wait_equal(cluster, "PROBE.GET", key) in (1, 2)
 
 
-def test_vector_sets_of_redis_8_in_both_protocols(make_cluster: Any, tmp_path: Path) -> None:
+def test_vector_sets_of_redis_8_work_in_both_protocols(make_cluster: Any, tmp_path: Path) -> None:
     cluster = make_cluster(None, sections(tmp_path, binary_of("redis8")))
     node = cluster["node1"]
     for number in range(6):

@@ -1,4 +1,4 @@
-"""Operators' commands against real nodes: all well, one down, one hung, and nobody there."""
+"""Operators' commands against real nodes: all healthy, one down, one hung, and none reachable."""
 
 import json
 from pathlib import Path
@@ -23,7 +23,9 @@ def cluster(make_cluster: MakeCluster, tmp_path: Path) -> LocalCluster:
     return make_cluster(sections={**sections, **SUSPICIOUS})
 
 
-def test_a_night_of_an_operator(cluster: LocalCluster, typed: Typed, tmp_path: Path) -> None:
+def test_operator_commands_report_healthy_dead_and_frozen_nodes(
+    cluster: LocalCluster, typed: Typed, tmp_path: Path
+) -> None:
     file = str(cluster.directory / "cluster.toml")
 
     def human(*words: str) -> str:

@@ -86,7 +86,9 @@ def never_finish(wire: socket.socket) -> bytes:
         return b""
 
 
-def test_memory_and_pace_with_everything_stuck_at_once(make_cluster: MakeCluster, tmp_path: Path) -> None:
+def test_memory_and_latency_stay_bounded_while_peer_disk_and_clients_are_stuck(
+    make_cluster: MakeCluster, tmp_path: Path
+) -> None:
     sections = {
         "limits": LIMITS,
         **SUSPICIOUS,

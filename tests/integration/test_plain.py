@@ -52,7 +52,7 @@ def server_says(node: LocalNode, path: Path, *args: str) -> Any:
         return below.execute_command(*args)
 
 
-def test_types_pass_and_reach_every_server(whole: LocalCluster, path: Path) -> None:
+def test_writes_of_every_type_reach_every_server(whole: LocalCluster, path: Path) -> None:
     first, second, third = whole
     for request, reply in {
         ("SET", "types:s", "1", "EX", "100"): b"OK",
@@ -102,7 +102,7 @@ def test_no_server_has_a_part_of_a_value(whole: LocalCluster, path: Path) -> Non
     wait_until(lambda: server_says(lacks, path, "GET", one) == b"anew", "what was old went")
 
 
-def test_both_protocols_and_a_pipeline(whole: LocalCluster, path: Path) -> None:
+def test_resp2_resp3_and_pipelines_pass_through(whole: LocalCluster, path: Path) -> None:
     with client(whole["node1"]) as two, client(whole["node1"], protocol=3) as three:
         two.hset("h", "f", "v")
         assert two.execute_command("ZADD", "scores", "1.5", "a") == 1
@@ -219,7 +219,7 @@ def test_refused_commands_get_a_reason(whole: LocalCluster, path: Path) -> None:
         connected.set(key_led_by(whole, node), "v")
 
 
-def test_cluster_clients_and_flushall(whole: LocalCluster, path: Path) -> None:
+def test_cluster_clients_and_flushall_work_on_a_plain_cache(whole: LocalCluster, path: Path) -> None:
     with redis_cluster(whole["node2"]) as connected:
         for number in range(100):
             assert connected.set(f"k:{number}", number)
@@ -258,7 +258,9 @@ def test_a_killed_node_comes_back_cold(make_cluster: MakeCluster, tmp_path: Path
             wait_read(connected, led, b"newest")
 
 
-def test_a_killed_server_is_a_killed_node(make_cluster: MakeCluster, tmp_path: Path) -> None:
+def test_a_node_whose_server_is_killed_hands_over_and_comes_back_empty(
+    make_cluster: MakeCluster, tmp_path: Path
+) -> None:
     cluster = plain(make_cluster, tmp_path)
     first, hit, _ = cluster
     led = key_led_by(cluster, hit)
@@ -312,7 +314,7 @@ def test_a_server_with_keys_of_others_is_left_alone(make_cluster: MakeCluster, t
     assert theirs.get("theirs") == b"precious"
 
 
-def test_plain_cache_and_other_nodes_do_not_meet(make_cluster: MakeCluster, tmp_path: Path) -> None:
+def test_a_plain_cache_node_refuses_peers_with_timestamps(make_cluster: MakeCluster, tmp_path: Path) -> None:
     cluster = plain(make_cluster, tmp_path, start=False)
     other = cluster["node3"]
     other.variables["TRIO_DYNOMITE__REDIS__STAMPS"] = "true"
@@ -322,7 +324,7 @@ def test_plain_cache_and_other_nodes_do_not_meet(make_cluster: MakeCluster, tmp_
     wait_logged(other, "redis.stamps")
 
 
-def test_a_level_that_cannot_be_kept_is_a_mistake_in_words(make_cluster: MakeCluster, tmp_path: Path) -> None:
+def test_an_unsupported_level_is_a_configuration_error(make_cluster: MakeCluster, tmp_path: Path) -> None:
     cluster = plain(make_cluster, tmp_path, "DC_SAFE_QUORUM", start=False)
     node = cluster["node1"]
     node.start()

@@ -23,7 +23,7 @@ def connected(request: pytest.FixtureRequest, cluster: LocalCluster) -> Any:
         yield connected
 
 
-def test_strings_and_counters(connected: Any) -> None:
+def test_redis_py_uses_strings_and_counters(connected: Any) -> None:
     assert connected.set("greeting", "hello") is True
     assert connected.append("greeting", " world") == 11
     assert connected.get("greeting") == b"hello world"
@@ -34,7 +34,7 @@ def test_strings_and_counters(connected: Any) -> None:
     assert connected.get("greeting") is None
 
 
-def test_many_keys_wherever_they_live(connected: Any) -> None:
+def test_commands_on_many_keys_work_across_nodes(connected: Any) -> None:
     pairs = {f"many:{number}": str(number).encode() for number in range(100)}
     assert connected.mset(pairs) is True
     assert connected.mget(list(pairs)) == list(pairs.values())
@@ -44,7 +44,7 @@ def test_many_keys_wherever_they_live(connected: Any) -> None:
     assert connected.exists(*pairs) == connected.delete(*pairs) == 100
 
 
-def test_expiry(connected: Any) -> None:
+def test_keys_expire_and_persist(connected: Any) -> None:
     connected.set("short", "life", px=300)
     began_s = time.time()
     connected.set("long", "life", ex=100)
@@ -73,7 +73,7 @@ def test_errors_in_a_pipeline_stand_in_their_places(connected: Any) -> None:
     assert isinstance(replies[4], redis.ResponseError)
 
 
-def test_binary_keys_and_values(connected: Any) -> None:
+def test_keys_and_values_may_be_binary_or_empty(connected: Any) -> None:
     assert connected.set(BINARY, BINARY * 3) is True
     assert connected.get(BINARY) == BINARY * 3
     assert connected.keys("*") == [BINARY]
@@ -81,7 +81,7 @@ def test_binary_keys_and_values(connected: Any) -> None:
     assert connected.get(b"") == b""
 
 
-def test_a_value_of_8_mb(connected: Any, cluster: LocalCluster) -> None:
+def test_a_value_of_8_mb_is_read_from_every_node(connected: Any, cluster: LocalCluster) -> None:
     value = os.urandom(8 << 20)
     assert connected.set("large", value) is True
     for name in NODES:
@@ -112,7 +112,7 @@ def test_an_error_keeps_the_connection(connected: Any, command: tuple[str, ...],
 
 
 @pytest.mark.parametrize("protocol", [2, 3])
-def test_both_protocols(cluster: LocalCluster, protocol: int) -> None:
+def test_redis_py_works_with_resp2_and_resp3(cluster: LocalCluster, protocol: int) -> None:
     with client(cluster["node2"], protocol=protocol) as connected:
         connected.set("proto", 1)
         assert connected.get("proto") == b"1"
@@ -128,7 +128,7 @@ def test_write_through_one_node_is_read_through_the_others(cluster: LocalCluster
             assert reader.get(f"q:{number}") == b"%d" % number
 
 
-def test_a_write_at_one_comes_to_every_copy(cluster: LocalCluster) -> None:
+def test_a_write_at_dc_one_reaches_every_replica(cluster: LocalCluster) -> None:
     with client(cluster["node1"]) as writer:
         writer.mset({f"one:{number}": number for number in range(100)})
     for name in NODES:
@@ -137,7 +137,7 @@ def test_a_write_at_one_comes_to_every_copy(cluster: LocalCluster) -> None:
                 wait_read(reader, f"one:{number}", b"%d" % number)
 
 
-def test_an_expired_key_is_gone_from_every_copy_without_a_word(cluster: LocalCluster) -> None:
+def test_an_expired_key_is_absent_on_every_replica(cluster: LocalCluster) -> None:
     with client(cluster["node1"], QUORUM) as writer:
         writer.set("fleeting", "x", px=100)
     time.sleep(0.2)  # until its expiry time has passed: the nodes have the clock of this machine
@@ -147,7 +147,7 @@ def test_an_expired_key_is_gone_from_every_copy_without_a_word(cluster: LocalClu
             assert reader.exists("fleeting") == 0
 
 
-def test_client_and_server_are_described(connected: Any, cluster: LocalCluster) -> None:
+def test_redis_py_reads_client_list_info_and_time(connected: Any, cluster: LocalCluster) -> None:
     connected.client_setname("tester")
     assert connected.client_getname() in ("tester", b"tester")
     assert [it["name"] for it in connected.client_list() if it["name"]] == ["tester"]

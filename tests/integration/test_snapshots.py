@@ -1,4 +1,4 @@
-"""Snapshots of nodes in memory: what a stopped node starts with, and what it learns on top of it."""
+"""Snapshots of nodes in memory: a restarted node loads its snapshot, and syncs later writes."""
 
 from pathlib import Path
 
@@ -59,7 +59,9 @@ def test_last_snapshot_has_no_time_limit_and_its_failure_is_an_error(
     assert "the last snapshot was not written" in node.log_text()
 
 
-def test_an_old_snapshot_is_only_the_beginning(make_cluster: MakeCluster, tmp_path: Path) -> None:
+def test_a_node_with_an_old_snapshot_syncs_later_writes_and_deletes(
+    make_cluster: MakeCluster, tmp_path: Path
+) -> None:
     cluster = make_cluster(None, saving(tmp_path))
     late, *others = cluster
     with Writers(others, QUORUM) as writers:

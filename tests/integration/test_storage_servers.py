@@ -133,7 +133,7 @@ async def test_a_server_that_keeps_crashing_is_logged_and_restarted(tmp_path: Pa
         assert sum("storage server keeps crashing" in event for event in it.events.seen) == 1
 
 
-async def test_a_server_that_stands_still_is_left_until_it_goes_on(kind: str, tmp_path: Path) -> None:
+async def test_a_frozen_server_is_disconnected_but_not_restarted(kind: str, tmp_path: Path) -> None:
     async with running(kind, tmp_path, silent_after_s=2.0) as it:
         pid, pipe = it.server.pid, it.connection.pipe
         assert pid is not None
@@ -151,7 +151,7 @@ async def test_a_server_that_stands_still_is_left_until_it_goes_on(kind: str, tm
     assert not is_alive(pid), "one that stands still is ended, too"
 
 
-async def test_none_outlives_a_killed_node(kind: str, tmp_path: Path) -> None:
+async def test_a_managed_server_does_not_outlive_its_killed_node(kind: str, tmp_path: Path) -> None:
     pid = await a_node_was_killed(kind, tmp_path)
     await wait_dead(pid)
 
@@ -195,12 +195,12 @@ def left_running(path: Path) -> Iterator[subprocess.Popen[bytes]]:
             left.kill()
 
 
-async def test_the_longest_path_will_do(kind: str, tmp_path: Path) -> None:
+async def test_a_managed_server_works_in_a_directory_with_a_very_long_path(kind: str, tmp_path: Path) -> None:
     async with running(kind, tmp_path / ("x" * 120) / "server") as it:
         assert await asked(it.hub, it.connection, SET[kind][0]) == SET[kind][1]
 
 
-async def test_a_directory_is_one_nodes(tmp_path: Path) -> None:
+async def test_a_server_directory_that_another_node_uses_is_refused(tmp_path: Path) -> None:
     async with running(REDIS, tmp_path) as it:
         with pytest.raises(DynomiteError, match="is used by another node"):
             await managed(REDIS, tmp_path, it.events.log).run()
@@ -232,7 +232,7 @@ async def test_a_server_that_keeps_nothing_begins_empty(tmp_path: Path) -> None:
         assert not (tmp_path / "dump.rdb").exists()
 
 
-async def test_passwords(tmp_path: Path) -> None:
+async def test_a_connection_logs_in_with_user_and_password(tmp_path: Path) -> None:
     async with running(REDIS, tmp_path) as it:
         acl = packed("ACL", "SETUSER", "shop", "on", ">secret", "~*", "+@all")
         assert await asked(it.hub, it.connection, acl) == b"+OK\r\n"

@@ -1,4 +1,4 @@
-"""What surrounds a node cannot stop it: signals, streams, ports and open files."""
+"""A node survives its environment: signals, blocked output, taken ports and few file descriptors."""
 
 import os
 import resource
@@ -37,7 +37,7 @@ def rewrite(node: LocalNode, before: str, now: str) -> None:
     node.send_signal(signal.SIGHUP)
 
 
-def test_signals_that_mean_nothing_do_nothing(alone: LocalNode) -> None:
+def test_unused_signals_do_not_stop_a_node(alone: LocalNode) -> None:
     for name in MEANINGLESS:
         alone.send_signal(getattr(signal, f"SIG{name}"))
 

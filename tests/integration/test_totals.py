@@ -1,4 +1,4 @@
-"""Every key counts once, whoever asks: plain clients any node, cluster clients and tools all primaries."""
+"""Every key counts once, whether a plain client asks any node or a cluster client asks all primaries."""
 
 import json
 import re
@@ -24,7 +24,7 @@ def cluster() -> Iterator[LocalCluster]:
         yield cluster
 
 
-def test_clients_for_node_js(cluster: LocalCluster) -> None:
+def test_node_js_cluster_clients_count_each_key_once(cluster: LocalCluster) -> None:
     done = others.run("node/totals.mjs", "cluster", str(COUNT), *(str(node.port) for node in cluster))
     parts = [json.loads(line) for line in done.stdout.splitlines() if line.startswith('{"part"')]
 
@@ -32,7 +32,7 @@ def test_clients_for_node_js(cluster: LocalCluster) -> None:
     assert not [part for part in parts if part["error"]]
 
 
-def test_clients_for_python(cluster: LocalCluster) -> None:
+def test_python_cluster_clients_count_each_key_once(cluster: LocalCluster) -> None:
     done = others.run("clients/totals.py", "cluster", str(COUNT), *(str(node.port) for node in cluster))
 
     assert done.returncode == 0, done.stdout

@@ -1,4 +1,4 @@
-"""The law of collection: forgetting what is dead, and known to be by all, changes nothing that anybody sees.
+"""Collecting tombstones that all replicas have changes nothing that clients see.
 
 The same nodes write and hear the same things twice: once they keep every tombstone for ever, and once each
 of its own, up to a cutoff that all had agreed before. Effects come late, twice, out of order, some even from

@@ -198,7 +198,7 @@ def test_three_racks_keep_transactions_whole_and_in_order() -> None:
 
 
 @pytest.mark.parametrize("rule", RULES)
-def test_each_rule_is_needed(rule: str) -> None:
+def test_the_failover_model_finds_an_anomaly_without_any_one_rule(rule: str) -> None:
     with pytest.raises(AnomalyError):
         Model(3, without=rule).explore(3 if rule == CATCH_UP else 2)
 

@@ -79,7 +79,7 @@ def test_equal_digests_mean_equal_records(a: Record, b: Record) -> None:
 
 
 @given(records())
-def test_a_shell_has_the_digest_of_what_it_was_and_joins_back(a: Record) -> None:
+def test_a_stripped_record_keeps_its_digest_and_merges_with_the_full_one(a: Record) -> None:
     assert digest(shell(a)) == digest(a)
     assert merge_cells(shell(a), a) == a
 

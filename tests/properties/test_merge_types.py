@@ -1,4 +1,4 @@
-"""The merge of every type: nodes that write the same keys at once end alike, whatever arrives when.
+"""Replicas converge for every type, whatever the order in which concurrent writes arrive.
 
 Each node is a keyspace of its own, a primary that has heard of the others' writes late, twice, out of order
 or, until the records are exchanged at the end, never. Clocks are skewed, and keys change their types all the

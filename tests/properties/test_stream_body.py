@@ -1,4 +1,4 @@
-"""The body of a stream: what it packs is all of it, and recorded operations make the same body anywhere."""
+"""A stream's body survives packing, and its recorded operations reproduce it on a replica."""
 
 from collections.abc import Iterator
 from random import Random

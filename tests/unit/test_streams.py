@@ -1,4 +1,4 @@
-"""Streams that nobody reads: who writes goes on, and what is lost is counted."""
+"""Output that nobody reads never blocks the writer, and dropped lines are counted."""
 
 import os
 import sys

@@ -3,7 +3,7 @@
 from trio_dynomite.wording import counted, quoted_text, reason_of
 
 
-def test_only_one_is_singular() -> None:
+def test_only_a_count_of_one_is_singular() -> None:
     assert [counted(number, "key") for number in (0, 1, 2000)] == ["0 keys", "1 key", "2,000 keys"]
     assert counted(2, "hash", "hashes") == "2 hashes"
 

@@ -21,7 +21,7 @@ def shown(log: AccessLog) -> list[tuple[bytes, int, int]]:
     return [(entry.object, entry.count, entry.number) for entry in log.entries]
 
 
-def test_the_newest_comes_first_and_the_same_again_is_counted() -> None:
+def test_the_log_has_the_newest_denial_first_and_counts_repeats() -> None:
     log = AccessLog()
     note(log, b"a", 1000)
     note(log, b"b", 2000)
@@ -43,7 +43,7 @@ def test_different_or_old_denial_gets_a_new_entry() -> None:
     assert [count for _, count, _ in shown(log)] == [1, 1, 1, 2]
 
 
-def test_only_the_last_ten_are_looked_at() -> None:
+def test_a_repeat_is_looked_for_in_the_last_ten_entries_only() -> None:
     log = AccessLog()
     for number in range(11):
         note(log, b"%d" % number, 0)

@@ -81,7 +81,7 @@ def test_patterns_of_sort_need_the_right_to_read_everything(
         assert refused.reply == refused.reply_since_queued == wanted
 
 
-def test_the_words_for_clients_and_transactions() -> None:
+def test_a_denial_has_one_text_at_once_and_another_at_exec() -> None:
     users = Users()
     alice = users.change(b"alice", [b"+get", b"~a"], 1)
     by_request = {

@@ -1,4 +1,4 @@
-"""Users: what rules make of them, how they are told, and what they may then do."""
+"""Users: how ACL rules are parsed and listed, and what they permit."""
 
 import pytest
 from hypothesis import given, settings
@@ -158,7 +158,7 @@ def test_closest_selector_gives_the_denial_reason() -> None:
     assert (denial.reason, denial.object) == (Reason.KEY, b"d")
 
 
-def test_somebody_who_may_do_everything_is_known_to() -> None:
+def test_only_a_user_without_any_limit_counts_as_unrestricted() -> None:
     assert user("+@all ~* &*").is_all
     assert user("+get (+@all ~* &*)").is_all
     for less in ("-get", "resetkeys ~a", "resetchannels", "resetdbs"):

@@ -1,4 +1,4 @@
-"""The users of a node: who gets in, and what nodes tell each other."""
+"""The users of a node: logins, and the replication of changes."""
 
 import pytest
 
@@ -45,7 +45,9 @@ def test_login_accepts_only_valid_credentials(rules: str, password: bytes, gets_
     assert users.authenticate(b"bob", password) is None
 
 
-def test_an_unknown_user_is_compared_with_as_many_hashes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_login_compares_as_many_hashes_for_an_unknown_user_as_for_a_known_one(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     users, compared = Users(), []
     users.change(b"alice", [b"on", b">a"], 1)
     users.change(b"bob", [b"on", b"nopass"], 2)
@@ -58,7 +60,7 @@ def test_an_unknown_user_is_compared_with_as_many_hashes(monkeypatch: pytest.Mon
     assert compared == [1, 1, 1, 1]
 
 
-def test_a_password_or_its_hash() -> None:
+def test_a_password_may_be_given_as_its_hash() -> None:
     assert hash_of(b"secret") == hashed(b"secret") == hash_of(b"sha256:" + hashed(b"secret"))
     assert hash_of(b"sha256") == hashed(b"sha256")
     with pytest.raises(ValueError, match="64 hexadecimal digits") as caught:
@@ -75,7 +77,7 @@ def test_configured_users_are_not_replicated() -> None:
     assert users.newest == 0
 
 
-def test_of_two_changes_the_later_one_wins_everywhere() -> None:
+def test_the_later_of_two_changes_of_a_user_wins_on_every_node() -> None:
     here, there = Users(), Users()
     here.change(b"alice", [b"on", b">a", b"+get"], 10)
     there.change(b"alice", [b"on", b"+set"], 11)
@@ -147,7 +149,7 @@ def test_user_limit_does_not_hold_up_a_changed_file() -> None:
     assert not users.is_open
 
 
-def test_file_is_news_unless_a_node_has_read_or_written_it() -> None:
+def test_users_of_a_file_are_new_unless_a_node_has_read_or_written_them() -> None:
     old, new = [(b"ann", [b"on", b">old"])], [(b"ann", [b"on", b">new"])]
     users, others = Users(), Users()
     users.configure(old)

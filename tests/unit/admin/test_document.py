@@ -49,7 +49,7 @@ def test_document_has_the_fields_of_the_sample() -> None:
     assert len(document["nodes"]) == 3
 
 
-def test_a_healthy_cluster() -> None:
+def test_the_document_of_a_healthy_cluster_has_no_problems() -> None:
     document = document_of(make())
     assert document["status"] == "ok"
     assert document["problems"] == []
@@ -93,7 +93,7 @@ def test_two_nodes_down_at_a_quorum_are_critical() -> None:
     assert document["problems"][0]["kind"] == "keys_unavailable"
 
 
-def test_where_a_key_is() -> None:
+def test_where_gives_the_position_and_replicas_of_a_key() -> None:
     found = observer_of(make()).where(b"user:42")
     assert (found["key"], found["position"]) == ("user:42", 15880)
     (datacenter,) = found["datacenters"]

@@ -13,7 +13,7 @@ def test_every_duration_is_in_its_bucket() -> None:
     assert bucket_of(10**9) == BUCKETS - 1
 
 
-def test_percentiles() -> None:
+def test_percentiles_come_from_the_buckets() -> None:
     durations = Durations()
     for seconds, count in [(0.0004, 98), (0.002, 2)]:
         durations.answered = count

@@ -1,4 +1,4 @@
-"""What a web page of another site can make a browser send is told from what people and programs send."""
+"""Requests that another site makes a browser send are distinguished from those of operators and programs."""
 
 import pytest
 
@@ -17,7 +17,7 @@ from trio_dynomite.admin.origins import is_json, is_known_host, why_foreign
         ("", True),
     ],
 )
-def test_names_that_anybody_can_make_up_are_not_known(host: str, is_known: bool) -> None:
+def test_unknown_host_names_are_refused(host: str, is_known: bool) -> None:
     assert is_known_host(host, {"node1.example"}) is is_known
 
 
@@ -37,7 +37,7 @@ def test_pages_of_other_sites_change_nothing(method: str, headers: dict[str, str
     assert bool(why_foreign(method, headers)) is is_foreign
 
 
-def test_only_json_is_json() -> None:
+def test_only_the_json_content_type_counts_as_json() -> None:
     assert is_json({"content-type": "Application/JSON; charset=utf-8"})
     assert not is_json({"content-type": "text/plain"})
     assert not is_json({})

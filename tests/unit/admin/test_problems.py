@@ -54,7 +54,7 @@ def only(found: list[dict[str, Any]], kind: str) -> dict[str, Any]:
     return problem
 
 
-def test_nothing_is_wrong() -> None:
+def test_a_healthy_cluster_has_no_problems() -> None:
     assert find_problems(document(), {}, SETTINGS) == []
     assert status_of([]) == "ok"
 
@@ -86,7 +86,7 @@ def test_no_lower_level_is_advised_for_a_replica_that_is_unsure_of_its_writes(ki
     assert (problem["advice"], problem["command"]) == ("Start b1 or c1.", "")
 
 
-def test_no_level_helps_where_no_copy_serves() -> None:
+def test_no_lower_level_is_advised_if_no_replica_serves() -> None:
     nodes = [down("a1", "a")]
     found = find_problems(document(nodes, level="DC_ONE", is_readable=False, is_writable=False), {}, SETTINGS)
     problem = only(found, "keys_unavailable")
@@ -118,7 +118,7 @@ def test_writes_that_fail_for_long_are_no_takeover(last: dict[str, Any], unreach
     )
 
 
-def test_a_node_that_is_down_and_what_is_kept_for_it() -> None:
+def test_a_down_node_is_reported_with_its_hints() -> None:
     told = document([node("a1", "a"), down("b1", "b"), node("c1", "c")])
     told["hints"] = [{"peer": "b1", "hints": 30_000}, {"peer": "b1", "hints": 3_688}]
     problem = only(find_problems(told, {}, SETTINGS), "node_down")
@@ -154,7 +154,7 @@ def test_a_whole_rack_is_one_problem() -> None:
     assert (problem["text"], problem["nodes"]) == ("Rack b in east is down", ["b1", "b2"])
 
 
-def test_a_silent_node() -> None:
+def test_a_silent_node_is_reported_with_its_silence() -> None:
     nodes = [node("a1", "a"), node("b1", "b", liveness="limbo", reason="silent for 2.1 s")]
     problem = only(find_problems(document(nodes), {}, SETTINGS), "node_silent")
     assert (problem["text"], problem["detail"]) == ("b1 does not answer", "Silent for 2.1 s.")

@@ -1,4 +1,4 @@
-"""Asking the other nodes: rarely, patiently for a moment, and without harm from those that do not answer."""
+"""Reports of other nodes are requested rarely, and a silent node delays the document only briefly."""
 
 from collections.abc import Callable
 from typing import Any
@@ -100,13 +100,13 @@ def test_silent_node_is_awaited_once() -> None:
     assert second_s == 0
 
 
-def test_others_are_asked_every_two_seconds_however_many_look() -> None:
+def test_concurrent_viewers_cause_one_request_to_each_peer() -> None:
     subject = make()
     look(subject, nothing, nothing, nothing)
     assert len(questions(subject, "n2")) == 1
 
 
-def test_a_node_that_leaves_the_link_takes_nothing_along() -> None:
+def test_a_document_is_made_although_links_end_meanwhile() -> None:
     subject = make()
 
     def lose() -> None:

@@ -12,11 +12,11 @@ from trio_dynomite.admin import words
         *[(12_000, "3 h 20 min"), (40_000, "11 h"), (1_000_000, "11 days"), (-3, "0 s")],
     ],
 )
-def test_how_long(seconds: float, said: str) -> None:
+def test_durations_are_written_in_words(seconds: float, said: str) -> None:
     assert words.span(seconds) == said
 
 
-def test_sizes_and_numbers() -> None:
+def test_sizes_counts_and_times_are_rounded_for_people() -> None:
     assert [words.size(each) for each in (0, 999, 1000, 1_135_484, 536_400_000, 1_200_000_000)] == [
         *("0 B", "999 B", "1.0 KiB", "1.1 MiB", "512 MiB", "1.1 GiB")
     ]
@@ -28,7 +28,7 @@ def test_sizes_and_numbers() -> None:
     ]
 
 
-def test_a_part_is_never_said_to_be_all_or_nothing() -> None:
+def test_a_fraction_is_never_rounded_to_all_or_nothing() -> None:
     assert [words.percent(each) for each in (0, 0.001, 0.5, 0.999, 1)] == [
         "0%",
         "< 1%",

@@ -1,4 +1,4 @@
-"""What fills write."""
+"""The commands that fill a server for a benchmark."""
 
 from benchmarks.fill import ELEMENT, KEY, Fill, value_of
 from tests.unit.benchmarks.commands import sent

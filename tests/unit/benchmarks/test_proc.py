@@ -1,4 +1,4 @@
-"""What the kernel is asked."""
+"""Memory and CPU time of processes, as the kernel reports them."""
 
 import mmap
 import os

@@ -1,4 +1,4 @@
-"""The relay between the nodes of a chaos test: it passes on, and what it shall cut does not pass."""
+"""The relay between the nodes of a chaos test forwards, cuts and delays traffic."""
 
 import socket
 from collections.abc import Callable, Coroutine
@@ -91,7 +91,7 @@ def test_a_new_connection_gets_nowhere_while_it_is_cut() -> None:
     with_relay(act)
 
 
-def test_others_are_not_touched_and_what_is_delayed_comes_late() -> None:
+def test_a_cut_spares_other_links_and_a_delay_holds_data_back() -> None:
     async def act(lab: RelayLab) -> None:
         async with await connected(lab) as stream:
             await lab.cut([(2, 2)])

@@ -56,14 +56,14 @@ def test_a_refused_login_names_the_options(monkeypatch: pytest.MonkeyPatch) -> N
     assert "give --password-file" in _saving.save(node("n0"), Login(None, None)).failure
 
 
-def test_for_people() -> None:
+def test_backup_lists_failures_first_and_fits_the_terminal() -> None:
     saved = [Saved("n0", "", 12.0), Saved("n1", "ERR " * 30)]
     lines = backup.lines(saved, {"n0": "data/" * 30}, 60, PLAIN)
     assert lines[0].startswith("✕ n1 was not backed up: ERR")
     assert max(map(columns, lines)) <= 60
 
 
-def test_when_a_backup_is_over() -> None:
+def test_a_backup_is_over_when_info_shows_a_new_save_or_failure() -> None:
     idle = {"rdb_bgsave_in_progress": "0", "rdb_saves": "3", "rdb_last_bgsave_status": "ok"}
     failed = {**idle, "rdb_last_bgsave_status": "err"}
     assert not _saving.is_over(idle, idle, 9), "it has not begun"

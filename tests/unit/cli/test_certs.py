@@ -90,7 +90,7 @@ def test_only_the_owner_reads_keys(typed: Typed) -> None:
     assert len(modes) == 6
 
 
-def test_nothing_is_replaced_unless_that_is_typed(typed: Typed) -> None:
+def test_certs_replaces_files_only_with_renew(typed: Typed) -> None:
     configured()
     typed("certs", "init")
     typed("certs", "node", "n0")

@@ -53,7 +53,7 @@ def test_numbers_of_long_lists_stand_below_each_other() -> None:
         (b"-ERR no\r\n", {"error": "ERR no"}),
     ],
 )
-def test_json(data: bytes, value: Any) -> None:
+def test_replies_are_converted_to_json(data: bytes, value: Any) -> None:
     assert as_json(parse(data)) == value
 
 

@@ -58,7 +58,7 @@ def test_each_setting_has_its_origin(typed: Typed, file: str) -> None:
     assert origins["limits.hints"] == ("268435456", "default")
 
 
-def test_for_people_values_are_as_in_the_file(file: str) -> None:
+def test_config_shows_values_as_they_are_written_in_the_file(file: str) -> None:
     found = {each.name: each for each in config.in_force(file, ())}
     shown = {
         name: found[name].shown for name in ("limits.max_memory", "timeouts.request", "hints.max_window")
@@ -72,7 +72,7 @@ def test_for_people_values_are_as_in_the_file(file: str) -> None:
     assert max(map(columns, config.lines(list(found.values()), 60, PLAIN))) <= 60
 
 
-def test_ports_may_come_from_one(typed: Typed, file: str) -> None:
+def test_config_names_the_base_port_as_the_origin_of_ports(typed: Typed, file: str) -> None:
     output = typed("config", "nodes.node1", "--port", "7000", "--set", "nodes.node1.peer_port=5")[1]
     origins = {line.split("\t")[0]: line.split("\t")[1:] for line in output.splitlines()}
     assert origins["nodes.node1.admin_port"] == ["7002", "--port 7000"]
@@ -88,7 +88,7 @@ def test_no_secret_is_shown(typed: Typed, file: str) -> None:
         assert "secret" in output
 
 
-def test_one_setting_or_a_section(typed: Typed, file: str) -> None:
+def test_config_shows_one_setting_or_one_section(typed: Typed, file: str) -> None:
     assert typed("config", "limits.clients")[1].splitlines()[1:] == [f"limits.clients\t500\t{file}"]
     sections = json.loads(typed("config", "nodes.node1", file, "--json")[1])
     assert sections["settings"][0] == {"setting": "nodes.node1.name", "value": "node1", "from": file}

@@ -103,7 +103,7 @@ def test_a_node_with_the_only_copy_of_writes_is_not_safe_to_stop(typed: Typed) -
     assert "data that has not reached n2, n3" in " ".join(output.split())
 
 
-def test_refusals_are_said(typed: Typed) -> None:
+def test_drain_prints_why_it_was_refused(typed: Typed) -> None:
     with serving({}) as admin:
         admin.answers |= answers(
             admin.port, node("n2", rack="b", host="127.0.0.1", admin_port=admin.port), node("n3", rack="c")

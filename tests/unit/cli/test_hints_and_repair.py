@@ -1,4 +1,4 @@
-"""`hints` and `repair`: what is owed, and what is compared and copied."""
+"""`hints` and `repair`: pending hints, comparisons and syncs."""
 
 import json
 from itertools import count
@@ -51,7 +51,7 @@ def test_repair_lists_comparisons_and_syncs() -> None:
     ]
 
 
-def test_for_programs(typed: Typed) -> None:
+def test_hints_and_repair_print_fields_and_json_for_programs(typed: Typed) -> None:
     told = document(node("n1"), DOWN, hints=[hint("n1", "n2")], work=[warm_up("n2", "n1", "n3")])
     with serving({"/api/cluster": told}) as admin:
         code, output, _ = typed("hints", "--at", admin.at)
@@ -68,7 +68,7 @@ def test_for_programs(typed: Typed) -> None:
         }
 
 
-def test_repair_now_ends_when_all_were_found_equal_since(
+def test_repair_now_ends_when_all_replicas_have_agreed_since_its_start(
     typed: Typed, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(repair, "_POLL_S", 0.0)
@@ -151,7 +151,9 @@ def test_refusal_of_the_node_is_printed(typed: Typed) -> None:
     assert (code, errors) == (1, f"{admin.at}: that is not the token\n")
 
 
-def test_the_token_of_the_configuration(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_admin_token_is_read_from_the_configuration(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.delenv("TRIO_DYNOMITE_ADMIN_TOKEN", raising=False)
     file = tmp_path / "cluster.toml"
     options = repair_options(str(file))

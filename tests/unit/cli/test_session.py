@@ -1,4 +1,4 @@
-"""A typed command finds a node that lives."""
+"""The interactive client reconnects, and skips nodes that are down."""
 
 import socket
 import threading
@@ -51,7 +51,7 @@ def ask(session: Session, *words: bytes) -> list[bytes | None]:
     return [reply.text for reply in session.ask(words)]
 
 
-def test_after_a_lost_connection_the_next_command_is_as_before(nodes: list[Node]) -> None:
+def test_login_and_database_are_restored_after_a_lost_connection(nodes: list[Node]) -> None:
     nodes.append(Node(b"+OK\r\n", b"+OK\r\n", b"", b"+OK\r\n", b"+OK\r\n", b"$1\r\nv\r\n"))
     session = Session([nodes[0].place])
 
@@ -80,7 +80,7 @@ def test_a_node_that_is_down_is_passed_over(nodes: list[Node]) -> None:
     assert refused.value.code == NO_ANSWER
 
 
-def test_a_subscription_goes_on(nodes: list[Node]) -> None:
+def test_a_subscription_yields_the_messages_after_its_reply(nodes: list[Node]) -> None:
     nodes.append(Node(b"*1\r\n+subscribe\r\n*1\r\n+message\r\n"))
     session = Session([nodes[0].place])
 

@@ -30,7 +30,7 @@ def shown(told: documents.Any, width: int = 80, *, has_all: bool = False) -> str
     return "\n".join(lines)
 
 
-def test_all_is_well() -> None:
+def test_status_of_a_healthy_cluster_is_a_summary_and_a_table() -> None:
     assert (
         shown(document())
         == """\
@@ -62,7 +62,7 @@ def test_reads_and_writes_are_told_apart_if_they_fail_for_other_keys() -> None:
     assert shown(told).startswith("shop: a quarter of the keys cannot be read, and no key can be written.\n")
 
 
-def test_trouble_comes_first_with_what_to_type() -> None:
+def test_status_shows_problems_first_with_their_commands() -> None:
     nodes = [
         node("n1", rack="a"),
         down("n2", rack="b"),
@@ -94,7 +94,7 @@ shop: no key can be read or written.
     )
 
 
-def test_one_datacenter_that_cannot_and_one_that_can() -> None:
+def test_status_names_the_available_and_the_unavailable_datacenter() -> None:
     fra = [node("f1", "fra", "a"), down("f2", "fra", "b"), down("f3", "fra", "c")]
     dub = [node("d1", "dub", "a"), node("d2", "dub", "b"), node("d3", "dub", "c")]
     said = shown(document(*fra, *dub)).splitlines()
@@ -115,13 +115,13 @@ def test_of_many_nodes_only_those_in_trouble_are_listed() -> None:
 
 
 @pytest.mark.parametrize("width", [40, 60, 80])
-def test_long_names_and_narrow_terminals(width: int) -> None:
+def test_status_fits_long_names_into_narrow_terminals(width: int) -> None:
     nodes = [node(LONG, LONG, LONG), down(LONG + "2", LONG, "b"), node("n3", LONG, "c")]
     work = [documents.warm_up(LONG, LONG), documents.job("hints", "n3", LONG, remaining_seconds=None)]
     assert "71%" in shown(document(*nodes, work=work), width)
 
 
-def test_without_unicode_there_are_other_signs() -> None:
+def test_status_uses_ascii_signs_without_unicode() -> None:
     lines = status.lines(document(node("n1"), down("n2", rack="b")), 80, PLAIN)
     assert all(line.isascii() for line in map(in_ascii, lines))
     assert "x n2        dc1 b       down 14 min" in in_ascii("\n".join(lines))
@@ -158,7 +158,7 @@ def test_captured_output_names_each_problem_beside_the_table(typed: Typed) -> No
         assert typed("status", "--at", admin.at)[2] == ""
 
 
-def test_json_is_the_document_without_what_is_long(typed: Typed) -> None:
+def test_json_output_leaves_out_ranges_and_history(typed: Typed) -> None:
     told = document()
     with serving({"/api/cluster": told}) as admin:
         code, output, _ = typed("status", "--json", "--at", admin.at)
@@ -170,7 +170,7 @@ def test_json_is_the_document_without_what_is_long(typed: Typed) -> None:
     assert "history" not in said["nodes"][0]
 
 
-def test_colours_where_they_are_wanted(typed: Typed) -> None:
+def test_status_is_coloured_if_asked(typed: Typed) -> None:
     with serving({"/api/cluster": document()}) as admin:
         output = typed("status", "--color", "always", "--at", admin.at)[1]
     assert output.startswith("\x1b[1;97;44mshop: every key can be read and written.\x1b[0m\n")
@@ -231,7 +231,7 @@ def test_wrapped_command_keeps_its_words() -> None:
     assert shlex.split("\n".join(lines).replace("\\\n", "")) == words
 
 
-def test_a_node_that_refuses_has_answered(typed: Typed, tmp_path: Path) -> None:
+def test_a_refusal_from_a_node_is_printed_as_its_answer(typed: Typed, tmp_path: Path) -> None:
     file, reason = tmp_path / "cluster.toml", "n1 has not found its cluster yet: ask another node"
     with serving({"/api/plan": (409, {"error": reason})}) as admin:
         with serving({}) as stopped:
@@ -241,7 +241,7 @@ def test_a_node_that_refuses_has_answered(typed: Typed, tmp_path: Path) -> None:
     assert (code, " ".join(errors.split())) == (1, f"n1 (127.0.0.1:{admin.port}): {reason}")
 
 
-def test_a_mistake_is_no_alarm(typed: Typed, tmp_path: Path) -> None:
+def test_wrong_usage_exits_with_3_and_not_with_the_code_of_an_outage(typed: Typed, tmp_path: Path) -> None:
     """2 would say that keys are unavailable."""
     assert typed("status", "--colour", "no")[0] == 3
     assert typed("status", "--at", "host:port")[0] == 3

@@ -29,7 +29,7 @@ SLOW = {
 }
 
 
-def test_a_screen() -> None:
+def test_top_shows_nodes_by_load_with_slow_commands_and_help() -> None:
     nodes = [
         node("n1", requests_per_second=5),
         node("n2", rack="b", requests_per_second=7),
@@ -47,7 +47,7 @@ def test_a_screen() -> None:
     assert len(lines) == 24
 
 
-def test_blocks_are_as_high_as_the_highest() -> None:
+def test_sparklines_scale_to_the_highest_value() -> None:
     assert blocks([None, None, 0, 4, 8, 1], 3, 8) == " ▅█"
     assert blocks([0, 0], 2, 0) == "▁▁"
 
@@ -86,14 +86,14 @@ def test_a_single_node_shows_what_is_known() -> None:
     assert not [word for word in ("None", "keys  ", "clients", "p50") if word in seen]
 
 
-def test_an_old_document_speaks_of_the_past() -> None:
+def test_top_shows_the_age_of_an_outdated_document() -> None:
     assert (
         "12 s ago every key could be read and written."
         in screen(document(), View(age=12.0), 80, 24, PLAIN)[0]
     )
 
 
-def test_keys_choose() -> None:
+def test_key_presses_select_sort_and_pause() -> None:
     told, view = document(), View()
     for key in ("down", "down", "enter", "p", " "):
         view = top.press(told, view, key)
@@ -103,7 +103,7 @@ def test_keys_choose() -> None:
     assert _screen.split("\x1b[Aq\x1b[15~ä\x1b\x01") == ["up", "q", "ä", "esc"]
 
 
-def test_a_terminal() -> None:
+def test_top_takes_keys_in_a_real_terminal_and_restores_it() -> None:
     """Shown, steered, and left as it was; also by Ctrl-C."""
     with serving({"/api/cluster": document(), "/api/where?key=ab": {"position": 7}}) as admin:
         for keys, code, seen in ((b"\x1b[B/ab\r", 0, "ab is in slot 7."), (b"\x03", 130, "")):
@@ -142,7 +142,7 @@ def read_until(fd: int, text: str) -> str:
     return shown
 
 
-def test_for_programs_it_goes_on() -> None:
+def test_top_with_json_prints_documents_until_it_is_interrupted() -> None:
     with serving({"/api/cluster": document()}) as admin:
         command = [sys.executable, "-m", "trio_dynomite", "top", "--json", "--at", admin.at]
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:

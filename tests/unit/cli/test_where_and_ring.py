@@ -35,7 +35,7 @@ def test_a_key_cannot_steer_the_terminal() -> None:
     )
 
 
-def test_where_for_programs(typed: Typed) -> None:
+def test_where_prints_fields_and_json_for_programs(typed: Typed) -> None:
     answers = {"/api/cluster": document(), "/api/where?key=a%20%C3%A4%2F": {"position": 9000}}
     with serving(answers) as admin:
         code, output, _ = typed("where", "a ä/", "--at", admin.at)
@@ -48,7 +48,7 @@ def test_where_for_programs(typed: Typed) -> None:
     assert [each["first"] for each in said["datacenters"][0]["ranges"]] == [5461]
 
 
-def test_the_ring() -> None:
+def test_ring_draws_a_bar_for_each_rack() -> None:
     assert ring.lines(document(*NODES, parts=2), 60, PLAIN) == [
         "dc1",
         "   a1                          a2",
@@ -76,7 +76,7 @@ def test_large_rings_fit(width: int, parts: int) -> None:
     assert max(map(columns, found)) <= width
 
 
-def test_the_ring_for_programs(typed: Typed) -> None:
+def test_ring_prints_fields_and_json_for_programs(typed: Typed) -> None:
     with serving({"/api/cluster": document(node("n1"), down("n2", rack="b"), parts=1)}) as admin:
         assert typed("ring", "--at", admin.at)[1].splitlines() == [
             "\t".join(ring.FIELDS),

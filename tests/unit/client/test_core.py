@@ -200,7 +200,7 @@ def test_hung_node_is_skipped() -> None:
     assert client.core.node(ADDRESSES[1]).silent is None
 
 
-def test_hedges_are_few() -> None:
+def test_at_most_five_percent_of_reads_are_hedged() -> None:
     client = Virtual(SimulatedCluster(ADDRESSES))
     client.core.hedging.late_s = 0.0
     calls = [client.ask("GET", f"key{number}", hedge=True) for number in range(400)]
@@ -227,7 +227,7 @@ def test_a_cancelled_call_disturbs_no_other() -> None:
     assert all(call.outcome == b"%d" % number for number, call in kept)
 
 
-def test_a_topology_that_is_a_lie_costs_a_hop_and_nothing_else() -> None:
+def test_requests_succeed_despite_a_wrong_topology() -> None:
     cluster = SimulatedCluster(ADDRESSES)
     honest = Virtual(cluster).core.topology
     assert honest is not None

@@ -26,7 +26,7 @@ def cluster() -> Iterator[FakeCluster]:
 
 
 @every_driver
-def test_commands_pipelines_and_transactions(cluster: FakeCluster, driver: str) -> None:
+def test_the_client_runs_commands_pipelines_and_transactions(cluster: FakeCluster, driver: str) -> None:
     async def program(db: Any) -> None:
         await db.flushall()
         assert await db.set("a", "1", ex=60) is True
@@ -261,7 +261,7 @@ def test_subscription_ends_with_its_client(cluster: FakeCluster, driver: str) ->
 
 
 @every_driver
-def test_numbers_and_spans(cluster: FakeCluster, driver: str) -> None:
+def test_the_client_reports_metrics_and_spans(cluster: FakeCluster, driver: str) -> None:
     from opentelemetry.sdk.trace import TracerProvider
     from opentelemetry.sdk.trace.export import SimpleSpanProcessor
     from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter

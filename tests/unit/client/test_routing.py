@@ -30,7 +30,7 @@ def owner(topology: Topology, key: bytes, rack: str) -> str:
     return next(host for host, _ in topology.nodes_of(key) if host.startswith(rack))
 
 
-def test_a_token_owns_what_lies_before_it() -> None:
+def test_a_token_owns_the_positions_up_to_it() -> None:
     topology = of_tokens(ring())
     hashed = HASHES["murmur"]
     rng = Random(1)
@@ -110,7 +110,7 @@ def test_a_primary_is_asked_at_the_port_for_all_keys() -> None:
     assert of_slots(reply, ("db", 7000), info(where)).nodes == (("db", 7000), ("db", 7001))
 
 
-def test_slots_without_a_node_are_nobodys() -> None:
+def test_slots_without_a_node_still_have_a_range() -> None:
     topology = of_slots([[100, 200, [b"", 7000, b"id"]]], ("db", 7000))
     assert topology.nodes == (("db", 7000),)
     assert sum(count for count, _ in topology.ranges) == 16384
@@ -140,7 +140,7 @@ def test_arguments_win_over_the_url_except_over_its_database() -> None:
     assert parse_url("dynos://db", {"tls": False}, url_wins=True).tls
 
 
-def test_text_for_a_boolean_is_true_unless_it_says_no() -> None:
+def test_text_for_a_boolean_setting_is_true_unless_it_says_no() -> None:
     for name in ("hedge", "decode_responses", "tls", "tls_verify"):
         for text in ("no", "False", "0", "off", "N", ""):
             assert getattr(make_options("db", 1, {name: text}), name) is False

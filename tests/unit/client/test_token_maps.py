@@ -95,7 +95,7 @@ def test_the_admin_token_is_sent_and_never_shown() -> None:
 
 
 @every_driver
-def test_without_a_token_map_it_says_why(driver: str) -> None:
+def test_a_missing_or_invalid_token_map_gives_an_error_with_the_reason(driver: str) -> None:
     async def program(db: Any) -> None: ...
 
     with serving({"/list": [1]}) as server:

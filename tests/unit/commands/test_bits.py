@@ -61,7 +61,7 @@ def test_bitfield_that_only_fails_still_lengthens_the_string_silently(run: Run, 
         ("ONE", 0b1001_0100),
     ],
 )
-def test_bitop_of_redis_8(run: Run, operation: str, result: int) -> None:
+def test_bitop_has_the_operations_of_redis_8(run: Run, operation: str, result: int) -> None:
     for key, bits in (("x", 0b1110_0000), ("y", 0b0101_0010), ("z", 0b0010_0110)):
         run(f"SET {key}", bytes([bits]))
     assert run(f"BITOP {operation} to x y z") == b":1\r\n"

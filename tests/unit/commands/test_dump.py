@@ -133,7 +133,7 @@ def test_a_modules_value_is_kept_as_it_is(ks: StoreKeyspace, run: Run) -> None:
     assert run("OBJECT ENCODING k") == b"$3\r\nraw\r\n"
 
 
-def test_the_type_of_a_modules_value() -> None:
+def test_a_modules_type_name_is_read_from_its_payload() -> None:
     letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
     number = 0
     for letter in "ReJSON-RL":

@@ -19,7 +19,9 @@ def encoding(run: Run) -> str:
         (513, 1, "hashtable"),
     ],
 )
-def test_hashes(ks: StoreKeyspace, run: Run, fields: int, value: int, expected: str) -> None:
+def test_the_encoding_of_a_hash_depends_on_its_size(
+    ks: StoreKeyspace, run: Run, fields: int, value: int, expected: str
+) -> None:
     ks.hash_at(b"key").put([(b"%d" % n, b"v" * value) for n in range(fields)])
     assert encoding(run) == expected
 
@@ -46,7 +48,9 @@ def test_a_hash_with_a_long_field_or_one_that_expires_is_large(ks: StoreKeyspace
         ([b"9223372036854775808"], "listpack"),
     ],
 )
-def test_sets(ks: StoreKeyspace, run: Run, members: list[bytes], expected: str) -> None:
+def test_the_encoding_of_a_set_depends_on_its_members(
+    ks: StoreKeyspace, run: Run, members: list[bytes], expected: str
+) -> None:
     ks.set_at(b"key").add(members)
     assert encoding(run) == expected
 
@@ -54,7 +58,9 @@ def test_sets(ks: StoreKeyspace, run: Run, members: list[bytes], expected: str) 
 @pytest.mark.parametrize(
     ("count", "size", "expected"), [(128, 64, "listpack"), (129, 3, "skiplist"), (1, 65, "skiplist")]
 )
-def test_sorted_sets(ks: StoreKeyspace, run: Run, count: int, size: int, expected: str) -> None:
+def test_the_encoding_of_a_sorted_set_depends_on_its_size(
+    ks: StoreKeyspace, run: Run, count: int, size: int, expected: str
+) -> None:
     ks.sorted_set_at(b"key").put([(b"%0*d" % (size, n), 1.0) for n in range(count)])
     assert encoding(run) == expected
 
@@ -70,12 +76,14 @@ def test_sorted_sets(ks: StoreKeyspace, run: Run, count: int, size: int, expecte
         ([b"%d" % n for n in range(100)] * 41, "quicklist"),
     ],
 )
-def test_lists(ks: StoreKeyspace, run: Run, elements: list[bytes], expected: str) -> None:
+def test_the_encoding_of_a_list_depends_on_its_size(
+    ks: StoreKeyspace, run: Run, elements: list[bytes], expected: str
+) -> None:
     ks.list_at(b"key").push(elements, left=False)
     assert encoding(run) == expected
 
 
-def test_streams_and_absent_keys(ks: StoreKeyspace, run: Run) -> None:
+def test_a_stream_has_one_encoding_and_an_absent_key_none(ks: StoreKeyspace, run: Run) -> None:
     assert run("OBJECT ENCODING key") == b"$-1\r\n"
     run("XADD key * f v")
     assert encoding(run) == "stream"

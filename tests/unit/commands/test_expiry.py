@@ -1,3 +1,5 @@
+"""The commands that set, read and remove expiry times."""
+
 import pytest
 
 from tests.keyspace import Run
@@ -67,7 +69,7 @@ def test_ttl_rounds_to_the_nearest_second(run: Run, left_ms: int, seconds: int) 
     assert run("TTL key") == b":%d\r\n" % seconds
 
 
-def test_persist(ks: StoreKeyspace, run: Run) -> None:
+def test_persist_removes_the_expiry_time(ks: StoreKeyspace, run: Run) -> None:
     run("SET key v EX 10")
     assert [run("PERSIST key"), run("PERSIST key"), run("PERSIST absent")] == [
         b":1\r\n",

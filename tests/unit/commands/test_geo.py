@@ -23,7 +23,7 @@ CATANIA = (15.087269, 37.502669)
 HALF_AROUND_M = pi * EARTH_RADIUS_M
 
 
-def test_the_example_of_the_documentation(run: Run) -> None:
+def test_the_sicily_example_of_redis_gets_its_documented_replies(run: Run) -> None:
     assert run("GEOADD Sicily 13.361389 38.115556 Palermo 15.087269 37.502669 Catania") == b":2\r\n"
     assert run("GEODIST Sicily Palermo Catania") == b"$11\r\n166274.1516\r\n"
     assert run("GEOHASH Sicily Palermo") == b"*1\r\n$11\r\nsqc8b49rny0\r\n"
@@ -43,7 +43,7 @@ def test_opposite_points_are_half_the_earth_apart() -> None:
 
 
 @pytest.mark.parametrize("score", [-1.0, 0.5, 2.0**60, 2.0**63, 1e300, float("inf"), float("-inf")])
-def test_any_score_is_some_position(score: float) -> None:
+def test_any_score_decodes_to_a_valid_position(score: float) -> None:
     longitude, latitude = position_of(score)
     assert -180 <= longitude <= 180
     assert -85.06 < latitude < 85.06
@@ -116,7 +116,7 @@ def test_the_nearest_come_first_and_the_count_cuts_the_rest(run: Run) -> None:
         ("GEOSEARCHSTORE to k BYBOX 1 1 m FROMMEMBER x", "to k"),
     ],
 )
-def test_where_the_keys_are(line: str, keys: str) -> None:
+def test_the_keys_of_geo_commands_are_found(line: str, keys: str) -> None:
     args = line.encode().split()
     assert lookup(args).keys(args) == keys.encode().split()
 

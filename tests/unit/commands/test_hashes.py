@@ -14,7 +14,7 @@ def integers(*numbers: int) -> bytes:
     return b"*%d\r\n" % len(numbers) + b"".join(b":%d\r\n" % number for number in numbers)
 
 
-def test_set_and_get(run: Run) -> None:
+def test_fields_are_set_and_read(run: Run) -> None:
     assert run("HSET key f v g w f x") == b":2\r\n"
     assert run("HGET key f") == b"$1\r\nx\r\n"
     assert run("HMSET key g y") == b"+OK\r\n"
@@ -28,7 +28,7 @@ def test_set_and_get(run: Run) -> None:
         (3, b"%1\r\n$1\r\nf\r\n$1\r\nv\r\n", b"*1\r\n" + bulks("f", "v")),
     ],
 )
-def test_pairs_are_of_the_clients_protocol(
+def test_field_value_pairs_follow_the_clients_protocol(
     ks: StoreKeyspace, run: Run, resp: int, everything: bytes, drawn: bytes
 ) -> None:
     ks.resp = resp
@@ -46,7 +46,7 @@ def test_the_last_field_takes_the_key_with_it(ks: StoreKeyspace, run: Run) -> No
     assert run("TTL key") == b":-1\r\n"
 
 
-def test_a_refused_step_changes_nothing(ks: StoreKeyspace, run: Run) -> None:
+def test_a_refused_increment_changes_nothing(ks: StoreKeyspace, run: Run) -> None:
     run("HSET key text x big 9223372036854775807")
     before = run("HGETALL key")
     for line in ("HINCRBY key text 1", "HINCRBYFLOAT key text 1", "HINCRBY key big 1", "HINCRBY new f x"):

@@ -28,7 +28,7 @@ def test_packed_registers_come_back(ranks: bytes) -> None:
 
 
 @given(ALL, ALL)
-def test_merging_takes_the_greater_ones(left: bytes, right: bytes) -> None:
+def test_a_merge_takes_the_maximum_of_each_register(left: bytes, right: bytes) -> None:
     assert merge(left, right) == bytes(map(max, left, right))
 
 
@@ -46,7 +46,7 @@ def test_a_raised_register_is_the_one_that_is_read(ranks: dict[int, int]) -> Non
     assert unpack(bytes(dense)) == registers(sparse.joined()) == expected
 
 
-def test_one_element_of_a_dense_one_is_replicated_as_two_bytes(ks: StoreKeyspace, run: Run) -> None:
+def test_pfadd_to_a_dense_hyperloglog_replicates_at_most_two_bytes(ks: StoreKeyspace, run: Run) -> None:
     run("PFADD key a b c")
     run("EXPIRE key 10")
     assert run("PFDEBUG TODENSE key") == b":1\r\n"
@@ -76,7 +76,7 @@ def test_only_changes_publish_events(run: Run, events: Events) -> None:
 
 
 @pytest.mark.parametrize("line", ["PFADD k a", "PFCOUNT k", "PFCOUNT x k", "PFMERGE k", "PFMERGE x k"])
-def test_a_damaged_one_is_refused_and_kept(run: Run, line: str) -> None:
+def test_a_damaged_hyperloglog_is_refused(run: Run, line: str) -> None:
     damaged = EMPTY[:15] + b"\x80\x3f\x3f"
     run("SET k", damaged)
     run("PFADD x a")

@@ -1,3 +1,5 @@
+"""Commands on keys of any type: EXISTS, RENAME, COPY and OBJECT."""
+
 import pytest
 
 from tests.keyspace import Run
@@ -44,7 +46,7 @@ def test_rename_to_itself_keeps_the_key(run: Run) -> None:
         ("COPY a c DB", b"-ERR syntax error"),
     ],
 )
-def test_copy(run: Run, line: str, reply: bytes) -> None:
+def test_copy_replies_by_its_options_and_keeps_the_source(run: Run, line: str, reply: bytes) -> None:
     run("MSET a 1 b 2")
     assert run(line) == reply
     assert run("GET a") == b"$1\r\n1\r\n"
@@ -61,7 +63,7 @@ def test_idletime_counts_from_the_last_write_or_touch(ks: StoreKeyspace, run: Ru
     assert run("OBJECT IDLETIME counter") == b":0\r\n"
 
 
-def test_object_refcount_and_freq(run: Run) -> None:
+def test_object_refcount_is_one_and_freq_needs_an_lfu_policy(run: Run) -> None:
     run("SET key 5")
     assert run("OBJECT REFCOUNT key") == b":1\r\n"
     assert run("OBJECT FREQ key").startswith(b"-ERR An LFU maxmemory policy is not selected")

@@ -21,7 +21,7 @@ def table(left: bytes, right: bytes) -> list[list[int]]:
 
 
 @given(TEXTS, TEXTS)
-def test_the_length_is_the_tables(left: bytes, right: bytes) -> None:
+def test_the_lcs_length_equals_that_of_the_plain_table(left: bytes, right: bytes) -> None:
     assert lcs_length(left, right) == table(left, right)[-1][-1]
 
 
@@ -36,7 +36,7 @@ def test_the_runs_are_a_common_subsequence_of_that_length(left: bytes, right: by
         assert earlier.right + earlier.length <= later.right
 
 
-def test_the_example_of_the_command_page(ks: StoreKeyspace, run: Run) -> None:
+def test_the_lcs_example_of_redis_gets_its_documented_replies(ks: StoreKeyspace, run: Run) -> None:
     run("MSET key1 ohmytext key2 mynewtext")
     assert run("LCS key1 key2") == b"$6\r\nmytext\r\n"
     assert run("LCS key1 key2 LEN") == b":6\r\n"

@@ -17,7 +17,7 @@ BLOCKING = [
 ]
 
 
-def test_a_list_from_both_ends(run: Run) -> None:
+def test_a_list_is_pushed_and_popped_at_both_ends(run: Run) -> None:
     assert run("RPUSH k b c") == b":2\r\n"
     assert run("LPUSH k a z") == b":4\r\n"
     assert run("LRANGE k 0 -1") == b"*4\r\n$1\r\nz\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n"
@@ -51,7 +51,7 @@ def test_a_list_from_both_ends(run: Run) -> None:
         ("LMPOP 1 k RIGHT COUNT 2", [("rpop", b"k")]),
     ],
 )
-def test_the_listeners_are_notified(run: Run, events: Events, line: str, expected: Events) -> None:
+def test_list_commands_publish_their_events(run: Run, events: Events, line: str, expected: Events) -> None:
     run("RPUSH k a b c")
     run("RPUSH one a")
     events.clear()
@@ -142,6 +142,6 @@ def test_a_key_of_another_type_is_refused_before_anything_moves(run: Run, line: 
         ("BLMOVE a b LEFT LEFT 0", [b"a", b"b"]),
     ],
 )
-def test_keys_are_found(line: str, keys: list[bytes]) -> None:
+def test_the_keys_of_list_commands_are_found(line: str, keys: list[bytes]) -> None:
     args = [word.encode() for word in line.split()]
     assert lookup(args).keys(args) == keys

@@ -1,3 +1,5 @@
+"""INCRBYFLOAT's arithmetic has the precision of C's long double."""
+
 import pytest
 
 from trio_dynomite.commands.long_double import LongDouble, add, parse, text_of

@@ -55,7 +55,7 @@ def test_only_commands_of_modules_are_taken() -> None:
         row.handler(None, [b"JSON.GET", b"k"])  # type: ignore[misc, arg-type]
 
 
-def test_the_table_learns_and_forgets() -> None:
+def test_the_table_adds_and_removes_module_commands() -> None:
     get = ROWS[b"get"]
     first, second = entry(b"X.ONE", b"write module", 1, 1, 1), entry(b"X.TWO", b"write module", 1, 1, 1)
     known = learn(rows_of([first, entry(b"GET", b"readonly module", 1, 1, 1)]))
@@ -72,7 +72,7 @@ def test_the_table_learns_and_forgets() -> None:
     assert find([b"x.two", b"k"]) is None
 
 
-def test_subcommands() -> None:
+def test_subcommands_of_a_module_are_found_with_their_keys() -> None:
     child = entry(b"x.set|number", b"write module", 2, 2, 1, specs=[])
     learn(rows_of([entry(b"x.set", b"module", children=[child])]))
     row = find([b"X.SET", b"Number", b"k", b"1"])
@@ -81,7 +81,7 @@ def test_subcommands() -> None:
     assert find([b"X.SET", b"none"]) is None
 
 
-def test_keys_behind_a_number_are_found_and_others_are_not() -> None:
+def test_counted_keys_of_a_module_command_are_found_and_unknown_ones_are_not() -> None:
     at_two = [b"type", b"index", b"spec", [b"index", 2]]
     row = row_of(
         entry(

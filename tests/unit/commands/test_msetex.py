@@ -23,7 +23,9 @@ def test_keepttl_keeps_each_keys_own(ks: StoreKeyspace, run: Run) -> None:
 
 
 @pytest.mark.parametrize(("condition", "done"), [("NX", b":0\r\n"), ("XX", b":0\r\n"), ("", b":1\r\n")])
-def test_a_condition_is_of_all_keys(ks: StoreKeyspace, run: Run, condition: str, done: bytes) -> None:
+def test_nx_and_xx_apply_to_all_keys_together(
+    ks: StoreKeyspace, run: Run, condition: str, done: bytes
+) -> None:
     ks.list_at(b"old").push([b"x"], left=True)
     assert run(f"MSETEX 2 new 1 old 2 {condition}") == done
     assert (ks.kind(b"new"), ks.kind(b"old")) == (("string", "string") if condition == "" else (None, "list"))

@@ -1,3 +1,5 @@
+"""Integer arguments are parsed as Redis parses them."""
+
 import pytest
 
 from trio_dynomite.commands.numeric import INT64_MAX, INT64_MIN, draws_argument, integer_argument, parse_int64
@@ -23,7 +25,7 @@ def test_nothing_else_reads_as_an_integer(text: bytes) -> None:
 
 
 @pytest.mark.parametrize(("text", "number"), [(b"-10000000", -10_000_000), (b"%d" % INT64_MAX, INT64_MAX)])
-def test_draws_of_a_size_that_can_be_had(text: bytes, number: int) -> None:
+def test_valid_counts_of_random_draws_are_parsed(text: bytes, number: int) -> None:
     assert draws_argument(text) == number
 
 

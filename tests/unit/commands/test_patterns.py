@@ -1,3 +1,5 @@
+"""Glob patterns, as KEYS and SCAN match them."""
+
 from itertools import product
 
 import pytest
@@ -25,7 +27,7 @@ from trio_dynomite.commands.patterns import matches
         ("a.b", "a.b"),
     ],
 )
-def test_matches(pattern: str, text: str) -> None:
+def test_a_glob_matches_its_texts(pattern: str, text: str) -> None:
     assert matches(pattern.encode(), text.encode())
 
 
@@ -41,7 +43,7 @@ def test_matches(pattern: str, text: str) -> None:
         ("A", "a"),
     ],
 )
-def test_does_not_match(pattern: str, text: str) -> None:
+def test_a_glob_does_not_match_other_texts(pattern: str, text: str) -> None:
     assert not matches(pattern.encode(), text.encode())
 
 

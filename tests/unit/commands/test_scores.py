@@ -58,7 +58,7 @@ def test_the_end_of_a_range_is_read_as_c_does(text: bytes, number: float) -> Non
         (1.7976931348623157e308, b"1.7976931348623157e+308"),
     ],
 )
-def test_how_they_are_printed(number: float, text: bytes) -> None:
+def test_scores_are_printed_in_both_protocols(number: float, text: bytes) -> None:
     assert text_of(number) == text
     assert score_reply(number, 3) == b",%b\r\n" % text
     assert score_reply(number, 2) == b"$%d\r\n%b\r\n" % (len(text), text)

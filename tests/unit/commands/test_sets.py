@@ -12,7 +12,7 @@ def members(reply: bytes) -> list[bytes]:
     return sorted(reply.split(b"\r\n")[2::2])
 
 
-def test_add_and_ask(run: Run) -> None:
+def test_members_are_added_and_looked_up(run: Run) -> None:
     assert run("SADD key a b a") == b":2\r\n"
     assert run("SADD key b c") == b":1\r\n"
     assert run("SMISMEMBER key a x") == b"*2\r\n:1\r\n:0\r\n"
@@ -20,7 +20,7 @@ def test_add_and_ask(run: Run) -> None:
 
 
 @pytest.mark.parametrize(("resp", "kind"), [(2, b"*"), (3, b"~")])
-def test_sets_are_of_the_clients_protocol(ks: StoreKeyspace, run: Run, resp: int, kind: bytes) -> None:
+def test_set_replies_follow_the_clients_protocol(ks: StoreKeyspace, run: Run, resp: int, kind: bytes) -> None:
     ks.resp = resp
     run("SADD key a")
     for line in ("SMEMBERS key", "SINTER key", "SUNION key", "SDIFF key", "SPOP key 1"):
@@ -72,7 +72,7 @@ def test_a_scan_goes_through_everything_page_by_page(run: Run) -> None:
         ("SDIFF absent a", ""),
     ],
 )
-def test_algebra(run: Run, line: str, found: str) -> None:
+def test_union_intersection_and_difference_are_returned_and_stored(run: Run, line: str, found: str) -> None:
     run("SADD a v w x")
     run("SADD b w x y z")
     run("SADD c x u")

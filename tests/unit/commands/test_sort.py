@@ -35,7 +35,7 @@ def test_every_collection_is_sorted(run: Run, key: str, name: str) -> None:
     ],
 )
 @pytest.mark.parametrize("key", ["list", "zset"])
-def test_without_a_star_they_stay_as_they_stand(
+def test_sort_by_a_pattern_without_a_star_keeps_the_order(
     run: Run, key: str, words: str, expected: list[bytes]
 ) -> None:
     assert run(f"SORT {key} BY nosort {words}") == bulks(*expected)
@@ -46,7 +46,7 @@ def test_transaction_sees_a_set_in_order(ks: StoreKeyspace, run: Run) -> None:
     assert run("SORT set BY nosort") == bulks(b"1", b"2", b"3")
 
 
-def test_weights_and_answers_of_other_keys(ks: StoreKeyspace, run: Run) -> None:
+def test_sort_by_and_get_read_other_keys(ks: StoreKeyspace, run: Run) -> None:
     ks.put(b"w1", b"30")
     ks.put(b"w2", b"20")
     ks.hash_at(b"h2").put([(b"f", b"two")])
@@ -82,7 +82,7 @@ def test_a_list_is_sorted_in_place(run: Run) -> None:
     assert run("LRANGE list 0 -1") == bulks(b"3", b"2", b"1")
 
 
-def test_no_number_no_change(ks: StoreKeyspace, run: Run) -> None:
+def test_sort_of_a_non_number_leaves_the_target_unchanged(ks: StoreKeyspace, run: Run) -> None:
     ks.list_at(b"list").push([b"x"], left=True)
     ks.put(b"target", b"text")
     assert run("SORT list STORE target") == b"-ERR One or more scores can't be converted into double"

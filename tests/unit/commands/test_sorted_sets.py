@@ -18,7 +18,7 @@ def scores(ks: StoreKeyspace, key: bytes) -> dict[bytes, float]:
     return dict(ks.sorted_set_at(key).items())
 
 
-def test_a_sorted_set_from_both_ends(run: Run) -> None:
+def test_a_sorted_set_is_popped_at_both_ends(run: Run) -> None:
     assert run("ZADD k 3 c 1 a 2 b") == b":3\r\n"
     assert run("ZRANGE k 0 -1") == b"*3\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n"
     assert run("ZPOPMIN k") == b"*2\r\n$1\r\na\r\n$1\r\n1\r\n"
@@ -108,7 +108,7 @@ def test_blocking_pop_takes_a_present_member_immediately(ks: StoreKeyspace, run:
 @pytest.mark.parametrize(
     ("line", "timeout_s"), [("BZPOPMIN k 0", 0), ("BZPOPMAX k l 1.5", 1.5), ("BZMPOP 2 1 k MAX", 2)]
 )
-def test_the_row_knows_the_timeout(line: str, timeout_s: float) -> None:
+def test_the_timeout_of_a_blocking_pop_is_parsed(line: str, timeout_s: float) -> None:
     args = line.encode().split()
     row = lookup(args)
     assert row.blocking is not None
@@ -138,7 +138,7 @@ def test_the_row_refuses_a_wrong_timeout(line: str) -> None:
         ("ZRANGESTORE to from 0 1", "to from"),
     ],
 )
-def test_where_the_keys_are(line: str, keys: str) -> None:
+def test_the_keys_of_sorted_set_commands_are_found(line: str, keys: str) -> None:
     args = line.encode().split()
     assert lookup(args).keys(args) == keys.encode().split()
 
@@ -157,7 +157,7 @@ def test_where_the_keys_are(line: str, keys: str) -> None:
         ("GEORADIUS k 0 0 1 km COUNT 1 ANY", 256),
     ],
 )
-def test_no_more_is_read_than_is_answered(
+def test_a_range_reads_no_more_members_than_it_returns(
     run: Run, line: str, most: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pairs = " ".join(f"{number} m{number:04}" for number in range(1000))

@@ -55,7 +55,7 @@ def test_invalid_id_is_refused(text: bytes) -> None:
     assert parse_id(text) is None
 
 
-def test_the_ends_of_a_range() -> None:
+def test_range_bounds_are_parsed() -> None:
     assert any_id_argument(b"-") == 0
     assert any_id_argument(b"+") == (1 << 128) - 1
     assert any_id_argument(b"5", 9) == 5 << 64 | 9
@@ -88,7 +88,7 @@ def test_no_id_is_left_after_the_last(run: Run) -> None:
         ("XREADGROUP GROUP BLOCK 5 STREAMS s >", -1),
     ],
 )
-def test_how_long_a_request_waits(line: str, seconds: float) -> None:
+def test_the_timeout_of_a_blocking_read_is_parsed(line: str, seconds: float) -> None:
     row = find(words(line))
     assert row is not None
     assert row.blocking is not None
@@ -117,7 +117,7 @@ def test_a_bad_wait_is_refused(line: str) -> None:
         ("XREAD COUNT", ""),
     ],
 )
-def test_the_keys_stand_after_streams(line: str, keys: str) -> None:
+def test_the_keys_of_a_read_follow_the_word_streams(line: str, keys: str) -> None:
     row = find(words(line))
     assert row is not None
     assert row.keys(words(line)) == words(keys)
@@ -188,7 +188,7 @@ def test_repeated_blocking_read_writes_nothing(ks: StoreKeyspace, run: Run) -> N
 # ---- times ------------------------------------------------------------------------------------------
 
 
-def test_seen_and_active_times(ks: StoreKeyspace, run: Run) -> None:
+def test_a_consumer_records_when_it_was_seen_and_active(ks: StoreKeyspace, run: Run) -> None:
     run("XGROUP CREATE s g $ MKSTREAM")
     began = ks.now_ms
     run("XREADGROUP GROUP g c STREAMS s >")
@@ -278,7 +278,7 @@ def test_replicas_are_sent_only_what_changed(
         ("XACK s g 1", []),
     ],
 )
-def test_events(run: Run, events: Events, line: str, names: list[str]) -> None:
+def test_stream_commands_publish_their_events(run: Run, events: Events, line: str, names: list[str]) -> None:
     for number in (1, 2, 3):
         run(f"XADD s {number} f v")
     run("XGROUP CREATE s g 0")
@@ -288,7 +288,7 @@ def test_events(run: Run, events: Events, line: str, names: list[str]) -> None:
     assert events == [(name, b"s") for name in names]
 
 
-def test_an_empty_stream_is_there(run: Run) -> None:
+def test_an_emptied_stream_still_exists(run: Run) -> None:
     run("XADD s 1 f v")
     run("XDEL s 1")
     assert run("XLEN s") == b":0\r\n"

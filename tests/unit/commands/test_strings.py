@@ -9,13 +9,15 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 HOUR_MS = 3_600_000
 
 
-def test_set_and_get(run: Run) -> None:
+def test_a_string_is_set_and_read(run: Run) -> None:
     assert run("SET key value") == b"+OK\r\n"
     assert run("get key") == b"$5\r\nvalue\r\n"
 
 
 @pytest.mark.parametrize(("resp", "null"), [(2, b"$-1\r\n"), (3, b"_\r\n")])
-def test_null_is_of_the_clients_protocol(ks: StoreKeyspace, run: Run, resp: int, null: bytes) -> None:
+def test_null_replies_follow_the_clients_protocol(
+    ks: StoreKeyspace, run: Run, resp: int, null: bytes
+) -> None:
     ks.resp = resp
     assert run("GET absent") == run("SET absent v XX") == run("GETDEL absent") == null
     assert run("MGET absent") == b"*1\r\n" + null

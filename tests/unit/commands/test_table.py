@@ -1,3 +1,5 @@
+"""The table of commands: lookup, the positions of keys, and COMMAND."""
+
 import pytest
 
 from trio_dynomite.commands.introspection import command, get_keys, get_keys_and_flags
@@ -33,7 +35,7 @@ def test_table_finds_rows_by_any_case_and_by_subcommand(row) -> None:  # type: i
     assert has_keys == (not answered_elsewhere or row.name in ABOUT_KEYS)
 
 
-def test_the_hot_table_leaves_containers_to_find() -> None:
+def test_subcommands_are_found_although_the_fast_table_lacks_containers() -> None:
     assert TABLE.get(b"OBJECT") is None
     assert TABLE[b"set"] is TABLE[b"SET"] is ROWS[b"set"]
     row = find(words("Object Encoding key"))
@@ -74,7 +76,7 @@ def test_an_unknown_command_shows_only_the_beginning_of_its_arguments() -> None:
         ("LCS a b LEN", "a b"),
     ],
 )
-def test_get_keys(line: str, keys: str) -> None:
+def test_the_keys_of_a_request_are_found(line: str, keys: str) -> None:
     assert get_keys(words(line)) == words(keys)
 
 
@@ -90,7 +92,7 @@ def test_dynomites_own_command_is_listed() -> None:
     assert b"consistency level" in command(words("COMMAND DOCS dyno_config:conn_consistency"), 2)
 
 
-def test_lists_and_counts_agree() -> None:
+def test_command_count_list_and_info_agree() -> None:
     assert command(words("COMMAND COUNT"), 2) == b":%d\r\n" % len(ROWS)
     assert command(words("COMMAND LIST"), 2).startswith(b"*%d\r\n" % len(EVERY_ROW))
     assert command(words("COMMAND"), 2).startswith(b"*%d\r\n" % len(ROWS))

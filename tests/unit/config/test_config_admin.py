@@ -35,7 +35,7 @@ def file(tmp_path: Path) -> File:
         (SECRET + EVERYWHERE + "open_changes = true\n", False),
     ],
 )
-def test_when_reading_needs_a_token(file: File, text: str, guarded: bool) -> None:
+def test_the_settings_decide_whether_reading_needs_a_token(file: File, text: str, guarded: bool) -> None:
     settings = file.load(text + node("a"))
     assert settings.admin.guards_reading(has_secret=settings.peers.secret is not None) is guarded
 
@@ -53,7 +53,7 @@ def test_when_reading_needs_a_token(file: File, text: str, guarded: bool) -> Non
         (VIEWER.replace("name = 'grafana'", ""), "admin.tokens[0].name: is missing"),
     ],
 )
-def test_mistakes(file: File, text: str, why: str) -> None:
+def test_invalid_admin_settings_are_refused_without_showing_a_token(file: File, text: str, why: str) -> None:
     with pytest.raises(ConfigError) as caught:
         file.load(text + node("a"))
     assert why in str(caught.value)

@@ -89,7 +89,7 @@ def test_password_in_environment_is_literal_with_a_remark(tmp_path: Path) -> Non
         ("10sec", 10),
     ],
 )
-def test_durations_in_other_words(given: str, expected: float) -> None:
+def test_durations_may_have_other_spellings(given: str, expected: float) -> None:
     assert seconds(given) == pytest.approx(expected)
 
 
@@ -100,7 +100,7 @@ def test_sums_that_may_mean_something_else_are_refused(given: str) -> None:
 
 
 @pytest.mark.parametrize(("given", "expected"), [("64MiB", 2**26), ("2 GiB", 2**31), ("1tb", 2**40)])
-def test_sizes_in_other_words(given: str, expected: int) -> None:
+def test_sizes_may_have_other_spellings(given: str, expected: int) -> None:
     assert size_bytes(given) == expected
 
 
@@ -137,7 +137,7 @@ def test_words_of_a_list_are_read_in_any_case(tmp_path: Path) -> None:
         "TRIO_DYNOMITE__LIMITS_MAX_MEMORY",
     ],
 )
-def test_a_variable_with_single_underscores_is_heard(tmp_path: Path, variable: str) -> None:
+def test_a_variable_with_single_underscores_is_applied(tmp_path: Path, variable: str) -> None:
     path = write(tmp_path)
 
     assert load(path, {variable: "64mb"}).limits.max_memory == 2**26
@@ -145,7 +145,7 @@ def test_a_variable_with_single_underscores_is_heard(tmp_path: Path, variable: s
     assert load(path, exact).limits.max_memory == 5
 
 
-def test_so_is_one_that_names_a_node(tmp_path: Path) -> None:
+def test_a_variable_with_single_underscores_may_name_a_node(tmp_path: Path) -> None:
     path = write(tmp_path, names=("db-1", "a", "a_announce"))
 
     nodes = load(path, {"TRIO_DYNOMITE_NODES_DB_1_CLIENT_PORT": "99"}).nodes

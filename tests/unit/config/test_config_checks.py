@@ -1,4 +1,4 @@
-"""What must hold between nodes, and along the ring."""
+"""Checks across settings: names, ports and tokens of nodes, engines, and gossip."""
 
 import pytest
 
@@ -19,7 +19,7 @@ def node(name: str, base: int, rack: str = "r1", **more: object) -> NodeSettings
     return NodeSettings(name=name, rack=rack, **ports)  # type: ignore[arg-type]
 
 
-def test_nodes_that_differ_are_right() -> None:
+def test_distinct_nodes_pass_the_checks() -> None:
     nodes = numbered(node("a", 1), node("b", 11), node("c", 1, host="10.0.0.1"))
 
     assert list(checks.check_nodes(nodes)) == []
@@ -154,7 +154,7 @@ def test_a_refused_setting_names_the_engine_of_the_nodes() -> None:
     assert why.startswith("must be 0 with storage.engine 'redis'")
 
 
-def test_reads_are_compared_afterwards_where_records_are_at_hand() -> None:
+def test_read_repair_is_refused_on_memcached() -> None:
     some = Repair(read_chance=0.5)
     assert list(checks.check_repair(some, Storage(engine="rocksdb"))) == []
     assert list(checks.check_repair(Repair(), Storage(engine="memcached"))) == []
@@ -186,6 +186,6 @@ def test_a_limit_of_memory_needs_an_engine_in_memory() -> None:
         (Gossip(datagram=60_001), "datagram"),
     ],
 )
-def test_gossip_has_time_for_others_and_room_for_a_member(gossip: Gossip, place: str | None) -> None:
+def test_gossip_timeouts_and_sizes_are_checked(gossip: Gossip, place: str | None) -> None:
     places = [found for found, _ in checks.check_gossip(gossip)]
     assert places == ([] if place is None else [("gossip", place)])

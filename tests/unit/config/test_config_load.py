@@ -60,7 +60,7 @@ def test_the_shipped_file_mentions_every_setting_of_a_node() -> None:
     ("section", "tables"),
     [("access", (config.Access, config.UserSettings)), ("admin", (Admin, AdminToken))],
 )
-def test_the_shipped_file_mentions_every_setting_about_people(
+def test_the_shipped_file_mentions_every_setting_of_access_and_admin(
     file: File, section: str, tables: tuple[type, ...]
 ) -> None:
     text = CLUSTER_TOML.read_text(encoding="utf-8")
@@ -225,7 +225,7 @@ def test_command_line_overrides_environment_overrides_file(file: File) -> None:
     assert (limits.clients, limits.multibulk, limits.inline) == (3, 2, 1)
 
 
-def test_text_from_outside_means_what_its_setting_says(file: File) -> None:
+def test_an_override_is_parsed_by_the_type_of_its_setting(file: File) -> None:
     settings = file.load(
         node("a"),
         {"TRIO_DYNOMITE__CLUSTER__NAME": "123", "TRIO_DYNOMITE__TIMEOUTS__STOP": "0"},
@@ -251,7 +251,7 @@ def test_a_node_is_changed_by_its_name(file: File) -> None:
     assert settings.nodes[1].host == "127.0.0.1"
 
 
-def test_a_mistake_from_outside_says_who_made_it(file: File) -> None:
+def test_a_mistake_in_an_override_names_its_variable_or_option(file: File) -> None:
     env = {"TRIO_DYNOMITE__TIMEOUTS__CONNECT": "soon"}
 
     problems = file.problems(node(), env, "limits.inlin=3", "nodes.a.tokens=1,x")

@@ -1,4 +1,4 @@
-"""`cluster.seeds`: every form in which it can be given, and what is said of those that are none."""
+"""`cluster.seeds`: its valid forms, and the errors for invalid ones."""
 
 import sys
 
@@ -41,7 +41,7 @@ def test_without_seeds_the_file_names_everybody() -> None:
         ('{ file = "/etc/seeds.list" }', FileSeeds("/etc/seeds.list")),
     ],
 )
-def test_each_form_of_seeds(file: File, given: str, seeds: SeedsFrom) -> None:
+def test_each_form_of_seeds_is_parsed(file: File, given: str, seeds: SeedsFrom) -> None:
     assert file.load(f"[cluster]\nseeds = {given}\n" + node()).cluster.seeds == seeds
 
 

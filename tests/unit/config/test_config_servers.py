@@ -44,7 +44,7 @@ def test_the_environment_and_the_command_line_choose_a_nodes_engine_too(file: Fi
         ("unix:/run/redis.sock", Endpoint(path="/run/redis.sock"), "unix:/run/redis.sock"),
     ],
 )
-def test_addresses(file: File, given: str, address: Endpoint, shown: str) -> None:
+def test_server_addresses_are_parsed_and_shown(file: File, given: str, address: Endpoint, shown: str) -> None:
     found = file.load(f'[redis]\naddress = "{given}"' + node()).redis.address
 
     assert found == address
@@ -93,7 +93,9 @@ def test_a_password_may_stand_elsewhere_and_is_never_shown(file: File) -> None:
         ('[memcached]\nserver = "/x"\naddress = "a:1"', "memcached.server", "no server would be started"),
     ],
 )
-def test_mistakes(file: File, text: str, place: str, message: str) -> None:
+def test_invalid_server_settings_are_refused_at_their_place(
+    file: File, text: str, place: str, message: str
+) -> None:
     problems = file.problems(text + node())
 
     assert list(problems) == [place]
@@ -147,7 +149,7 @@ def test_hints_are_kept_where_the_records_are(file: File, text: str, outlive: bo
     assert file.load(f"[storage]\n{text}" + node()).of_node("a").hints_are_durable is outlive
 
 
-def test_memcached_has_all_nodes_or_none(file: File) -> None:
+def test_memcached_cannot_be_mixed_with_other_engines(file: File) -> None:
     with pytest.raises(ConfigError, match=r"storage\.engine: memcached keeps strings only"):
         file.load(node("a", storage="memcached") + node("b", base=2000))
     assert file.load('[storage]\nengine = "memcached"' + node("a") + node("b", base=2000))

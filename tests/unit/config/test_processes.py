@@ -68,7 +68,7 @@ def test_a_mistake_is_reported_once_at_its_table(file: File) -> None:
 
 
 @pytest.mark.parametrize("given", ["0", "-1", "257", "all", "1.5"])
-def test_other_values_are_refused(file: File, given: str) -> None:
+def test_an_invalid_number_of_processes_is_refused(file: File, given: str) -> None:
     assert [*file.problems(node("a"), {}, f"cluster.processes={given}")] == ["cluster.processes"]
 
 

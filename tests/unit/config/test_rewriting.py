@@ -62,7 +62,7 @@ def test_a_user_comes_and_goes_without_a_trace() -> None:
         ),
     ],
 )
-def test_however_the_file_is_written(text: str, edit: AnyEdit, after: str) -> None:
+def test_a_setting_is_rewritten_in_any_layout_of_the_file(text: str, edit: AnyEdit, after: str) -> None:
     assert rewritten(text, [edit]) == after
 
 
@@ -71,7 +71,7 @@ def test_header_inside_a_string_is_no_table() -> None:
         rewritten('[cluster]\nname = """\n[limits]\n"""\n', [Edit("limits.bulk", 5)])
 
 
-def test_a_link_is_followed(tmp_path: Path) -> None:
+def test_a_rewrite_follows_a_symbolic_link(tmp_path: Path) -> None:
     text = REFERENCE.read_text(encoding="utf-8")
     (tmp_path / "real").mkdir()
     real, link = tmp_path / "real" / "cluster.toml", tmp_path / "cluster.toml"

@@ -59,7 +59,7 @@ def test_a_write_through_any_node_wakes_a_client_of_any_other(
     assert cluster.ask(writer, QUORUM, b"LRANGE", b"k", b"0", b"-1") == b"*1\r\n$1\r\ny\r\n"
 
 
-def test_first_come_first_served_wherever_they_wait(cluster: Simulation) -> None:
+def test_blocked_clients_of_all_nodes_are_served_in_order_of_arrival(cluster: Simulation) -> None:
     leader = primary_of(cluster, b"k")
     others = [name for name in NODES if name != leader]
     order = [others[0], leader, others[1], others[0], leader]
@@ -70,7 +70,7 @@ def test_first_come_first_served_wherever_they_wait(cluster: Simulation) -> None
     assert [replies[0][-3:-2] for replies in waiting] == [b"0", b"1", b"2", b"3", b"4"]
 
 
-def test_one_push_of_many_serves_many(cluster: Simulation) -> None:
+def test_a_push_of_several_elements_serves_several_clients(cluster: Simulation) -> None:
     waiting = [wait(cluster, name, b"BLPOP", b"k", b"0") for name in NODES]
     cluster.ask(NODES[0], QUORUM, b"RPUSH", b"k", b"0", b"1", b"2", b"3")
     cluster.run_for(0.3)
@@ -240,7 +240,7 @@ def test_other_types_and_commands_block_too(cluster: Simulation) -> None:
 
 
 @pytest.mark.parametrize("end", [[b"DEL", b"s"], [b"FLUSHALL"], [b"XGROUP", b"DESTROY", b"s", b"g"]])
-def test_every_reader_of_a_group_hears_of_its_end(cluster: Simulation, end: list[bytes]) -> None:
+def test_every_reader_of_a_removed_group_gets_nogroup(cluster: Simulation, end: list[bytes]) -> None:
     cluster.ask(NODES[0], QUORUM, b"XGROUP", b"CREATE", b"s", b"g", b"$", b"MKSTREAM")
     read = [b"XREADGROUP", b"GROUP", b"g", b"c", b"BLOCK", b"0", b"STREAMS", b"s", b">"]
     waiting = [wait(cluster, name, *read) for name in (*NODES, *NODES)]
@@ -251,7 +251,7 @@ def test_every_reader_of_a_group_hears_of_its_end(cluster: Simulation, end: list
     assert plain == []
 
 
-def test_an_entry_calls_one_idle_consumer_of_each_group(
+def test_an_entry_wakes_one_idle_consumer_of_each_group(
     cluster: Simulation, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     waiting = {}
@@ -279,7 +279,7 @@ def test_an_entry_calls_one_idle_consumer_of_each_group(
     cluster.run_for(1.0)
 
 
-def test_another_type_is_nothing_to_most_and_the_end_of_a_group(cluster: Simulation) -> None:
+def test_a_change_of_type_ends_only_the_waits_of_group_readers(cluster: Simulation) -> None:
     cluster.ask(NODES[0], QUORUM, b"XGROUP", b"CREATE", b"k", b"g", b"$", b"MKSTREAM")
     read = [b"XREADGROUP", b"GROUP", b"g", b"c", b"BLOCK", b"0", b"STREAMS", b"k", b">"]
     group = [wait(cluster, name, *read) for name in NODES]
@@ -355,7 +355,7 @@ def test_a_waiter_whose_node_dies_is_passed_over(cluster: Simulation) -> None:
     cluster.run_for(3)
 
 
-def test_a_push_from_another_datacenter_wakes() -> None:
+def test_a_push_in_another_datacenter_wakes_a_blocked_client() -> None:
     simulation = Simulation(layout([1, 1, 1], [1, 1, 1]), 1)
     simulation.start()
     replies = wait(simulation, "d1r2n1", b"BLPOP", b"k", b"0")

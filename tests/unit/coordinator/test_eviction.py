@@ -91,7 +91,7 @@ def test_collections_count_as_much_as_on_a_replica_without_the_core(form: str) -
     assert 1 <= first.engine.eviction.used / second.engine.eviction.used < 1.7
 
 
-def test_the_newest_keys_survive_and_those_that_are_read() -> None:
+def test_lru_keeps_new_and_recently_read_keys() -> None:
     made = cluster("allkeys-lru")
     names = list(made.nodes)
     leader = next(name for name in names if made.nodes[name].engine.table.of_key(b"k0").is_primary)
@@ -133,7 +133,7 @@ def test_only_keys_that_expire_are_evicted_by_the_volatile_policies() -> None:
         assert all(other == first for other in others), policy
 
 
-def test_the_ones_that_expire_first_go_first() -> None:
+def test_volatile_ttl_evicts_the_keys_that_expire_first() -> None:
     made = cluster("volatile-ttl")
     soon = fill(made, 100, b"EX", b"100", prefix=b"soon")
     late = fill(made, 100, b"EX", b"9000", prefix=b"late")

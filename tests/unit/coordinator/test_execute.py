@@ -1,4 +1,4 @@
-"""Commands run on the same terms, whichever way they came."""
+"""Commands behave alike in transactions, scripts and repeated reads."""
 
 import pytest
 

@@ -233,7 +233,7 @@ def test_quorum_read_runs_again_after_a_change(node: Node) -> None:
     assert node.engine.load.in_flight == 0
 
 
-def test_the_servers_loss_ends_it_without_a_word(node: Node) -> None:
+def test_a_module_write_gets_no_reply_when_its_server_is_lost(node: Node) -> None:
     node.run(b"GET", KEY)
     said = node.submit(b"X.SET", KEY, b"v")
     node.wire.lose()

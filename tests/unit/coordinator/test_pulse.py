@@ -1,4 +1,4 @@
-"""The pulse: ticks while there is much to do, rest while there is nothing, an alarm for what comes next."""
+"""The pulse schedules ticks and heartbeats: often on a busy node, rarely on an idle one."""
 
 import random
 
@@ -51,13 +51,13 @@ def resting(tick_due_s: float = 1000.0, beat_due_s: float = 1000.0) -> Node:
     return node
 
 
-def test_before_its_beginning_no_turn_takes_anything_along() -> None:
+def test_a_pulse_that_has_not_begun_does_nothing() -> None:
     node = Node()
     assert node.turn(100.0) == []
     assert node.alarm_s == 0.0
 
 
-def test_while_something_is_under_way_a_tick_follows_the_other() -> None:
+def test_a_busy_node_ticks_at_every_interval() -> None:
     node = resting(tick_due_s=0.0)
     assert node.alarm_s == 100.0 + TICK_S
     assert node.turn(100.0 + TICK_S / 2) == []
@@ -70,12 +70,12 @@ def test_idle_node_takes_the_longest_rest() -> None:
     assert node.turn(node.alarm_s) == ["tick"]
 
 
-def test_a_rest_ends_when_something_is_due() -> None:
+def test_the_alarm_is_set_to_the_next_due_time() -> None:
     assert resting(tick_due_s=100.7).alarm_s == 100.7
     assert resting(beat_due_s=100.2).alarm_s == 100.2
 
 
-def test_a_turn_may_find_that_something_is_due_before() -> None:
+def test_a_turn_moves_the_alarm_to_an_earlier_due_time() -> None:
     node = resting()
     node.tick_due_s = 100.3
     assert node.turn(100.1) == []
@@ -86,7 +86,7 @@ def test_a_turn_may_find_that_something_is_due_before() -> None:
     assert node.turn(100.12) == ["tick"]
 
 
-def test_a_turn_in_the_second_half_of_a_rest_takes_its_end_along() -> None:
+def test_a_turn_shortly_before_the_alarm_does_its_work_early() -> None:
     node = resting(beat_due_s=100.2)
     assert node.turn(100.09) == []
     assert node.turn(100.11) == ["beat"]
@@ -95,7 +95,7 @@ def test_a_turn_in_the_second_half_of_a_rest_takes_its_end_along() -> None:
     assert node.alarm_s == 100.31
 
 
-def test_between_two_ticks_there_are_only_beats() -> None:
+def test_heartbeats_run_between_ticks() -> None:
     node = resting(beat_due_s=0.0)
     taken = [node.turn(100.0 + number * TICK_S * 1.001) for number in range(1, 41)]
     assert taken.count(["tick"]) == 2

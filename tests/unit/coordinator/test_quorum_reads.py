@@ -1,4 +1,4 @@
-"""Quorum reads on a simulated cluster: a reply is of what was compared."""
+"""Quorum reads on a simulated cluster reply with the data that the replicas have compared."""
 
 import pytest
 

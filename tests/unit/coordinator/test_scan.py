@@ -122,7 +122,7 @@ def released_place(lone: Lone, key: bytes) -> int:
     return partitioner.position(key) << bits | hashed & ((1 << bits) - 1)
 
 
-def test_while_a_released_node_is_there_cursors_are_its_own() -> None:
+def test_cursors_have_the_old_format_while_a_released_node_is_a_member() -> None:
     simulation = Simulation(layout([1, 1]), 7)
     simulation.start()
     for number in range(60):
@@ -171,7 +171,7 @@ def test_keys_that_come_and_go_disturb_no_other(seed: int, partitioner: str) -> 
     assert sorted(key for key in seen if key in stay) == sorted(stay)
 
 
-def test_patterns_and_types_choose_and_do_not_end_the_scan() -> None:
+def test_match_and_type_filter_keys_and_do_not_end_the_scan() -> None:
     lone = lone_node()
     fill(lone, [b"a:%d" % n for n in range(40)] + [b"b:%d" % n for n in range(200)])
 
@@ -222,7 +222,7 @@ def test_mistakes_are_reported_as_redis_does(options: tuple[bytes, ...], mistake
 
 
 @pytest.mark.parametrize("partitioner", PARTITIONERS)
-def test_a_scan_goes_over_all_nodes_and_on_at_any_of_them(partitioner: str) -> None:
+def test_a_scan_covers_all_nodes_and_may_continue_at_any_of_them(partitioner: str) -> None:
     simulation = Simulation(layout([2, 1, 2], partitioner=partitioner), 7)
     simulation.start()
     nodes = sorted(simulation.nodes)

@@ -39,7 +39,7 @@ def apart(cluster: Simulation, count: int) -> list[bytes]:
 
 
 @pytest.mark.parametrize("level", [ONE, QUORUM])
-def test_set_algebra_over_all_of_the_ring(cluster: Simulation, level: Level) -> None:
+def test_set_algebra_works_across_primaries(cluster: Simulation, level: Level) -> None:
     first, second = apart(cluster, 2)
     names = sorted(cluster.nodes)
     cluster.ask(names[0], QUORUM, b"SADD", first, b"a", b"b", b"c")
@@ -154,7 +154,7 @@ def test_copies_and_comparisons_of_strings_gather(cluster: Simulation) -> None:
         assert cluster.ask(name, QUORUM, b"SCARD", first) == b":2\r\n"
 
 
-def test_of_peers_leave_no_trace(cluster: Simulation) -> None:
+def test_fetched_keys_of_peers_are_not_stored(cluster: Simulation) -> None:
     first, second = apart(cluster, 2)
     names = sorted(cluster.nodes)
     cluster.ask(names[0], QUORUM, b"SADD", first, b"a")

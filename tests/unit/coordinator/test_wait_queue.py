@@ -1,4 +1,4 @@
-"""Who waits at another node is not forgotten there, whichever of the two connections between them ends."""
+"""A client that is blocked on another node's key stays queued when a link between the two nodes ends."""
 
 from collections.abc import Iterator
 
@@ -44,7 +44,7 @@ def push(cluster: Simulation, leader: str) -> None:
     cluster.run_for(0.3)
 
 
-def test_one_whose_node_stood_still_for_a_while(cluster: Simulation, leader: str) -> None:
+def test_a_blocked_client_is_served_after_its_node_was_paused(cluster: Simulation, leader: str) -> None:
     waiter = next(name for name in NODES if name != leader)
     replies = wait(cluster, waiter)
     cluster.nodes[waiter].pause()
@@ -57,7 +57,7 @@ def test_one_whose_node_stood_still_for_a_while(cluster: Simulation, leader: str
 
 @pytest.mark.parametrize("end", ["primary's", "waiter's"])
 @pytest.mark.parametrize("pause_s", [0.0, 2.0], ids=["pushed at once", "pushed later"])
-def test_one_between_whose_node_and_the_primary_one_connection_ends(
+def test_a_blocked_client_is_served_after_a_link_to_the_primary_has_ended(
     cluster: Simulation, leader: str, end: str, pause_s: float
 ) -> None:
     waiter = next(name for name in NODES if name != leader)

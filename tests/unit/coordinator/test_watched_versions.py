@@ -1,4 +1,4 @@
-"""What a watched key's version tells: that it changed; and a key that was absent, and is, has not."""
+"""A watched key's version changes with the key, and stays while the key remains absent."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Bodies of hashes, sets and sorted sets: what is made at once is what was made one by one."""
+"""Bodies of hashes, sets and sorted sets: packing, merging and parts."""
 
 from random import Random
 
@@ -37,7 +37,7 @@ def facts(body: Cells) -> tuple[object, ...]:
 
 @pytest.mark.parametrize("kind", VALUES)
 @pytest.mark.parametrize("size", [0, 1, 100, 512, 513, 5000])
-def test_a_body_that_was_packed_is_the_same(kind: str, size: int) -> None:
+def test_a_body_is_equal_after_packing_and_unpacking(kind: str, size: int) -> None:
     body = a_body(kind, size, seed=size)
     copy = unpack_cells(body.pack())
     assert facts(copy) == facts(body)

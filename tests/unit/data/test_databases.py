@@ -1,4 +1,4 @@
-"""Names with databases in them: each key of each database has one, and no other key has the same."""
+"""The stored name of a key includes its database, and is unique."""
 
 import pytest
 from hypothesis import given

@@ -41,7 +41,7 @@ def test_effect_on_an_expired_value_is_a_gap() -> None:
     assert apply(SHELL, COUNT, S3, [pack(S2), pack(77), 1, 5], 0) is None
 
 
-def test_a_patch_is_done_at_its_parent_only() -> None:
+def test_a_patch_applies_only_to_its_parent_version() -> None:
     append = [pack(S2), b"append", b"c"]
 
     assert apply(LIVE, PATCH, S3, append, 0) == (S3, b"abc", 0, 0, None)
@@ -95,7 +95,7 @@ def test_counts_build_on_their_base() -> None:
     assert apply((S1, b"0", 0, 0, None), COUNT, S3, payload, 0) is None, "the base is not here yet"
 
 
-def test_a_count_on_nothing_counts_from_zero() -> None:
+def test_an_increment_of_an_absent_key_counts_from_zero() -> None:
     counted = apply(ABSENT, COUNT, S3, [pack(0), pack(77), 1, -5], 0)
 
     assert counted is not None

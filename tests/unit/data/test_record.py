@@ -59,7 +59,7 @@ def test_a_newer_deadline_stays_on_an_older_value() -> None:
     assert merge_cells(written, (OLD, b"v", NEW, NOW + 5, None)) == (OLD, b"v", NEW, NOW + 5, None)
 
 
-def test_a_value_comes_back_to_its_shell() -> None:
+def test_a_stripped_record_gets_its_value_back_in_a_merge() -> None:
     """One replica noticed the expiry, another not yet: they know the same, and neither forgets."""
     record: Record = (OLD, b"v", OLD, NOW, None)
 
@@ -112,7 +112,7 @@ def test_different_knowledge_has_different_digests() -> None:
     assert len({digest(record) & DIGEST_MASK for record in records}) == len(records)
 
 
-def test_marks_are_no_count() -> None:
+def test_client_flags_are_not_taken_for_increments() -> None:
     marked_only: Record = (OLD, b"v", 0, 0, ((0, 1, 9),))
     counted: Record = (OLD, b"5", 0, 0, ((0, 1, 9), (NEW, 2, 3)))
 

@@ -1,4 +1,4 @@
-"""A member and its bytes."""
+"""The encoding of a member, and which of two reports about it wins."""
 
 import msgspec
 import pytest
@@ -27,12 +27,12 @@ def with_field(at: int, value: object) -> bytes:
 
 
 @pytest.mark.parametrize("status", Status)
-def test_a_member_survives_its_bytes(status: Status) -> None:
+def test_a_member_is_equal_after_encoding_and_decoding(status: Status) -> None:
     member = evolve(MEMBER, status=status)
     assert decode_member(encode_member(member)) == member
 
 
-def test_a_member_is_its_node() -> None:
+def test_a_member_converts_to_its_node() -> None:
     assert MEMBER.node == NODE
 
 

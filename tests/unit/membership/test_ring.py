@@ -1,4 +1,4 @@
-"""Which nodes the ring has, by what is told of members."""
+"""Which members of the cluster are in the ring."""
 
 from typing import Any
 
@@ -26,7 +26,7 @@ def member(name: str, **changed: Any) -> Member:
     return evolve(told, **changed)
 
 
-def test_all_are_in_the_ring_but_those_who_were_forgotten() -> None:
+def test_the_ring_has_all_members_except_forgotten_ones() -> None:
     members = [
         member("b", rack="rack2"),
         member("a"),
@@ -69,6 +69,6 @@ def test_a_member_that_cannot_be_in_a_ring_gets_the_reason(newcomer: Member, rea
     assert told is None if reason is None else told is not None and reason in told
 
 
-def test_tokens_are_on_the_ring_or_not() -> None:
+def test_a_token_beyond_the_ring_is_detected() -> None:
     assert is_on_ring(member("a", tokens=(0, RING - 1)), RING)
     assert not is_on_ring(member("a", tokens=(0, RING)), RING)

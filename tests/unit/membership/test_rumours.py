@@ -1,4 +1,4 @@
-"""What is told to whom, and how often."""
+"""Which rumours go into a datagram, and how often each is sent."""
 
 from trio_dynomite.membership.rumours import Rumour, Rumours
 
@@ -56,7 +56,7 @@ def test_a_dropped_rumour_is_no_longer_sent() -> None:
     assert "a" not in rumours
 
 
-def test_one_that_fits_into_no_datagram_goes_alone() -> None:
+def test_a_rumour_larger_than_a_datagram_is_sent_alone() -> None:
     rumours = Rumours(100)
     long = Rumour(b"x" * 5000, is_member=True)
     rumours.put("a", long)

@@ -25,7 +25,7 @@ from trio_dynomite.membership.seeds import Seed, addresses, joined, parse_seed, 
         ("10.0.0.1:8101:rack1:dc1:0 [node1]", Seed("10.0.0.1", 8101, "rack1", "dc1", (0,))),
     ],
 )
-def test_a_seed_in_each_of_its_forms(text: str, seed: Seed) -> None:
+def test_each_form_of_a_seed_is_parsed(text: str, seed: Seed) -> None:
     assert parse_seed(text) == seed
 
 
@@ -57,7 +57,7 @@ def test_invalid_seed_is_refused(text: str) -> None:
         parse_seed(text)
 
 
-def test_a_text_of_many_seeds_on_lines_and_between_bars() -> None:
+def test_seeds_are_separated_by_lines_or_bars() -> None:
     text = """# our seeds
 10.0.0.1:8101:rack1:dc1:0|10.0.0.2:8101:rack2:dc1:0|
 

@@ -1,4 +1,4 @@
-"""How long a suspect has."""
+"""How long a suspected member has to refute the suspicion."""
 
 import pytest
 
@@ -24,11 +24,11 @@ def accused(expected: int, *accusers: str) -> Suspicion:
         (1, "ab", 2.0),
     ],
 )
-def test_every_accuser_makes_it_shorter(expected: int, accusers: str, wait_s: float) -> None:
+def test_each_confirmation_shortens_a_suspicion(expected: int, accusers: str, wait_s: float) -> None:
     assert accused(expected, *accusers).deadline_s == pytest.approx(10.0 + wait_s)
 
 
-def test_an_accuser_is_news_once_and_only_while_it_matters() -> None:
+def test_a_confirmation_counts_once_and_only_up_to_the_expected_number() -> None:
     suspicion = accused(1)
     assert [suspicion.accuse(name) for name in ("a", "a", "b", "c")] == [True, False, True, False]
 
@@ -52,7 +52,9 @@ def test_health_has_bounds() -> None:
 
 
 @pytest.mark.parametrize(("members", "transmissions"), [(1, 2), (3, 2), (10, 4), (100, 7), (1000, 10)])
-def test_a_rumour_is_sent_three_times_the_logarithm(members: int, transmissions: int) -> None:
+def test_the_transmissions_of_a_rumour_grow_with_the_logarithm_of_the_members(
+    members: int, transmissions: int
+) -> None:
     assert GossipSettings().transmissions(members) == transmissions
 
 

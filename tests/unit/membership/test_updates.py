@@ -1,4 +1,4 @@
-"""What is believed, and what is answered."""
+"""How gossip merges reports about members, and what it answers."""
 
 import msgspec
 import pytest
@@ -106,7 +106,7 @@ def test_reports_from_dead_members_are_ignored() -> None:
     assert status(machine, "c") is Status.ALIVE
 
 
-def test_the_dead_are_heard_when_they_speak_of_us() -> None:
+def test_a_node_refutes_its_death_even_if_a_dead_member_reports_it() -> None:
     machine = gossip("a", "b")
     report(machine, told=told("b", 10, Status.DEAD))
     report(machine, sender="b", told=told("me", 10, Status.DEAD))
@@ -121,7 +121,7 @@ def test_dead_member_is_notified_in_every_answer() -> None:
     assert [(line.name, line.status) for line in message.statuses] == [("a", Status.DEAD)]
 
 
-def test_a_death_in_somebodys_table_makes_us_look() -> None:
+def test_a_death_in_a_peers_table_causes_a_probe() -> None:
     machine = gossip("a", "b")
     dead = evolve(member("b"), status=Status.DEAD)
     line = (_raw(dead), 5.0)
@@ -255,7 +255,7 @@ def test_leaving_member_announces_it_and_stops_refuting() -> None:
     assert (machine.table.my.incarnation, machine.table.my.status) == (10, Status.LEFT)
 
 
-def test_the_view_is_a_value_and_its_epoch_grows() -> None:
+def test_a_membership_view_is_immutable_and_its_epoch_grows() -> None:
     machine = gossip("a", "b")
     before = machine.membership
     assert machine.membership is before

@@ -33,7 +33,7 @@ def test_encrypting_node_reads_signed_datagrams() -> None:
     assert Seal(SECRET, True, True).open(Seal(SECRET, False, True).close(DATA)[0]) == DATA
 
 
-def test_while_a_cluster_changes_all_understand_each_other() -> None:
+def test_a_node_in_transition_sends_and_reads_sealed_and_plain_datagrams() -> None:
     changing, strict = Seal(SECRET, False, False), Seal(SECRET, False, True)
     sealed, plain = changing.close(DATA)
     assert strict.open(sealed) == DATA

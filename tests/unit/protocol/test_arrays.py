@@ -11,7 +11,7 @@ replies = st.one_of(st.binary(max_size=30).map(bulk), st.sampled_from([NULL[2], 
 
 
 @given(st.lists(replies, max_size=15))
-def test_an_array_is_its_elements(parts: list[bytes]) -> None:
+def test_an_encoded_array_splits_into_its_elements(parts: list[bytes]) -> None:
     assert elements(array(parts)) == parts
 
 
@@ -32,5 +32,5 @@ def test_values_that_look_like_the_protocol_are_values(value: bytes) -> None:
         [b"|1\r\n+ttl\r\n:3\r\n*1\r\n:1\r\n", b":2\r\n"],
     ],
 )
-def test_the_elements_of_an_array_are_its_bytes(parts: list[bytes]) -> None:
+def test_array_elements_keep_their_bytes(parts: list[bytes]) -> None:
     assert elements(b"*%d\r\n" % len(parts) + b"".join(parts)) == parts

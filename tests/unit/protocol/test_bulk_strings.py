@@ -12,7 +12,7 @@ SIZES = st.sampled_from([0, 1, 9, 10, 99, 100, 999, 1000, 1023, 1024, 9999, 10_0
 
 @pytest.mark.parametrize("encode", [bulk_strings, compiled("buffers", "bulk_strings", bulk_strings)])
 @given(sizes=st.lists(SIZES, min_size=1, max_size=8))
-def test_each_is_encoded(encode: object, sizes: list[int]) -> None:
+def test_values_of_any_size_are_encoded_as_bulk_strings(encode: object, sizes: list[int]) -> None:
     values = [b"x" * size for size in sizes]
     assert encode(values) == b"".join(map(bulk, values))  # type: ignore[operator]
 

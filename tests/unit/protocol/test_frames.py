@@ -29,7 +29,7 @@ REQUEST = [
 ]
 
 
-def test_all_in_one_piece() -> None:
+def test_frames_in_one_piece_are_read() -> None:
     assert FrameReader().feed(STREAM) == REQUEST
 
 
@@ -41,7 +41,7 @@ def test_frames_may_be_cut_anywhere(at: int) -> None:
 
 
 @pytest.mark.parametrize("step", [1, 2, 3, 5, 7])
-def test_in_small_pieces(step: int) -> None:
+def test_frames_in_small_pieces_are_read(step: int) -> None:
     reader, said = FrameReader(), []
     for at in range(0, len(STREAM), step):
         said += reader.feed(STREAM[at : at + step])

@@ -45,7 +45,7 @@ def told(requests: list[Request]) -> list[tuple[Any, ...]]:
 WHOLE = told(reader().feed(CONVERSATION))
 
 
-def test_a_conversation() -> None:
+def test_a_conversation_is_parsed_into_requests_and_refusals() -> None:
     refusals = [reply for _, _, _, _, reply, _ in WHOLE if reply]
 
     assert WHOLE[0] == (b"set", [b"a", b"0"], b"5", b"abc", b"", False)
@@ -63,13 +63,13 @@ def test_a_conversation() -> None:
     ]
 
 
-def test_cut_at_every_place_it_reads_the_same() -> None:
+def test_requests_may_be_cut_anywhere() -> None:
     for at in range(len(CONVERSATION)):
         cut = reader()
         assert told(cut.feed(CONVERSATION[:at]) + cut.feed(CONVERSATION[at:])) == WHOLE, at
 
 
-def test_byte_by_byte_it_reads_the_same() -> None:
+def test_requests_may_come_byte_by_byte() -> None:
     cut = reader()
     assert (
         told([request for at in range(len(CONVERSATION)) for request in cut.feed(CONVERSATION[at : at + 1])])
@@ -94,7 +94,7 @@ def test_oversized_value_is_skipped_and_not_kept() -> None:
 
 
 @pytest.mark.parametrize("line", [b"x" * 2049, b"set a" + b" " * 2048, b" " * 200 + b"get " + b"a " * 2000])
-def test_a_line_that_goes_on_is_the_end(line: bytes) -> None:
+def test_an_endless_line_is_a_protocol_error(line: bytes) -> None:
     with pytest.raises(ProtocolError):
         reader().feed(line)
     cut = reader()
@@ -140,7 +140,7 @@ def test_numbers_are_read_as_in_c(word: bytes, wanted: tuple[int | None, ...]) -
     assert (unsigned64(word), unsigned32(word), signed32(word)) == wanted
 
 
-def test_keys_in_base64() -> None:
+def test_base64_keys_are_decoded_and_encoded() -> None:
     assert decoded_key(b"44OG44K544OI") == "テスト".encode()
     assert [decoded_key(word) for word in (b"", b"!!", b"YQ", b"=" * 4)] == [None] * 4
     assert shown_key(b"a b", [b"k", b"b"]) == b"YSBi b"

@@ -25,7 +25,7 @@ UNDERSTOOD = [
 ]
 
 
-def test_whole_commands_inline_ones_and_empty_ones_in_one_piece() -> None:
+def test_array_inline_and_empty_commands_are_read_from_one_piece() -> None:
     assert outcome([MIXED]) == (UNDERSTOOD, None)
 
 
@@ -34,7 +34,7 @@ def test_requests_may_be_cut_anywhere(at: int) -> None:
     assert outcome([MIXED[:at], MIXED[at:]]) == (UNDERSTOOD, None)
 
 
-def test_byte_by_byte() -> None:
+def test_requests_may_come_byte_by_byte() -> None:
     assert outcome([MIXED[at : at + 1] for at in range(len(MIXED))]) == (UNDERSTOOD, None)
 
 
@@ -90,7 +90,7 @@ def test_mistakes_are_reported_in_the_words_of_redis(data: bytes, mistake: str) 
 
 
 @pytest.mark.parametrize("length", [64 * 1024 - 2, 64 * 1024])
-def test_the_longest_inline_command(length: int) -> None:
+def test_an_inline_command_of_the_greatest_length_is_read(length: int) -> None:
     line = b"a" * length
 
     assert outcome([line + b"\n"]) == ([[line]], None)

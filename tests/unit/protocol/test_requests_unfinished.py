@@ -1,4 +1,4 @@
-"""What a client has sent of a command that it does not finish may take so much, and no more."""
+"""The memory of an unfinished command is limited."""
 
 import pytest
 
@@ -19,7 +19,7 @@ def fed(reader: RequestReader, data: bytes, size: int = 16_384) -> int:
     return len(data)
 
 
-def test_arguments_that_come_and_come_are_refused_at_the_limit() -> None:
+def test_endless_arguments_are_refused_at_the_limit() -> None:
     data = b"*1000000\r\n" + b"$1000\r\n" + b"x" * 1000 + b"\r\n"
     more = (b"$1000\r\n" + b"x" * 1000 + b"\r\n") * 1000
     taken = fed(RequestReader(Limits(unfinished=LIMIT)), data + more)
@@ -48,7 +48,7 @@ def test_input_limit_applies_only_to_unfinished_commands() -> None:
     assert len(found) == 20
 
 
-def test_other_mistakes_are_not_of_this_kind() -> None:
+def test_a_malformed_request_is_not_reported_as_too_much_input() -> None:
     with pytest.raises(ProtocolError) as raised:
         RequestReader(Limits()).feed(b"*1\r\n:1\r\n")
     assert not isinstance(raised.value, TooMuchInputError)

@@ -58,7 +58,7 @@ def test_a_reply_is_whole_wherever_it_is_split(reply: bytes) -> None:
     assert cut(reply, *range(1, len(reply))) == [reply]
 
 
-def test_every_kind_follows_every_other() -> None:
+def test_any_two_kinds_of_replies_are_split_correctly() -> None:
     for first in REPLIES:
         for second in REPLIES:
             assert cut(first + second) == [first, second]

@@ -29,7 +29,7 @@ def test_a_request_is_read_when_it_is_there_as_a_whole(words: list[bytes], befor
         (b"*1\r\n$2\r\nabc\r\n", 8),
     ],
 )
-def test_anything_else_is_refused_with_its_place(data: bytes, offset: int) -> None:
+def test_a_damaged_request_is_refused_with_its_offset(data: bytes, offset: int) -> None:
     with pytest.raises(DamagedFile) as caught:
         read_request(data, 0)
     assert caught.value.offset == offset

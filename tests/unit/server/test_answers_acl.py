@@ -63,7 +63,7 @@ def test_nothing_is_revealed_before_the_login(subject: Subject, root: Client) ->
     assert client.error("PING") == NOAUTH
 
 
-def test_a_client_is_who_it_said_last(subject: Subject, root: Client) -> None:
+def test_a_client_has_the_user_of_its_last_successful_login(subject: Subject, root: Client) -> None:
     make(root, "alice", "on >a +@all ~a* &*")
     client = subject.client()
     client("AUTH", "alice", "a")
@@ -91,7 +91,7 @@ def test_a_pipeline_is_gated_command_by_command(subject: Subject, root: Client) 
     )
 
 
-def test_a_change_counts_at_once_for_those_who_are_there(subject: Subject, root: Client) -> None:
+def test_changed_permissions_apply_at_once_to_connected_clients(subject: Subject, root: Client) -> None:
     make(root, "alice", "on nopass +@all ~* &*")
     client = subject.client()
     client("AUTH", "alice", "x")
@@ -227,7 +227,7 @@ def test_the_log_names_the_user_and_what_was_refused(subject: Subject, root: Cli
     assert root("ACL", "LOG") == []
 
 
-def test_in_transactions_the_log_says_so(subject: Subject, root: Client) -> None:
+def test_a_denial_in_a_transaction_is_logged_with_the_context_multi(subject: Subject, root: Client) -> None:
     make(root, "alice", "on nopass +@all -del ~a")
     client = subject.client()
     client("AUTH", "alice", "x")
@@ -248,7 +248,7 @@ def test_permissions_are_checked_again_at_exec(subject: Subject, root: Client) -
     assert client.raw("EXEC").startswith(b"*1\r\n-NOPERM ACLs rules changed between the moment")
 
 
-def test_passwords_are_made_by_chance(root: Client) -> None:
+def test_acl_genpass_gives_random_passwords_of_the_requested_length(root: Client) -> None:
     made = {root("ACL", "GENPASS") for _ in range(3)}
     assert len(made) == 3
     assert all(len(password) == 64 for password in made)

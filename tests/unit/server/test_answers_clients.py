@@ -97,7 +97,7 @@ def test_kill_by_filter_counts_and_spares_the_killer(subject: Subject, client: C
     assert client.wire.closed_for is None
 
 
-def test_a_killer_that_means_itself_still_gets_its_reply(client: Client) -> None:
+def test_a_client_that_kills_itself_still_gets_its_reply(client: Client) -> None:
     assert client("CLIENT", "KILL", "ID", str(client.session.id), "SKIPME", "no") == 1
     assert client.wire.closed_for is not None
 
@@ -126,7 +126,7 @@ def test_reply_skip_silences_exactly_the_next_reply(client: Client, command: str
     assert client.raw("PING") == b"+PONG\r\n"
 
 
-def test_switches_take_on_and_off(client: Client) -> None:
+def test_no_evict_and_no_touch_take_on_and_off(client: Client) -> None:
     assert client("CLIENT", "NO-EVICT", "on") == client("CLIENT", "NO-TOUCH", "OFF") == b"OK"
     assert client.error("CLIENT", "NO-EVICT", "perhaps") == "ERR syntax error"
 

@@ -120,7 +120,7 @@ def test_shards_have_one_master_each_and_report_each_nodes_health(subject: Subje
     assert health(client) == {7001: b"online", 7002: b"fail", 7003: b"loading"}
 
 
-def test_my_shard_is_the_one_that_i_lead(client: Client) -> None:
+def test_myshardid_names_the_shard_of_which_the_node_is_primary(client: Client) -> None:
     client("HELLO", "3")
     mine = client("CLUSTER", "MYID")
     shard = next(shard for shard in client("CLUSTER", "SHARDS") if shard[b"nodes"][0][b"id"] == mine)
@@ -178,7 +178,7 @@ def test_wrong_arguments_are_refused_in_redis_words(
     assert client.error("CLUSTER", *words) == error
 
 
-def test_a_failure_is_reported_by_who_found_it(subject: Subject, client: Client) -> None:
+def test_count_failure_reports_is_one_for_a_dead_node(subject: Subject, client: Client) -> None:
     subject.down("n2")
     dead, live = subject.peer("n2").node.cluster_id, subject.peer("n3").node.cluster_id
     assert client("CLUSTER", "COUNT-FAILURE-REPORTS", dead) == 1

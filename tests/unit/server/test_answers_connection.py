@@ -83,7 +83,7 @@ def test_there_are_as_many_databases_as_are_configured(client: Client) -> None:
     assert b" db=15 " in client("CLIENT", "INFO")
 
 
-def test_of_one_database_no_other_can_be_reached(subject: Subject) -> None:
+def test_a_node_with_one_database_refuses_select_move_and_copy_to_another(subject: Subject) -> None:
     subject.server.databases = Databases(subject.engine, 1)
     client = subject.client()
     assert client("SELECT", "0") == b"OK"

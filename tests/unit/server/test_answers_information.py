@@ -48,7 +48,7 @@ def test_info_of_a_hash_partitioner_is_no_cluster() -> None:
     assert (told["redis_mode"], told["cluster_enabled"]) == ("standalone", "0")
 
 
-def test_sections_come_alone_in_any_case_and_in_their_own_order(client: Client) -> None:
+def test_info_takes_section_names_in_any_case_and_keeps_its_own_order(client: Client) -> None:
     assert titles(client.text("INFO", "dynomite", "CPU")) == ["CPU", "Dynomite"]
     assert titles(client.text("INFO", "nosuch")) == []
     everything = titles(client.text("INFO"))
@@ -72,7 +72,7 @@ def test_stats_count_what_happened(subject: Subject, client: Client) -> None:
     assert told["requests_forwarded"] == "3"
 
 
-def test_stats_include_what_the_node_adds_called_when_asked(subject: Subject, client: Client) -> None:
+def test_info_stats_computes_the_nodes_extra_fields_on_request(subject: Subject, client: Client) -> None:
     subject.server.statistics.more = {"turns": lambda: 40 + 2, "fixed": 7}
     told = facts(client.text("INFO", "stats"))
     assert (told["turns"], told["fixed"]) == ("42", "7")
@@ -109,7 +109,7 @@ def test_config_get_finds_by_patterns_each_name_once(client: Client) -> None:
     assert client("CONFIG", "GET", "databases") == {b"databases": b"16"}
 
 
-def test_levels_set_reach_clients_that_chose_none(subject: Subject, client: Client) -> None:
+def test_configured_levels_apply_to_clients_that_chose_none(subject: Subject, client: Client) -> None:
     chooser = subject.client()
     chooser("DYNO_CONFIG:CONN_CONSISTENCY", "DC_ONE")
     words = ("read-consistency", "dc_quorum", "write-consistency", "DC_SAFE_QUORUM")

@@ -50,7 +50,7 @@ def test_the_defaults_are_those_of_redis(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize(("seconds", "is_on", "idle_s"), [(300, 1, 300), (0, 0, None), (1 << 30, 1, 32767)])
-def test_the_system_asks_silent_clients(
+def test_tcp_keepalive_is_set_on_client_sockets(
     hold_ports: HoldPorts, seconds: int, is_on: int, idle_s: int | None
 ) -> None:
     taken: list[socket.socket] = []

@@ -1,4 +1,4 @@
-"""Memcached sessions: what a client hears on one node, in which order on one of three; who may do what."""
+"""Memcached sessions: replies on one node, their order in a cluster, and permissions."""
 
 from typing import Any
 
@@ -45,7 +45,7 @@ class TestOneKeySpace:
         redis(alone, "SET", "k", "new")
         assert alone.say(b"get k\r\n") == b"VALUE k 0 3\r\nnew\r\nEND\r\n"
 
-    def test_counters_are_common_and_keep_flags(self, alone: Alone) -> None:
+    def test_counters_are_shared_with_redis_clients_and_keep_flags(self, alone: Alone) -> None:
         alone.say(b"set n 5 0 3\r\n100\r\n")
 
         assert redis(alone, "DECRBY", "n", "91") == 9
@@ -54,7 +54,7 @@ class TestOneKeySpace:
         assert alone.say(b"incr n 5\r\n") == b"14\r\n"
         assert redis(alone, "GET", "n") == b"14"
 
-    def test_deadlines_are_common(self, alone: Alone) -> None:
+    def test_expiry_times_are_shared_with_redis_clients(self, alone: Alone) -> None:
         alone.say(b"set k 0 100 1\r\nx\r\n")
         assert redis(alone, "TTL", "k") == 100
         redis(alone, "EXPIRE", "k", "50")
@@ -73,13 +73,13 @@ class TestOneKeySpace:
         assert redis(alone, "TTL", "s") == 100
         assert alone.say(b"replace s 0 0 1\r\nx\r\nget s\r\n") == b"STORED\r\nVALUE s 0 1\r\nx\r\nEND\r\n"
 
-    def test_a_deleted_set_is_deleted(self, alone: Alone) -> None:
+    def test_delete_removes_a_key_of_another_type(self, alone: Alone) -> None:
         redis(alone, "SADD", "s", "a")
         assert alone.say(b"delete s\r\ndelete s\r\n") == b"DELETED\r\nNOT_FOUND\r\n"
 
 
 class TestItems:
-    def test_cas(self, alone: Alone) -> None:
+    def test_cas_stores_only_with_the_current_version(self, alone: Alone) -> None:
         alone.say(b"set k 0 0 1\r\nx\r\n")
         first = version(alone, b"k")
         alone.say(b"touch k 100\r\n")
@@ -99,7 +99,7 @@ class TestItems:
                 alone.later(65.536)
         assert len(seen) == 50
 
-    def test_time(self, alone: Alone) -> None:
+    def test_expiry_times_are_relative_absolute_or_past(self, alone: Alone) -> None:
         now_s = alone.subject.engine.turn.now_ms // 1000
         alone.say(
             b"set a 0 10 1\r\nx\r\nset b 0 %d 1\r\nx\r\nset c 0 %d 1\r\nx\r\n" % (now_s + 20, now_s - 1)
@@ -147,7 +147,7 @@ class TestItems:
             b"append other 0 0 130\r\n" + b"x" * 130 + b"\r\nappend other 0 0 130\r\n" + b"x" * 130 + b"\r\n"
         ) == (b"STORED\r\nNOT_STORED\r\n")
 
-    def test_a_flush_at_once_and_later(self, alone: Alone) -> None:
+    def test_flush_all_runs_at_once_or_after_its_delay(self, alone: Alone) -> None:
         alone.say(b"set k 0 0 1\r\nx\r\n")
         assert alone.say(b"flush_all\r\nget k\r\n") == b"OK\r\nEND\r\n"
         assert alone.say(b"flush_all noreply\r\nset k 0 0 1\r\nx\r\nget k\r\n") == (
@@ -174,21 +174,21 @@ class TestItems:
 
 
 class TestLeases:
-    def test_one_client_is_to_bring_a_value(self, alone: Alone) -> None:
+    def test_only_the_first_client_that_misses_wins_the_lease(self, alone: Alone) -> None:
         assert alone.say(b"mg k N30 v t\r\nmg k N30 v t\r\n") == b"VA 0 t30 W\r\n\r\nVA 0 t30 Z\r\n\r\n"
 
-    def test_a_stale_item_is_given_away_once_whoever_asks(self, alone: Alone) -> None:
+    def test_only_one_client_wins_the_lease_of_a_stale_item(self, alone: Alone) -> None:
         alone.say(b"ms k 1 T100\r\nx\r\nmd k I T30\r\n")
         assert alone.say(b"get k\r\nmg k v t\r\nmg k v\r\n") == (
             b"VALUE k 0 1\r\nx\r\nEND\r\nVA 1 t30 X W\r\nx\r\nVA 1 Z X\r\nx\r\n"
         )
         assert alone.say(b"ms k 1\r\ny\r\nmg k v\r\n") == b"HD\r\nVA 1\r\ny\r\n"
 
-    def test_the_prize_leaves_the_version_as_it_is(self, alone: Alone) -> None:
+    def test_winning_a_lease_does_not_change_the_cas_version(self, alone: Alone) -> None:
         won = alone.say(b"mg k N30 c\r\n").split()
         assert alone.say(b"ms k 1 C%b\r\nx\r\n" % won[1][1:]) == b"HD\r\n"
 
-    def test_h_returns_whether_it_was_read_before(self, alone: Alone) -> None:
+    def test_the_h_flag_returns_whether_an_item_was_read_before(self, alone: Alone) -> None:
         alone.say(b"set k 0 0 1\r\nx\r\n")
         assert alone.say(b"mg k h u\r\nmg k h\r\nmg k h\r\n") == b"HD h0\r\nHD h0\r\nHD h1\r\n"
         assert alone.say(b"set k 0 0 1\r\nx\r\nmg k h\r\n") == b"STORED\r\nHD h0\r\n"
@@ -203,7 +203,7 @@ class TestOrder:
         assert [name for name, _, _ in stage.asked] == ["n2"]
         assert stage.answer(0, b"STORED\r\n") == b"STORED\r\nSTORED\r\nVERSION 1.6.18\r\n"
 
-    def test_a_quorum_acknowledges(self, stage: MemcachedStage) -> None:
+    def test_quorum_writes_are_answered_after_the_acknowledgement(self, stage: MemcachedStage) -> None:
         stage.choose(Level.DC_QUORUM)
         key, none = stage.key_led_by("n1"), stage.key_led_by("n1", 1)
         said = b"set %b 1 0 1\r\nx\r\nincr %b 1\r\nset %b 1 0 1\r\ny\r\n" % (key, none, key)
@@ -230,7 +230,7 @@ class TestOrder:
         said = stage.raw(b"set %b 0 0 1\r\nx\r\nms %b 1 q\r\nx\r\nget %b %b\r\n" % (key, key, key, key))
         assert [line.split()[:2] for line in said.splitlines()] == [[b"SERVER_ERROR", b"NOREPLICAS"]] * 3
 
-    def test_a_run_of_writes_whose_fate_is_unknown(self) -> None:
+    def test_database_errors_become_server_errors(self) -> None:
         unknown = error("UNKNOWN it may be kept")
         assert spoken(unknown * 2) == b"SERVER_ERROR UNKNOWN it may be kept\r\n" * 2
         assert spoken(error("OOM command not allowed")) == b"SERVER_ERROR out of memory storing object\r\n"
@@ -280,7 +280,7 @@ class TestOrder:
         assert stage.answer(0, b"STORED\r\n") == b"STORED\r\n"
         assert stage.is_ending()
 
-    def test_a_broken_line_ends_it_after_what_came_before(self, stage: MemcachedStage) -> None:
+    def test_a_broken_line_closes_the_connection_after_earlier_replies(self, stage: MemcachedStage) -> None:
         key = stage.key_led_by("n2")
         assert stage.raw(b"set %b 0 0 1\r\nx\r\n" % key + b"x" * 3000) == b""
         assert stage.answer(0, b"STORED\r\n") == b"STORED\r\n"
@@ -301,11 +301,11 @@ class TestPermission:
         assert alone.say(b"set x 0 0 8\r\nme wrong\r\n") == b"CLIENT_ERROR authentication failure\r\n"
         assert alone.say(b"set x 0 0 9\r\nme secret\r\nget x\r\n") == b"STORED\r\nEND\r\n"
 
-    def test_the_password_of_the_default_user(self) -> None:
+    def test_a_client_logs_in_as_the_default_user(self) -> None:
         alone = self.protected("~*", "+@all")
         assert alone.say(b"set x 0 0 13\r\ndefault other\r\nget x\r\n") == b"STORED\r\nEND\r\n"
 
-    def test_permissions_are_the_users(self) -> None:
+    def test_commands_obey_the_permissions_of_the_user(self) -> None:
         alone = self.protected("~mine:*", "+get", "+set")
         alone.say(b"set x 0 0 9\r\nme secret\r\n")
         refused = b"CLIENT_ERROR NOPERM "
@@ -413,7 +413,7 @@ class TestPace:
         assert not stage.service.sessions
         stage.answer(0, b"STORED\r\n")
 
-    def test_one_connection_too_many(self, alone: Alone) -> None:
+    def test_a_connection_beyond_the_limit_is_refused(self, alone: Alone) -> None:
         service = alone.service
         for number in range(1, service.server.settings.limits.clients):
             service.server.clients[-number] = alone.session
@@ -468,7 +468,7 @@ class TestPace:
 
 
 class TestWhatAdministratorsSee:
-    def test_commandstats(self, alone: Alone) -> None:
+    def test_commandstats_counts_memcached_commands(self, alone: Alone) -> None:
         alone.say(b"set k 0 0 1\r\nx\r\n")
         alone.say(b"get k\r\nget k\r\nmg k v\r\nnonsense\r\n")
 
@@ -481,7 +481,7 @@ class TestWhatAdministratorsSee:
         assert calls["cmdstat_memcached|mg"] == "1"
         assert "nonsense" not in told
 
-    def test_monitor(self, alone: Alone) -> None:
+    def test_monitor_shows_memcached_commands(self, alone: Alone) -> None:
         watcher, pipe = alone.subject.server, Pipe()
         session = pipe.session = watcher.open_session(pipe, "10.0.0.9:2", "here:1")
         session.received(b"*1\r\n$7\r\nMONITOR\r\n")
@@ -496,7 +496,7 @@ class TestWhatAdministratorsSee:
         told = redis(alone, "INFO", "commandstats").decode()
         assert told.count("memcached|set:calls=1,") == 1
 
-    def test_slow_log(self, alone: Alone) -> None:
+    def test_the_slow_log_has_memcached_commands(self, alone: Alone) -> None:
         redis(alone, "CONFIG", "SET", "slowlog-log-slower-than", "0")
         alone.say(b"set k 0 0 1\r\nx\r\n")
         alone.say(b"get k\r\nget k\r\n")

@@ -1,4 +1,4 @@
-"""Names that a client has the node keep: up to a limit, and what is given up makes room."""
+"""The names that a client watches or subscribes to share one limit of memory."""
 
 import pytest
 from attrs import evolve
@@ -21,7 +21,7 @@ REFUSED = b"-ERR too many channels, patterns and watched keys on this connection
 
 
 @pytest.mark.parametrize("kind", ["", "P", "S"])
-def test_one_name_too_many_is_refused_and_nothing_done(client: Client, kind: str) -> None:
+def test_a_subscription_beyond_the_limit_is_refused_as_a_whole(client: Client, kind: str) -> None:
     client.raw(f"{kind}SUBSCRIBE", "a", "b")
     assert client.raw(f"{kind}SUBSCRIBE", "c", "d") == REFUSED
     assert b":3\r\n" in client.raw(f"{kind}SUBSCRIBE", "a", "b", "c"), "two of them are kept already"
@@ -30,7 +30,7 @@ def test_one_name_too_many_is_refused_and_nothing_done(client: Client, kind: str
     assert b":3\r\n" in client.raw(f"{kind}SUBSCRIBE", "d")
 
 
-def test_watched_keys_count_with_them_until_exec_or_unwatch(client: Client) -> None:
+def test_watched_keys_count_toward_the_limit_until_exec_or_unwatch(client: Client) -> None:
     for end in (["UNWATCH"], ["DISCARD"], ["EXEC"]):
         assert client.raw("WATCH", "a", "b", "c") == b"+OK\r\n"
         assert client.raw("WATCH", "d") == REFUSED
@@ -41,7 +41,7 @@ def test_watched_keys_count_with_them_until_exec_or_unwatch(client: Client) -> N
         assert client.session.watched_weight == 0
 
 
-def test_all_of_them_together(client: Client) -> None:
+def test_watches_and_all_kinds_of_subscriptions_share_one_limit(client: Client) -> None:
     client.raw("HELLO", "3")
     client.raw("WATCH", "a")
     client.raw("SUBSCRIBE", "a")

@@ -1,4 +1,4 @@
-"""What waits takes so much memory and no more: clients wait, then the newest request is refused in words."""
+"""Pending requests have a limit of memory: clients wait, and then the newest request is refused."""
 
 from tests.unit.server.session_subject import Stage
 from trio_dynomite.commands.table import lookup
@@ -29,7 +29,7 @@ def test_requests_for_another_node_wait_for_room_and_all_are_done() -> None:
     assert engine.load.waiting_bytes == 0
 
 
-def test_a_node_whose_room_others_have_taken_refuses_and_counts() -> None:
+def test_a_forwarded_request_is_refused_and_counted_when_the_budget_is_full() -> None:
     stage = Stage()
     engine = stage.subject.engine
     engine.load.waiting_bytes = engine.load.waiting_bytes_max

@@ -64,7 +64,7 @@ class TestPause:
         other = subject.client()
         assert (other.raw(*words) == b"") is is_held
 
-    def test_a_second_pause_makes_it_longer_and_stricter_never_less(
+    def test_a_second_pause_can_only_extend_or_tighten_the_first(
         self, subject: Subject, client: Client
     ) -> None:
         client("CLIENT", "PAUSE", "5000", "WRITE")
@@ -92,7 +92,9 @@ class TestPause:
             ("1 foo", "ERR CLIENT PAUSE mode must be WRITE or ALL"),
         ],
     )
-    def test_bad_pauses(self, client: Client, words: str, error: str) -> None:
+    def test_invalid_arguments_of_client_pause_are_refused(
+        self, client: Client, words: str, error: str
+    ) -> None:
         assert client.error("CLIENT", "PAUSE", *words.split()) == error
 
 
@@ -169,7 +171,7 @@ class TestMonitor:
         assert inner == '[0 lua] "SET" "k" "1"'
         assert outer.startswith('[0 10.0.0.9:5000] "EVAL" ')
 
-    def test_reset_and_leaving_end_it(self, subject: Subject, client: Client) -> None:
+    def test_reset_and_a_disconnect_end_a_monitor(self, subject: Subject, client: Client) -> None:
         monitors = [subject.client(), subject.client()]
         for monitor in monitors:
             monitor.raw("MONITOR")

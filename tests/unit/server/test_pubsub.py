@@ -131,7 +131,7 @@ def test_a_listener_that_does_not_read_is_cut_off_and_counted(subject: Subject, 
     assert subject.server.statistics.cut_off == 2
 
 
-def test_no_limit_is_no_limit(subject: Subject) -> None:
+def test_an_output_limit_of_zero_is_unlimited(subject: Subject) -> None:
     listener = subject.client()
     assert not OutputLimit(0, 0, 0).is_passed(listener.session, 1 << 50, 0)
 

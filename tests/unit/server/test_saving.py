@@ -58,7 +58,7 @@ def test_bgsave_is_in_progress_from_its_reply_on(subject: Subject, client: Clien
     assert facts(client, "persistence")["rdb_bgsave_in_progress"] == "1"
 
 
-async def test_a_failure_is_the_answer(subject: Subject, client: Client, tmp_path: Path) -> None:
+async def test_a_failed_save_replies_with_its_error(subject: Subject, client: Client, tmp_path: Path) -> None:
     snapshots(subject).folder = tmp_path / "file"
     (tmp_path / "file").write_bytes(b"in the way")
     client.raw("SAVE")

@@ -6,7 +6,7 @@ from tests.unit.server.session_subject import Stage
 
 
 @pytest.mark.parametrize("command", ["KEYS", "keys", "Keys", "kEYS"])
-def test_a_look_at_every_key_waits_for_the_writes_under_way(command: str) -> None:
+def test_a_command_on_all_keys_waits_for_pending_writes_in_any_letter_case(command: str) -> None:
     stage = Stage()
     theirs = stage.key_led_by("n2")
     stage.say(("SET", theirs, "v"), (command, "*"))

@@ -1,4 +1,4 @@
-"""Sessions: replies in the order of the requests, each once, whoever has to be waited for."""
+"""Sessions reply once to each request, in order, also when other nodes delay replies."""
 
 import pytest
 
@@ -15,7 +15,7 @@ def stage() -> Stage:
     return Stage()
 
 
-def test_replies_that_are_there_leave_together(stage: Stage) -> None:
+def test_ready_replies_are_sent_together(stage: Stage) -> None:
     key = stage.key_led_by("n1")
 
     assert stage.say(("SET", key, "v"), ("GET", key), PING) == b"+OK\r\n$1\r\nv\r\n+PONG\r\n"
@@ -73,7 +73,7 @@ def test_a_lost_majority_fails_every_write_of_the_frame(stage: Stage) -> None:
 
 
 @pytest.mark.parametrize("command", ["KEYS", "keys"])
-def test_a_look_at_every_key_waits_for_the_writes_under_way(stage: Stage, command: str) -> None:
+def test_a_command_on_all_keys_waits_for_pending_writes(stage: Stage, command: str) -> None:
     theirs = stage.key_led_by("n2")
     stage.say(("SET", theirs, "v"), (command, "*"), PING)
     assert stage.pipe.is_held
@@ -103,7 +103,7 @@ class TestUnheard:
 
         assert stage.acknowledge("n2") == b"+OK\r\n:3\r\n"
 
-    def test_off_and_on_again(self, stage: Stage) -> None:
+    def test_client_reply_off_silences_replies_until_on(self, stage: Stage) -> None:
         key = stage.key_led_by("n1")
         off, on = ("CLIENT", "REPLY", "OFF"), ("CLIENT", "REPLY", "ON")
 
@@ -171,7 +171,7 @@ class TestTheEnd:
 
 
 class TestTooMuch:
-    def test_beyond_so_many_waiting_replies_nothing_more_is_read(self, stage: Stage) -> None:
+    def test_reading_stops_when_too_many_replies_are_pending(self, stage: Stage) -> None:
         theirs = stage.key_led_by("n2")
         total = QUEUE_MAX + 500
         stage.say(*[("APPEND", theirs, "x")] * total)
@@ -190,7 +190,7 @@ class TestTooMuch:
         assert found == b"".join([b":%d\r\n" % number for _, number, _ in stage.asked])
         assert not stage.pipe.is_held
 
-    def test_great_replies_are_given_over_several_turns_in_order(self, stage: Stage) -> None:
+    def test_large_replies_are_sent_over_several_turns_in_order(self, stage: Stage) -> None:
         key = stage.key_led_by("n1")
         value = "v" * 300_000
         stage.say(("SET", key, value))

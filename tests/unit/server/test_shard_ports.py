@@ -127,7 +127,7 @@ def test_each_node_is_listed_as_a_primary_and_as_a_replica_of_another(cluster: C
     assert replicas[own.cluster_id] != own.primary_id
 
 
-def test_a_node_is_itself_at_the_port_that_was_asked(cluster: Cluster) -> None:
+def test_cluster_nodes_marks_as_myself_the_role_of_the_asked_port(cluster: Cluster) -> None:
     at_shard_port, plain = primaries(cluster)[0], cluster.client(cluster.names[0])
     for client, role in ((at_shard_port, "master"), (plain, "slave")):
         me = ask(client, "CLUSTER", "MYID").decode()

@@ -57,7 +57,7 @@ class TestSlowLog:
         client.raw("AUTH", "default", "pw")
         assert client("SLOWLOG", "GET", "1")[0][3] == [b"AUTH", b"(redacted)", b"(redacted)"]
 
-    def test_commandlog_is_its_newer_name(self, client: Client) -> None:
+    def test_commandlog_is_an_alias_of_slowlog(self, client: Client) -> None:
         client("CONFIG", "SET", "commandlog-execution-slower-than", "0")
         client("PING")
         assert client("COMMANDLOG", "GET", "1", "slow")[0][3] == [b"PING"]
@@ -67,7 +67,7 @@ class TestSlowLog:
         )
         assert client("CONFIG", "GET", "slowlog-log-slower-than")[1] == b"0"
 
-    def test_a_slow_pipeline_is_looked_at_one_by_one_for_a_while(self, subject: Subject) -> None:
+    def test_a_slow_pipeline_turns_on_timing_of_each_command_for_a_while(self, subject: Subject) -> None:
         server = subject.server
         server.statistics.tallies.ran_together({"get": 100}, 0.05)
         assert server.modes & LOOKING
@@ -75,7 +75,7 @@ class TestSlowLog:
         assert not server.modes & LOOKING
 
     @pytest.mark.parametrize("count", ["x", "-2"])
-    def test_bad_counts(self, client: Client, count: str) -> None:
+    def test_slowlog_get_refuses_invalid_counts(self, client: Client, count: str) -> None:
         assert client.error("SLOWLOG", "GET", count) == "ERR count should be greater than or equal to -1"
 
     def test_arguments_are_cut_as_redis_cuts_them(self) -> None:
@@ -83,7 +83,7 @@ class TestSlowLog:
         assert cut([b"a"] * 40) == (*[b"a"] * 31, b"... (9 more arguments)")
         assert cut([b"x" * 128, b"y" * 130]) == (b"x" * 128, b"y" * 128 + b"... (2 more bytes)")
 
-    def test_only_what_is_slow_enough_is_kept(self) -> None:
+    def test_the_slow_log_keeps_only_commands_that_reach_the_threshold(self) -> None:
         log = SlowLog(threshold_usec=100)
         log.add(1, 99, [b"A"], "", b"")
         log.add(2, 100, [b"B"], "", b"")
@@ -112,14 +112,14 @@ class TestLatency:
         assert client("LATENCY", "RESET", "command", "nope") == 1
         assert client("LATENCY", "RESET") == 1
 
-    def test_the_doctor_says_what_was_seen(self, subject: Subject, client: Client) -> None:
+    def test_latency_doctor_describes_the_spikes(self, subject: Subject, client: Client) -> None:
         assert "records no spikes" in client.text("LATENCY", "DOCTOR")
         client("CONFIG", "SET", "latency-monitor-threshold", "60000")
         assert "No spike of 60000 ms or more" in client.text("LATENCY", "DOCTOR")
         self.spike(subject, 70)
         assert "spikes 1, mean 70000 ms, longest 70000 ms" in client.text("LATENCY", "DOCTOR")
 
-    def test_a_graph_is_higher_where_it_took_longer(self) -> None:
+    def test_latency_graph_is_higher_for_longer_spikes(self) -> None:
         event = Event()
         for time_s, milliseconds in ((100, 10), (101, 30), (1000, 20)):
             event.add(time_s, milliseconds)
@@ -336,7 +336,7 @@ class TestDebug:
         if resp3_ is not None:
             assert resp3(subject).raw("DEBUG", "PROTOCOL", kind) == resp3_
 
-    def test_other_parts(self, client: Client) -> None:
+    def test_minor_debug_subcommands_are_answered_or_refused(self, client: Client) -> None:
         assert client("DEBUG", "STRINGMATCH-LEN", "1000", "a*a*a*b") == 0
         assert client("DEBUG", "STRINGMATCH-LEN", "10", "a*") == 1
         assert client("DEBUG", "RELOAD") == client("DEBUG", "QUICKLIST-PACKED-THRESHOLD", "1b") == b"OK"
@@ -391,7 +391,7 @@ def test_commands_without_a_counterpart_answer_truthfully(subject: Subject, clie
         ("slowlog-max-len", "-1", "argument must be between 0 and 9223372036854775807 inclusive"),
     ],
 )
-def test_parameters_of_redis_are_taken_as_far_as_their_kind(
+def test_parameters_without_effect_accept_only_values_of_their_type(
     client: Client, name: str, value: str, error: str | None
 ) -> None:
     if error is None:
@@ -410,7 +410,7 @@ def test_sizes_are_kept_in_bytes(client: Client) -> None:
     )
 
 
-def test_pictures_have_the_size_that_is_asked_for(client: Client) -> None:
+def test_lolwut_draws_pictures_of_the_requested_size(client: Client) -> None:
     schotter = client.text("LOLWUT", "VERSION", "5", "30", "3", "4").split("\n")
     assert {len(line) for line in schotter[:-3]} == {30}
     assert any(set(line) - {"\u2800"} for line in schotter[:-3])

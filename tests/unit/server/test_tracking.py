@@ -1,4 +1,4 @@
-"""Client-side caching: what is remembered, and who is told when it changes."""
+"""Client-side caching: which keys are tracked, and which clients get invalidations."""
 
 import pytest
 
@@ -57,7 +57,7 @@ def test_a_key_that_was_read_is_invalidated_once(subject: Subject, client: Clien
     assert told(subject, client) == invalid("k") + invalid("l")
 
 
-def test_writing_is_not_reading(subject: Subject, client: Client, writer: Client) -> None:
+def test_a_write_does_not_track_its_key(subject: Subject, client: Client, writer: Client) -> None:
     client("CLIENT", "TRACKING", "ON")
     client("SET", "k", "1")
     turn(subject)
@@ -300,7 +300,7 @@ def test_broadcast_sends_a_flush_when_it_begins_and_when_it_ends(
     assert heard(client) == FLUSH
 
 
-def test_a_full_table_forgets_what_was_first_and_says_so(
+def test_a_full_tracking_table_invalidates_its_oldest_key(
     subject: Subject, client: Client, writer: Client
 ) -> None:
     client("CONFIG", "SET", "tracking-table-max-keys", "2")
@@ -311,7 +311,7 @@ def test_a_full_table_forgets_what_was_first_and_says_so(
     assert list(subject.server.tracking.readers) == [b"b", b"c"]
 
 
-def test_a_table_that_is_to_be_smaller_forgets_at_once(subject: Subject, client: Client) -> None:
+def test_a_lowered_limit_of_tracked_keys_invalidates_at_once(subject: Subject, client: Client) -> None:
     client("CLIENT", "TRACKING", "ON")
     client("MGET", "a", "b", "c")
     told = client.raw("CONFIG", "SET", "tracking-table-max-keys", "1")

@@ -20,7 +20,7 @@ def kinds(subject: Subject) -> list[str]:
 @pytest.mark.parametrize(
     ("event", "kind"), [(EventKind.CONFLICT, "name_conflicts"), (EventKind.REFUSED, "name_taken")]
 )
-def test_two_nodes_with_one_name(event: EventKind, kind: str) -> None:
+def test_two_nodes_with_one_name_are_a_problem(event: EventKind, kind: str) -> None:
     subject = make_subject(hosts=("127.0.0.1",))
     roster = subject.engine.roster
     roster.gossip_view = view = GossipView(roster, Mock())
@@ -28,7 +28,7 @@ def test_two_nodes_with_one_name(event: EventKind, kind: str) -> None:
     assert kinds(subject) == [kind]
 
 
-def test_a_delayed_flush_that_fails() -> None:
+def test_a_failed_delayed_flush_is_a_problem_for_a_while() -> None:
     alone = Alone()
     assert alone.say(b"flush_all 10\r\n") == b"OK\r\n"
     alone.service._flushed(b"-NOREPLICAS a node is down\r\n")
@@ -37,7 +37,7 @@ def test_a_delayed_flush_that_fails() -> None:
     assert kinds(alone.subject) == []
 
 
-def test_a_server_that_does_not_let_the_node_evict(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_server_that_refuses_eviction_is_a_problem(monkeypatch: pytest.MonkeyPatch) -> None:
     subject = make_subject(hosts=("127.0.0.1",))
     store = Mock(eviction_refusals=0)
     monkeypatch.setattr(ServerEviction, "_sample", Mock())  # the next attempt
@@ -47,7 +47,7 @@ def test_a_server_that_does_not_let_the_node_evict(monkeypatch: pytest.MonkeyPat
     assert kinds(subject) == ["eviction_refused"]
 
 
-def test_a_file_of_members_that_fails() -> None:
+def test_an_unwritable_file_of_members_is_a_problem() -> None:
     subject = make_subject(hosts=("127.0.0.1",))
     subject.engine.store.members_failure = "Permission denied"
     assert kinds(subject) == ["members_unstored"]

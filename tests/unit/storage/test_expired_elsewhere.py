@@ -1,4 +1,4 @@
-"""What has expired where a clock is ahead may live on at the primary: replicas come to agree all the same."""
+"""Replicas converge although a key has expired on one whose clock is ahead."""
 
 from random import Random
 
@@ -45,7 +45,7 @@ def test_increment_of_a_locally_expired_key_asks_for_the_record(ks: StoreKeyspac
     assert ahead.store.apply(1, (ks.effects or [])[late_at:]) == [b"k"]
 
 
-def test_a_clock_that_goes_back_meets_what_it_has_stripped(ks: StoreKeyspace) -> None:
+def test_a_key_that_expired_early_is_rewritten_alike_on_a_replica(ks: StoreKeyspace) -> None:
     ks.hash_at(b"k").put([(b"old", b"1")])
     ks.expire(b"k", NOW + 10)
     there = replica_of(ks)
@@ -59,7 +59,9 @@ def test_a_clock_that_goes_back_meets_what_it_has_stripped(ks: StoreKeyspace) ->
 
 
 @pytest.mark.parametrize("knows_all", [True, False])
-def test_a_copy_that_lacks_something_has_expired_with_the_whole(ks: StoreKeyspace, knows_all: bool) -> None:
+def test_an_outdated_replica_drops_a_value_that_has_expired_elsewhere(
+    ks: StoreKeyspace, knows_all: bool
+) -> None:
     ks.sorted_set_at(b"k").put([(b"m", 1.0)])
     ks.expire(b"k", NOW + 10)
     behind = replica_of(ks)

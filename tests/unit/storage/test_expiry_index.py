@@ -1,4 +1,4 @@
-"""The calendar in memory: when somebody has to look, and at which keys."""
+"""The calendar in memory: when the next keys expire, and which."""
 
 import tracemalloc
 from math import inf

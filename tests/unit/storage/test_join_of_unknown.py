@@ -1,4 +1,4 @@
-"""What is learned of an unknown key is what merging it with nothing gives, short way or long."""
+"""The fast path for merging a record into an unknown key equals the general merge."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -18,7 +18,7 @@ floors = stamps.map(lambda stamp: stamp + 1)
 
 
 @given(floors, cutoffs, stamps, st.sampled_from([b"v", None]), st.booleans(), cutoffs)
-def test_plain_records_and_tombstones(
+def test_a_merge_into_an_unknown_key_respects_floor_and_cutoff(
     floor: int, cutoff: int, stamp: int, value: bytes | None, is_known: bool, cutoff_there: int
 ) -> None:
     store = MemoryStore(lambda key: SLOT)

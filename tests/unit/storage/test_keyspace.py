@@ -110,7 +110,7 @@ def test_a_patch_of_a_counted_number_sends_the_whole_value(ks: StoreKeyspace) ->
     assert ks.count(b"k", 1) == 52
 
 
-def test_counting(ks: StoreKeyspace) -> None:
+def test_increments_replicate_their_running_total(ks: StoreKeyspace) -> None:
     assert [ks.count(b"k", delta) for delta in (1, 10, -20)] == [1, 11, -9]
     assert ks.get(b"k") == b"-9"
     origin = pack(ks.origin)

@@ -1,4 +1,4 @@
-"""Marks: bits beside a string that only its own kind of client sees, and what leaves them as they are."""
+"""Memcached's client flags and other marks of a string, and which writes keep them."""
 
 import pytest
 
@@ -79,7 +79,7 @@ def test_increment_keeps_the_client_flags(ks: StoreKeyspace) -> None:
     assert (ks.get(b"k"), item[0], item[1], item[4]) == (b"9", b"9", 5, 2)
 
 
-def test_a_number_too_large_to_be_counted_on_keeps_them_too(ks: StoreKeyspace) -> None:
+def test_a_huge_increment_keeps_the_client_flags(ks: StoreKeyspace) -> None:
     ks.put_item(b"k", b"-9223372036854775808", 0, 5)
     ks.count(b"k", 2**63 - 1)
     ks.count(b"k", 2**63 - 1)

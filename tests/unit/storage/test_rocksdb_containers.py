@@ -49,7 +49,7 @@ def score(rng: Random) -> float:
 
 @given(seed=seeds, size=sizes)
 @many
-def test_cells(disk: Disk, seed: int, size: int) -> None:
+def test_cells_on_disk_behave_like_those_in_memory(disk: Disk, seed: int, size: int) -> None:
     rng, mine, model = Random(seed), shelf(disk).cells(), Buckets()
     elements = [b"%d" % rng.randrange(size) for _ in range(size)]
     for _ in range(size * 2):
@@ -92,7 +92,7 @@ def pages(cells: Any, rng: Random) -> list[Any]:
 
 @given(seed=seeds, size=sizes, name=st.sampled_from(["scores", "deadlines"]))
 @settings(max_examples=25, deadline=None)
-def test_orders(disk: Disk, seed: int, size: int, name: str) -> None:
+def test_orders_on_disk_behave_like_a_sorted_list(disk: Disk, seed: int, size: int, name: str) -> None:
     rng, mine, model = Random(seed), shelf(disk).order(name, ()), SortedList()
     asks = rng.choice([0.0, 0.02, 0.3])
     bias = rng.choice([0, -1])
@@ -133,7 +133,7 @@ def same_order(rng: Random, mine: Any, model: Any) -> None:
 
 @given(seed=seeds, size=sizes)
 @many
-def test_sequences(disk: Disk, seed: int, size: int) -> None:
+def test_sequences_on_disk_behave_like_a_deque(disk: Disk, seed: int, size: int) -> None:
     rng, mine, model = Random(seed), shelf(disk).sequence(), deque[bytes]()
     for step in range(size):
         act = rng.choice(ACTS if step % 50 < 49 else [deque.clear])
@@ -179,7 +179,7 @@ def test_taking_from_an_empty_sequence_is_an_error(disk: Disk) -> None:
 
 @given(seed=seeds, size=sizes)
 @many
-def test_entries(disk: Disk, seed: int, size: int) -> None:
+def test_stream_entries_on_disk_behave_like_a_sorted_dictionary(disk: Disk, seed: int, size: int) -> None:
     rng, mine, model = Random(seed), shelf(disk).entries(), SortedDict()
     last = rng.choice([0, 1 << 64, (1 << 128) - 2 - size * 4])
     for _ in range(size * 2):

@@ -1,4 +1,4 @@
-"""Draws that were made ahead."""
+"""Random elements that a RocksDB store draws in advance."""
 
 from trio_dynomite.storage.rocksdb.draws import KEPT_MAX, Draws
 

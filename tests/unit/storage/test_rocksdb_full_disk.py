@@ -145,7 +145,7 @@ def test_a_flush_hides_what_it_killed_and_not_what_comes_after(
     assert subject.values() == {b"0": b"new"}
 
 
-def test_a_flush_that_follows_a_write_in_a_turn_that_cannot_be_written(subject: Subject) -> None:
+def test_a_flush_between_writes_on_a_full_disk_keeps_its_order(subject: Subject) -> None:
     subject.put(b"a", b"old")
     subject.store.commit()
     subject.fill_up()

@@ -1,4 +1,4 @@
-"""Consumer groups on disk: whatever becomes of them is there again, and nothing else is."""
+"""Consumer groups on disk survive a restart, and leave no stale entries."""
 
 from collections.abc import Iterator
 from random import Random
@@ -65,7 +65,7 @@ def told(store: RocksStore) -> dict[bytes, Any]:
 
 @settings(max_examples=15, deadline=None)
 @given(st.integers(0, 2**32))
-def test_groups_are_there_again(seed: int) -> None:
+def test_consumer_groups_survive_a_restart(seed: int) -> None:
     rng = Random(seed)
     with folder() as path:
         for life in range(3):

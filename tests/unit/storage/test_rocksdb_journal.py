@@ -1,4 +1,4 @@
-"""The journal of summaries: whenever a process ends, what is on disk tells of just what is there."""
+"""The journal of summaries matches the records, whenever the process ends."""
 
 import shutil
 from collections.abc import Iterator
@@ -42,7 +42,7 @@ def test_columns_are_unpacked_as_they_were_packed() -> None:
 
 @settings(max_examples=15, deadline=None)
 @given(st.integers(0, 2**32))
-def test_a_process_that_is_killed_leaves_what_agrees(seed: int) -> None:
+def test_summaries_match_the_records_after_a_crash(seed: int) -> None:
     rng = Random(seed)
     with folder() as path, pytest.MonkeyPatch.context() as patched:
         patched.setattr(journal, "_ENTRIES_MAX", rng.choice([1, 3, 10]))

@@ -57,7 +57,7 @@ def test_a_start_reads_the_slots_and_not_the_records(path: str, keys: int) -> No
 
 @settings(max_examples=15, deadline=None)
 @given(st.integers(0, 2**32))
-def test_all_that_is_kept_beside_the_records_is_there_again(seed: int) -> None:
+def test_summaries_and_the_calendar_survive_a_restart(seed: int) -> None:
     rng = Random(seed)
     with folder() as path:
         for _ in range(2):

@@ -1,4 +1,4 @@
-"""The store on disk: what is there again when it is opened, what a write costs, and who sees which body."""
+"""The store on disk: durability, the cost of writes, and cached bodies."""
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -31,7 +31,7 @@ def path() -> Iterator[str]:
 
 @settings(max_examples=20, deadline=None)
 @given(st.integers(0, 2**32))
-def test_everything_is_there_again(seed: int) -> None:
+def test_all_records_survive_a_restart(seed: int) -> None:
     rng = Random(seed)
     with folder() as path:
         for _ in range(3):

@@ -74,7 +74,7 @@ def write(store: RocksStore, key: bytes) -> int:
     return store.gate.made
 
 
-async def test_always_is_safe_when_a_sync_that_began_later_has_ended(path: str) -> None:
+async def test_with_durability_always_a_write_waits_for_a_later_sync(path: str) -> None:
     async with running(path, "always") as (store, slow):
         assert store.gate is not None
         slow.go.set()
@@ -157,7 +157,7 @@ async def test_database_is_not_reopened_while_a_thread_uses_it(path: str) -> Non
         assert store.failure is None
 
 
-async def test_every_second_nothing_waits(path: str, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_with_durability_everysec_no_write_waits(path: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(syncing, "_SECOND", 0.01)
     async with running(path, "everysec") as (store, slow):
         assert store.gate is None
@@ -190,7 +190,7 @@ async def test_requested_sync_is_reported_when_it_has_ended(path: str, failure: 
     store.close()
 
 
-async def test_none_is_never(path: str) -> None:
+async def test_with_durability_none_nothing_is_synced(path: str) -> None:
     async with running(path, "none") as (store, slow):
         keyspace(store).put(b"a", b"v")
         store.commit()

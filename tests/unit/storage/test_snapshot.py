@@ -34,7 +34,7 @@ def loaded(data: bytes) -> tuple[Store, dict[str, Any]]:
     return store, load(io.BytesIO(data).read, store, PARTITIONER.fingerprint)
 
 
-def test_everything_that_chaos_made_comes_back() -> None:
+def test_a_snapshot_restores_every_type_from_a_storm() -> None:
     storm = FlushedStorm(3)
     storm.simulation.start()
     storm._begin()
@@ -85,14 +85,14 @@ def test_cutoff_survives_a_snapshot() -> None:
     assert b"21" not in store.records[slot]
 
 
-def test_one_that_was_cut_anywhere_is_refused() -> None:
+def test_a_truncated_snapshot_is_refused() -> None:
     data = saved(small())
     for length in range(0, len(data), 61):
         with pytest.raises(SnapshotError):
             loaded(data[:length])
 
 
-def test_one_in_which_a_byte_has_changed_is_refused() -> None:
+def test_a_snapshot_with_a_changed_byte_is_refused() -> None:
     data = saved(small())
     for at in range(0, len(data), 61):
         with pytest.raises(SnapshotError):
@@ -100,7 +100,7 @@ def test_one_in_which_a_byte_has_changed_is_refused() -> None:
 
 
 @pytest.mark.parametrize("facts", [{"partitioner": "murmur"}, {"format": 2}])
-def test_one_of_another_kind_is_refused(facts: dict[str, Any]) -> None:
+def test_a_snapshot_of_another_format_is_refused(facts: dict[str, Any]) -> None:
     data = b"".join(pieces(small(), {**FACTS, **facts}))
     with pytest.raises(SnapshotError, match="it is of format and"):
         loaded(data)
@@ -128,7 +128,7 @@ def saved_while(store: Store, change: Callable[[int], object]) -> tuple[list[byt
     return made, loaded(b"".join(made))[0]
 
 
-def test_flushes_collections_and_functions_meanwhile_are_in_it() -> None:
+def test_a_snapshot_includes_flushes_and_functions_from_while_it_is_written() -> None:
     store = MemoryStore(lambda key: 5)
     for number in range(5000):
         store.put(5, b"%d" % number, (number + 1) << NODE_BITS, b"v" * 100, 0)
@@ -166,7 +166,7 @@ def test_snapshot_ends_although_writes_are_faster(make: Any) -> None:
     assert known(saved_while(store, change)[1]) == known(store)
 
 
-def test_the_empty_key_outlives_the_freezing() -> None:
+def test_the_empty_key_survives_freezing_the_store() -> None:
     store, _ = loaded(saved(small()))
     slot = PARTITIONER.slot(b"")
     before = store.records[slot][b""]

@@ -71,7 +71,7 @@ async def test_without_a_file_a_node_starts_empty_and_says_nothing(tmp_path: Pat
     assert (known(store), events, store.start.has_lost_data) == ({}, [], False)
 
 
-async def test_a_damaged_one_is_set_aside(tmp_path: Path) -> None:
+async def test_a_damaged_snapshot_is_set_aside(tmp_path: Path) -> None:
     made, _ = snapshotter(tmp_path)
     await made.take()
     data = bytearray((tmp_path / SNAPSHOT).read_bytes())
@@ -84,7 +84,7 @@ async def test_a_damaged_one_is_set_aside(tmp_path: Path) -> None:
     assert (store.start.has_lost_data, later.start.has_lost_data, events) == (True, True, [])
 
 
-async def test_one_of_another_partitioner_stays_and_stops_the_start(tmp_path: Path) -> None:
+async def test_a_snapshot_of_another_partitioner_stays_and_stops_the_start(tmp_path: Path) -> None:
     made, _ = snapshotter(tmp_path)
     made.partitioner = "murmur/{}"
     await made.take()
@@ -93,7 +93,7 @@ async def test_one_of_another_partitioner_stays_and_stops_the_start(tmp_path: Pa
     assert os.listdir(tmp_path) == [SNAPSHOT]
 
 
-async def test_one_that_may_not_be_read_stays_and_stops_the_start(
+async def test_an_unreadable_snapshot_stays_and_stops_the_start(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def denied(*_: object, **__: object) -> None:  # root could read a file of any mode
@@ -131,7 +131,7 @@ async def test_a_failed_snapshot_leaves_the_last_and_notifies_waiters(
     assert told[1:] == [None]
 
 
-async def test_one_that_is_cancelled_leaves_the_last(tmp_path: Path) -> None:
+async def test_a_cancelled_snapshot_leaves_the_previous_one(tmp_path: Path) -> None:
     made, notes = snapshotter(tmp_path)
     await made.take()
     before = (tmp_path / SNAPSHOT).read_bytes()

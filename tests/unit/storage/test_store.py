@@ -153,7 +153,7 @@ class TestExpiry:
         assert store.get(3, b"k") == (stamp(1), None, stamp(1), T0 + 5, None)
         assert store.slot_digests([3])[0] == before
 
-    def test_a_call_looks_at_no_more_than_its_limit(self, store: Store) -> None:
+    def test_an_expiry_pass_removes_no_more_keys_than_its_limit(self, store: Store) -> None:
         for number in range(25):
             store.put(3, b"%d" % number, stamp(1), b"v", T0 + 1 + number % 3 * 1000)
 
@@ -161,7 +161,9 @@ class TestExpiry:
         assert store.dead[3] == 25
 
     @pytest.mark.parametrize("later", [T0 + 60_000, 0], ids=["moved", "removed"])
-    def test_a_deadline_that_was_moved_is_not_kept(self, store: Store, later: int) -> None:
+    def test_a_key_does_not_expire_at_its_former_time_after_a_postponement(
+        self, store: Store, later: int
+    ) -> None:
         store.put(3, b"k", stamp(1), b"v", T0 + 1000)
         told(store, [EXPIRE, 3, b"k", 2, None, later])
         expire(store, T0 + 30_000, 10)
@@ -170,7 +172,7 @@ class TestExpiry:
         expire(store, T0 + 70_000, 10)
         assert (store.get(3, b"k")[1] is None) is bool(later)
 
-    def test_a_deadline_that_was_moved_forward_is_kept(self, store: Store) -> None:
+    def test_a_key_expires_at_a_time_that_was_moved_earlier(self, store: Store) -> None:
         store.put(3, b"k", stamp(1), b"v", T0 + 60_000)
         told(store, [EXPIRE, 3, b"k", 2, None, T0 + 1000])
         expire(store, T0 + 2500, 10)
@@ -184,7 +186,7 @@ class TestExpiry:
 
         assert store.get(3, b"k")[1] == b"w"
 
-    def test_a_deadline_already_past_when_it_comes_is_kept_too(self, store: Store) -> None:
+    def test_a_key_that_arrives_already_expired_is_swept(self, store: Store) -> None:
         """A replica hears of it late, after its sweep went by."""
         expire(store, T0 + 10_000, 10)
         told(store, put(1, b"v", expires_ms=T0 + 1000), now_ms=T0 + 10_000)

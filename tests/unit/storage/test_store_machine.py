@@ -1,4 +1,4 @@
-"""Whatever happens to a store, what it keeps by difference is what one finds by counting."""
+"""A store's running counts and digests equal a recount after any sequence of operations."""
 
 from typing import Any
 
@@ -114,7 +114,7 @@ class StoreMachine(RuleBasedStateMachine):
         assert not self.store.expiry_index.all_keys(), "and the schedule is empty in the end"
 
 
-def test_a_store_in_any_order_of_things(make_store: MakeStore) -> None:
+def test_a_stores_counts_stay_right_after_any_sequence_of_operations(make_store: MakeStore) -> None:
     run_state_machine_as_test(  # type: ignore[no-untyped-call]
         lambda: StoreMachine(make_store), settings=settings(examples(make_store, 60), stateful_step_count=40)
     )

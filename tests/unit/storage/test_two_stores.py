@@ -103,7 +103,7 @@ def known(store: Store) -> dict[bytes, Any]:
     }
 
 
-def test_in_order_no_gap_is_ever_found(make_store: MakeStore) -> None:
+def test_effects_in_order_leave_no_gap(make_store: MakeStore) -> None:
     @examples(make_store, 200)
     @given(steps)
     def check(history: list[tuple[bytes, bytes, bytes, int]]) -> None:
@@ -121,7 +121,7 @@ def test_in_order_no_gap_is_ever_found(make_store: MakeStore) -> None:
     check()
 
 
-def test_in_any_order_and_doubled_the_stores_end_equal(make_store: MakeStore) -> None:
+def test_effects_in_any_order_and_doubled_make_equal_stores(make_store: MakeStore) -> None:
     @examples(make_store, 300)
     @given(steps, st.randoms(use_true_random=False))
     def check(history: list[tuple[bytes, bytes, bytes, int]], order: random.Random) -> None:

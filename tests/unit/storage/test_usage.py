@@ -1,4 +1,4 @@
-"""What keys take: counted by difference, whatever happens to the store; and when they were used."""
+"""The running count of the keys' memory, and their last use and frequency."""
 
 import gc
 from random import Random
@@ -144,7 +144,7 @@ def step(nodes: tuple[StoreKeyspace, StoreKeyspace], what: str, at: int, request
 
 @settings(max_examples=150, deadline=None)
 @given(STEPS, st.booleans())
-def test_the_sum_is_what_counting_anew_gives(
+def test_the_running_memory_usage_equals_a_recount(
     steps: list[tuple[str, int, str, int]], only_volatile: bool
 ) -> None:
     nodes = (keyspace(1), keyspace(2, has_core=True))
@@ -346,7 +346,7 @@ def test_a_read_or_a_count_makes_a_key_fresh(has_core: bool) -> None:
 
 
 @BOTH
-def test_the_counter_grows_ever_more_slowly(has_core: bool) -> None:
+def test_the_lfu_counter_grows_ever_more_slowly(has_core: bool) -> None:
     ks = keyspace(has_core=has_core)
     limit(ks, "allkeys-lfu")
     run(ks, "SET key 1")
@@ -357,7 +357,7 @@ def test_the_counter_grows_ever_more_slowly(has_core: bool) -> None:
 
 
 @BOTH
-def test_the_counter_decays_with_time(has_core: bool) -> None:
+def test_the_lfu_counter_decays_with_time(has_core: bool) -> None:
     ks = keyspace(has_core=has_core)
     usage = limit(ks, "allkeys-lfu")
     usage.log_factor = 0

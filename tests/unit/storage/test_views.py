@@ -117,7 +117,7 @@ def test_scores_that_are_not_whole_are_not_counted(ks: StoreKeyspace) -> None:
 
 
 @pytest.mark.parametrize("size", [5, ORDERED_FROM * 3, 3000])
-def test_ranks_choices_and_cursors_of_small_and_large_collections(ks: StoreKeyspace, size: int) -> None:
+def test_ranks_draws_and_cursors_work_in_small_and_large_collections(ks: StoreKeyspace, size: int) -> None:
     members = [b"m%04d" % number for number in range(size)]
     view = ks.sorted_set_at(b"k")
     for number, member in enumerate(members):
@@ -150,7 +150,7 @@ def test_choices_are_fair(ks: StoreKeyspace) -> None:
     assert max(hits.values()) < 60
 
 
-def test_lists_patch_each_other(ks: StoreKeyspace) -> None:
+def test_list_changes_reach_a_replica_as_patches(ks: StoreKeyspace) -> None:
     view = ks.list_at(b"k")
     view.push([b"%d" % n for n in range(10)], left=False)
     view = ks.list_at(b"k")

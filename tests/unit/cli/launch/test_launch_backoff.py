@@ -18,7 +18,7 @@ def test_each_crash_in_a_row_doubles_the_wait_up_to_the_longest() -> None:
     assert [backoff.next_delay_s(0) for _ in range(6)] == [1, 2, 4, 5, 5, None]
 
 
-def test_a_node_that_ran_long_enough_is_forgiven() -> None:
+def test_a_long_run_resets_the_crash_count() -> None:
     backoff = Backoff(rng=Longest(), first_s=1, attempts=3)
     backoff.next_delay_s(0)
     backoff.next_delay_s(0)

@@ -1,4 +1,4 @@
-"""What can be typed, what is printed, and the exit code."""
+"""The launcher's arguments, output and exit codes."""
 
 import argparse
 import os
@@ -73,7 +73,7 @@ def test_check_warns_if_several_machines_keep_no_data_and_are_no_cache(
     assert ("warning: no node keeps its data" in capsys.readouterr().err) == warns
 
 
-def test_the_environment_is_heard(
+def test_environment_variables_override_the_file(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("TRIO_DYNOMITE__CLUSTER__NAME", "elsewhere")
@@ -188,7 +188,7 @@ def test_the_welcome_names_a_host_that_is_not_this_one() -> None:
     assert "redis-cli --askpass -h 10.0.0.5 -p 8102 set" in welcome(settings, settings.nodes[:1], PIDS)
 
 
-def test_the_welcome_promises_nothing_that_is_not_there() -> None:
+def test_the_welcome_leaves_out_features_that_are_off() -> None:
     overrides = [f"nodes.node{number}.admin_port=0" for number in (1, 2, 3)]
     settings = load(CLUSTER_TOML, {}, [*overrides, "storage.snapshot_every=5m"])
 
@@ -198,7 +198,7 @@ def test_the_welcome_promises_nothing_that_is_not_there() -> None:
     assert "memory" not in told
 
 
-def test_an_address_is_own_when_a_socket_can_have_it() -> None:
+def test_an_address_is_local_if_a_socket_can_bind_it() -> None:
     assert machine.is_own_address("127.0.0.1")
     assert not machine.is_own_address("240.0.0.1")  # reserved: no machine has it (RFC 1112)
     assert not machine.is_own_address("no.such.host.invalid")

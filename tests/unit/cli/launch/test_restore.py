@@ -62,7 +62,9 @@ def test_impossible_restore_is_refused(
     assert not (tmp_path / "data").exists()
 
 
-def test_data_that_is_there_stays(backup: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_restore_does_not_overwrite_existing_data(
+    backup: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     (tmp_path / "data" / "node1").mkdir(parents=True)
     assert restore(tmp_path, "--node", "node1") == exits.MISUSE
     assert "move it away first" in capsys.readouterr().err

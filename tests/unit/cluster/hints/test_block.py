@@ -60,12 +60,12 @@ def test_block_with_invalid_values_is_damaged_despite_checksum(body: list[Any]) 
 
 
 @given(st.binary(max_size=200))
-def test_anything_can_be_read(data: bytes) -> None:
+def test_arbitrary_bytes_are_read_without_an_exception(data: bytes) -> None:
     assert read(data).unread <= len(data)
     assert read(MARK + data).unread <= len(data)
 
 
-def test_long_ones_are_cut() -> None:
+def test_long_blocks_are_split() -> None:
     whole = Block(5, 10, [b"%d" % at for at in range(25)], [(1, 2, 3, 4)], 9)
     parts = whole.parts(10)
     assert [(part.first, len(part.keys), len(part.flushes)) for part in parts] == [

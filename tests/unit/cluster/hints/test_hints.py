@@ -19,7 +19,7 @@ def test_each_key_is_kept_once_however_often_it_was_written() -> None:
     assert hints.used == hints.budget.used == 2 * ENTRY
 
 
-def test_the_oldest_go_first_and_are_gone_once_taken() -> None:
+def test_hints_are_taken_oldest_first_and_removed_when_acknowledged() -> None:
     hints = queue()
     hints.append(1, effects(b"c", b"a", b"b"))
 
@@ -34,7 +34,7 @@ def test_the_oldest_go_first_and_are_gone_once_taken() -> None:
     assert (len(hints), hints.used, hints.budget.used) == (0, 0, 0)
 
 
-def test_of_heavy_ones_fewer_are_taken_and_one_at_least() -> None:
+def test_a_batch_of_hints_is_limited_by_weight_but_never_empty() -> None:
     hints = queue()
     hints.append(1, effects(b"a", b"b", b"c", b"d"))
     weights = {b"a": 5, b"b": 6, b"c": 90, b"d": 1}

@@ -1,4 +1,4 @@
-"""The log of hints: what one life wrote the next one owes, whatever was cut off, flipped, or told twice."""
+"""The log of hints survives restarts, truncation, damage and repeated delivery."""
 
 import pytest
 from hypothesis import given, settings
@@ -113,7 +113,7 @@ def test_a_log_that_is_delivered_twice_does_no_harm() -> None:
     assert Life(folder).pending() == again.pending() == keys(0, 10)
 
 
-def test_a_full_disk_stops_the_log_and_it_heals() -> None:
+def test_the_hint_log_stops_on_a_full_disk_and_resumes_with_room() -> None:
     folder = FullFolder()
     life = Life(folder)
     life.miss(*keys(0, 10))
@@ -157,7 +157,7 @@ def test_hints_made_during_a_rewrite_are_in_the_log() -> None:
     assert Life(folder).pending() == life.pending() == keys(3, 13)
 
 
-def test_all_may_be_delivered_while_the_log_is_written_anew() -> None:
+def test_hints_delivered_during_a_rewrite_leave_no_file() -> None:
     folder = FullFolder(room=0)
     life = Life(folder)
     life.miss(*keys(0, 10))

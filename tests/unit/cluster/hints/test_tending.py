@@ -101,7 +101,7 @@ async def test_a_log_that_could_not_be_written_heals(tmp_path: Path, monkeypatch
     assert Subject(tmp_path).pending() == [b"a", b"b", b"c"]
 
 
-async def test_a_target_that_comes_or_goes_for_good_is_noticed(tmp_path: Path) -> None:
+async def test_the_task_follows_added_and_removed_targets(tmp_path: Path) -> None:
     subject = Subject(tmp_path)
     subject.miss(b"a")
     later = HintQueue(subject.queue.budget, 1 << 20)

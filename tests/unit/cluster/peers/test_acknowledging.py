@@ -1,4 +1,4 @@
-"""A replica whose disk is full acknowledges nothing, and makes up for it when there is room."""
+"""A replica whose disk is full acknowledges nothing until there is room again."""
 
 import pytest
 

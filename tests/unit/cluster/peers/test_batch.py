@@ -1,4 +1,4 @@
-"""A batch: everybody who waits is told once, as soon as it is known."""
+"""A batch of writes notifies each waiter once, as soon as its outcome is known."""
 
 import random
 
@@ -34,7 +34,7 @@ def test_each_write_is_sent_with_the_acknowledgement_that_it_needs() -> None:
     assert (one.replies, two.replies) == ([b"+1\r\n"], [b"+2\r\n"])
 
 
-def test_one_loss_fails_only_who_can_no_longer_have_enough() -> None:
+def test_a_lost_replica_fails_only_writes_that_cannot_reach_their_level() -> None:
     batch, (one, two) = sent_to(2, 1, 2)
     batch.lost()
 

@@ -1,4 +1,4 @@
-"""Whose clock is followed, and who finds that its own is wrong."""
+"""Nodes compare their clocks to find the one that is wrong."""
 
 import pytest
 
@@ -72,7 +72,7 @@ def test_delayed_heartbeats_do_not_make_a_clock_wrong() -> None:
     assert not clocks.look(15_000, 15.0)
 
 
-def test_however_often_signs_are_late_no_clock_is() -> None:
+def test_repeatedly_late_heartbeats_do_not_make_a_clock_wrong() -> None:
     clocks = cluster(0, 0)
     for second in range(11, 40):
         for peer in ("peer0", "peer1"):
@@ -89,7 +89,7 @@ def test_a_late_heartbeat_shows_a_clock_that_is_ahead() -> None:
     assert clocks.stamp_ms(15_000, 15.0) == 15_600
 
 
-def test_a_clock_that_went_back_is_believed_after_some_signs() -> None:
+def test_a_peers_clock_that_went_back_is_believed_after_some_heartbeats() -> None:
     clocks = cluster(HOUR, HOUR)
     for _ in range(10):
         for peer in ("peer0", "peer1"):

@@ -50,7 +50,7 @@ def test_hints_on_a_broken_link_are_resent_and_counted_once() -> None:
     assert (len(peer.hints), peer.hints.delivered) == (0, len(keys))
 
 
-def test_no_more_goes_in_a_second_than_is_allowed() -> None:
+def test_hint_delivery_keeps_to_its_rate() -> None:
     pair, peer, delivery, keys = missed(4 * HINTS_A_FRAME)
     delivery.roster.settings.hints_rate = 100_000
     pair.connect(A, B)
@@ -81,14 +81,14 @@ def test_stopping_node_keeps_hint_files_for_its_next_start() -> None:
 
 
 @pytest.mark.parametrize("state", [NodeState.JOINING, NodeState.WRITES_ONLY, NodeState.RESUMING])
-def test_a_node_that_still_learns_delivers_nothing(state: NodeState) -> None:
+def test_a_syncing_node_delivers_no_hints(state: NodeState) -> None:
     pair, peer, _, _ = missed(10)
     pair.turn(A, lambda: pair.engines[A].set_state(state))
     pair.connect(A, B)
     assert len(peer.hints) == 10
 
 
-def test_much_live_traffic_goes_first() -> None:
+def test_hint_delivery_yields_to_heavy_live_traffic() -> None:
     pair, peer, delivery, _ = missed(10)
     wire = pair.connect(A, B, settle=False)
     wire.near.deliver()

@@ -76,7 +76,7 @@ def fill(here: StoreKeyspace, there: StoreKeyspace) -> None:
 
 
 @pytest.mark.parametrize("is_urgent", [False, True])
-def test_both_sides_may_have_written(pair: Pair, is_urgent: bool) -> None:
+def test_a_catch_up_merges_writes_of_both_sides(pair: Pair, is_urgent: bool) -> None:
     here, there = pair
     fill(here, there)
     rng = Random(1)
@@ -145,7 +145,7 @@ def test_a_range_that_does_not_exist_is_refused(range_: tuple[int, int]) -> None
         ranges.RangeReader(cells.ShelvedCells("set")).digests(range_)
 
 
-def test_an_urgent_lack_gets_undivided_branches_only_while_few_differ() -> None:
+def test_an_urgent_catch_up_fetches_whole_branches_only_while_few_differ() -> None:
     here, there = keyspace(MemoryStore(redis_slot)), keyspace(MemoryStore(redis_slot))
     there.hash_at(KEY).put([(b"f%d" % at, b"v" * 100) for at in range(40_000)])
     share(here, there)

@@ -1,4 +1,4 @@
-"""What gossip has to say about peers: who is spared, who is given up at once, who has moved."""
+"""How gossip affects peers: longer patience, departures and changed addresses."""
 
 from random import Random
 

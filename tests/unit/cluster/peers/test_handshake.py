@@ -1,4 +1,4 @@
-"""The handshake: who belongs together finds each other, and everybody else is told why not."""
+"""The handshake connects nodes of one cluster, and refuses others with the reason."""
 
 import pytest
 from attrs import evolve
@@ -25,7 +25,7 @@ def test_two_nodes_of_one_cluster_find_each_other() -> None:
     assert pair.engines[B].roster.peers[A].state is NodeState.NORMAL
 
 
-def test_byte_by_byte() -> None:
+def test_a_handshake_works_byte_by_byte() -> None:
     pair = make_pair()
     wire = pair.connect(A, B, settle=False)
     for at in range(len(wire.near.said)):

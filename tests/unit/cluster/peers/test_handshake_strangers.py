@@ -1,4 +1,4 @@
-"""Strangers on the peer port: told so at once, at the price of a few bytes."""
+"""A caller with a foreign protocol at the peer port is refused after a few bytes."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What is kept of an identity, what is believed of a peer's, and which of two founders stand."""
+"""A cluster's identity: how it is stored, checked against a peer's, and merged."""
 
 import msgspec
 import pytest
@@ -72,7 +72,7 @@ def test_two_nodes_that_meet_found_their_cluster_and_keep_it() -> None:
         assert kept_by(pair, name)["founders"] == [10, 20]
 
 
-def test_of_two_founders_of_one_cluster_the_lower_stand() -> None:
+def test_the_lower_set_of_founders_wins() -> None:
     identity = identity_of(identified(data_of(founders=[3, 7])), B)
     for told, expected in (([7, 9], [3, 7]), ([2, 7], [2, 7]), ([], [2, 7])):
         theirs = Claim(1, 1, frozenset(told))

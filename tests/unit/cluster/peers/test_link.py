@@ -28,7 +28,7 @@ def test_a_quorum_write_is_answered_when_the_replica_has_it() -> None:
     assert pair.record(B, key)[1] == b"v"
 
 
-def test_a_write_for_the_others_keys_is_served_there() -> None:
+def test_a_write_is_forwarded_to_its_primary() -> None:
     pair, _, _ = acquainted()
     key = pair.key_led_by(B)
     replies = [pair.call(A, Level.DC_QUORUM, b"INCR", key) for _ in range(3)]

@@ -1,4 +1,4 @@
-"""Who makes room where only so many may wait: the address that has the most."""
+"""At the limit of pending connections, the address that has the most loses one."""
 
 from attrs import frozen
 
@@ -26,7 +26,7 @@ def test_busiest_address_loses_a_connection() -> None:
     assert len(pending) == 5
 
 
-def test_the_oldest_goes_where_all_have_as_many() -> None:
+def test_the_oldest_connection_is_dropped_if_all_addresses_have_as_many() -> None:
     pending = PendingConnections[Connection]()
     for at in range(5):
         pending.add(Connection(f"10.0.0.{at}"), float(at))

@@ -16,7 +16,7 @@ def ends(caller: bytes = KEY, answerer: bytes = KEY) -> tuple[Proof, Proof]:
     )
 
 
-def test_both_ends_are_convinced_whatever_pieces_come() -> None:
+def test_the_proof_succeeds_however_its_bytes_are_cut() -> None:
     caller, answerer = ends()
     there, back = caller.start(), b""
     while not (caller.is_done and answerer.is_done):
@@ -56,7 +56,7 @@ def test_a_recorded_proof_proves_nothing_later() -> None:
         later.feed(recorded[1])
 
 
-def test_an_answer_cannot_be_had_by_asking_the_same_back() -> None:
+def test_a_reflected_proof_is_rejected() -> None:
     """A stranger calls a node, and returns to it what it says, or what it says to another caller."""
     caller, answerer = ends()
     answer = answerer.feed(caller.start())

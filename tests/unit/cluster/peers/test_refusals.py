@@ -1,4 +1,4 @@
-"""What the log has of those who are refused: each reason, and never a flood."""
+"""Refused peers are logged with each reason, at a limited rate."""
 
 from typing import Any
 
@@ -32,7 +32,7 @@ def test_many_addresses_hide_no_other_reason() -> None:
     assert lines[-1]["reason"] == "no certificate"
 
 
-def test_the_other_sides_words_are_few_and_short() -> None:
+def test_logged_reasons_from_peers_are_limited_in_number_and_length() -> None:
     refusals, lines = make()
     for at in range(100):
         refusals.log("refused", address="10.0.0.1", reason=f"{at} is unknown" + "x" * 100_000)

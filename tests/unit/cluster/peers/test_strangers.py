@@ -1,4 +1,4 @@
-"""Connections to the peer port that never say who they are: few, and not for long."""
+"""Connections to the peer port that send no hello are limited in number and time."""
 
 import pytest
 
@@ -71,13 +71,13 @@ def test_a_pause_of_this_node_is_not_the_strangers_fault(pair: Pair) -> None:
     assert silent.closed_for is None
 
 
-def test_one_too_many_costs_the_oldest_its_connection(pair: Pair) -> None:
+def test_the_oldest_unidentified_connection_is_closed_at_the_limit(pair: Pair) -> None:
     pair.engines[B].roster.strangers.most = 3
     pipes = [come(pair) for _ in range(5)]
     assert [pipe.closed_for is not None for pipe in pipes] == [True, True, False, False, False]
 
 
-def test_a_peer_that_says_hello_is_none(pair: Pair) -> None:
+def test_a_peer_that_has_sent_hello_is_not_closed_as_a_stranger(pair: Pair) -> None:
     pair.connect(A, B)
     roster = pair.engines[B].roster
     assert len(roster.acceptors) == 1

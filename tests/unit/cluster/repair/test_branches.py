@@ -1,4 +1,4 @@
-"""Branches: the digests that replicas compare, worked out anew when something was written and not before."""
+"""The digests of branches, which replicas compare, are cached until a write."""
 
 import pytest
 

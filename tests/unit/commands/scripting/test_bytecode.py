@@ -1,4 +1,4 @@
-"""Errors name the line that called, though it returned the call's result; recursion stays deep."""
+"""Tail calls in scripts: errors name the calling line, and deep recursion still works."""
 
 import pytest
 
@@ -19,7 +19,7 @@ ON_LINE_3 = b"-ERR Unknown command called from script script: on @user_script:3.
         "\n\nlocal t = {redis.call('nope')} return t",
     ],
 )
-def test_the_line_of_a_call_that_is_returned(node: Node, script: str) -> None:
+def test_an_error_in_a_tail_call_names_its_line(node: Node, script: str) -> None:
     assert node.eval(script) == ON_LINE_3
 
 

@@ -1,4 +1,4 @@
-"""The host between scripts and the node: what it asks, what it refuses, what it leaves as it was."""
+"""The host between scripts and the node: the commands that it runs, forwards and refuses."""
 
 from collections.abc import Callable
 from typing import Any
@@ -46,7 +46,7 @@ def test_writes_of_a_failing_script_stay(node: Node) -> None:
     assert node.ks.get(b"k") == b"v"
 
 
-def test_keys_of_elsewhere_are_refused(make_node: Callable[..., Node]) -> None:
+def test_a_script_is_refused_keys_that_it_may_not_touch(make_node: Callable[..., Node]) -> None:
     def may_touch(row: Row, args: list[bytes]) -> str | None:
         return "ERR not here" if b"far" in row.keys(args) else None
 
@@ -71,7 +71,7 @@ def test_forbidden_commands_are_refused_in_scripts(make_node: Callable[..., Node
     )
 
 
-def test_commands_about_the_node_are_asked_elsewhere(make_node: Callable[..., Node]) -> None:
+def test_node_commands_in_a_script_go_to_the_hosts_callback(make_node: Callable[..., Node]) -> None:
     def beyond(row: Row, args: list[bytes], resp: int) -> bytes:
         if row.name != "time":
             raise CommandError("ERR not that")
@@ -82,7 +82,7 @@ def test_commands_about_the_node_are_asked_elsewhere(make_node: Callable[..., No
     assert node.eval("return redis.pcall('dbsize')") == b"-ERR not that\r\n"
 
 
-def test_without_anybody_to_ask_they_are_not_allowed(node: Node) -> None:
+def test_node_commands_in_a_script_are_refused_without_a_callback(node: Node) -> None:
     assert (
         node.eval("return redis.pcall('time')") == b"-ERR This Valkey command is not allowed from script\r\n"
     )
@@ -101,11 +101,11 @@ def test_a_read_only_script_writes_nothing(node: Node, command: str) -> None:
     )
 
 
-def test_a_script_for_one_server_runs(node: Node) -> None:
+def test_a_script_with_the_no_cluster_flag_runs(node: Node) -> None:
     assert node.eval("#!lua flags=no-cluster\nreturn 1") == b":1\r\n"
 
 
-def test_a_mistake_of_ours_comes_out_as_one(make_node: Callable[..., Node]) -> None:
+def test_a_script_cannot_catch_an_internal_error(make_node: Callable[..., Node]) -> None:
     def beyond(row: Row, args: list[bytes], resp: int) -> bytes:
         raise ZeroDivisionError
 

@@ -1,4 +1,4 @@
-"""Libraries: what is refused changes nothing, and what was learnt is called."""
+"""Function libraries: loading, replacing and calling. A refused library changes nothing."""
 
 from unittest.mock import patch
 
@@ -73,7 +73,7 @@ def test_library_state_lasts_between_calls(node: Node) -> None:
     assert [node.ask("FCALL", "c", "0") for _ in range(3)] == [b":1\r\n", b":2\r\n", b":3\r\n"]
 
 
-def test_the_api_of_loading_is_of_no_use_later(node: Node) -> None:
+def test_a_function_cannot_use_the_api_of_loading(node: Node) -> None:
     code = b"""#!lua name=l
         local loading = redis
         redis.register_function('again', function() loading.register_function('x', function() end) end)

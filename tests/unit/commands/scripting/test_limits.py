@@ -54,7 +54,9 @@ def test_an_endless_script_is_stopped(make_node: Callable[..., Node], clock: Clo
 
 
 @pytest.mark.parametrize("script", ["error(setmetatable({}, {__index=function() while true do end end}))"])
-def test_telling_its_error_is_stopped_too(make_node: Callable[..., Node], clock: Clock, script: str) -> None:
+def test_an_endless_error_object_is_stopped_too(
+    make_node: Callable[..., Node], clock: Clock, script: str
+) -> None:
     clock.step_s = 0.1
     node = make_node(time_max_s=2.0)
     assert node.eval(script) == b"-ERR unknown error\r\n"
@@ -94,7 +96,7 @@ def test_the_time_of_a_slow_first_command_counts(make_node: Callable[..., Node],
 
 
 @pytest.mark.parametrize("script", ["return 1", "return ARGV"])
-def test_a_futile_run_with_many_arguments_or_results_leaves_lua_usable(node: Node, script: str) -> None:
+def test_an_aborted_run_with_many_arguments_or_results_leaves_lua_usable(node: Node, script: str) -> None:
     reply = node.eval(script, *["a"] * 2000)
     node.host.is_futile = lambda _: True
     futile = node.eval(script, *["a"] * 2000)
@@ -216,9 +218,7 @@ CROSSINGS = [
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_nothing_that_crosses_to_python_fails_for_want_of_memory(
-    make_node: Callable[..., Node], seed: int
-) -> None:
+def test_calls_to_python_survive_a_full_lua_memory(make_node: Callable[..., Node], seed: int) -> None:
     """A refusal there would end the process: the filled memory is put to everything that crosses."""
     rng = random.Random(seed)
     node = make_node(memory_max=1 << 20)
@@ -238,7 +238,7 @@ def test_nothing_that_crosses_to_python_fails_for_want_of_memory(
     assert node.eval("return 1") == b":1\r\n"
 
 
-def test_memory_comes_back(make_node: Callable[..., Node]) -> None:
+def test_memory_of_finished_scripts_is_freed(make_node: Callable[..., Node]) -> None:
     node = make_node(memory_max=16 << 20)
     node.eval("return 1")
     machine = node.host.scripts.machine

@@ -70,19 +70,21 @@ def assert_alike(name: bytes, text: bytes, pattern: bytes, last: object) -> None
 
 
 @given(st.sampled_from([b"find", b"match"]), TEXTS, PATTERNS, st.one_of(st.none(), st.integers(-12, 12)))
-def test_find_and_match(name: bytes, text: bytes, pattern: bytes, start: int | None) -> None:
+def test_find_and_match_agree_with_luas_matcher(
+    name: bytes, text: bytes, pattern: bytes, start: int | None
+) -> None:
     assert_alike(name, text, pattern, start)
 
 
 @given(
     st.sampled_from([b"gsub", b"gmatch"]), TEXTS, PATTERNS, st.sampled_from([b"", b"<%0>", b"%1%1", b"%%"])
 )
-def test_gsub_and_gmatch(name: bytes, text: bytes, pattern: bytes, by: bytes) -> None:
+def test_gsub_and_gmatch_agree_with_luas_matcher(name: bytes, text: bytes, pattern: bytes, by: bytes) -> None:
     assert_alike(name, text, pattern, by)
 
 
 @pytest.mark.parametrize("pattern", [b"^(.-):(.-)=(.*)$", b"(%w+)=(%w+);", b"%b<>.-(%d+)", b"(.)%1.-%1"])
-def test_long_texts(pattern: bytes) -> None:
+def test_matches_in_long_texts_agree_with_luas_matcher(pattern: bytes) -> None:
     text = b"a:b=" + b"key=value;" * 300 + b"<x><yy>77aba;"
     for name in (b"find", b"match", b"gmatch"):
         assert_alike(name, text, pattern, None)

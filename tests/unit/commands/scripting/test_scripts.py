@@ -1,4 +1,4 @@
-"""What a node remembers of scripts: those of SCRIPT LOAD for good, of EVAL the latest."""
+"""The script cache keeps all scripts of SCRIPT LOAD, and the latest of EVAL."""
 
 from collections.abc import Callable
 from hashlib import sha1
@@ -69,7 +69,7 @@ def test_script_run_before_a_flush_is_not_cached_after_it(make_node: Callable[..
     assert node.ask("EVALSHA", sha("return 'old'"), "0").startswith(b"-NOSCRIPT")
 
 
-def test_a_flush_begins_anew(node: Node) -> None:
+def test_script_flush_resets_scripts_and_lua_state(node: Node) -> None:
     node.eval("cjson.encode_max_depth(1) return 1")
     load(node, "return 'loaded'", 1)
     node.host.learn([(b"flush:script:", None)], 2)

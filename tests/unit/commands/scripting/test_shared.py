@@ -1,4 +1,4 @@
-"""Nodes that hear of the same changes, in whatever order and however often, know the same."""
+"""Nodes converge on scripts and functions, whatever the order and repetition of changes."""
 
 from collections.abc import Callable
 
@@ -28,7 +28,7 @@ def without_values_of_flushes(change: Change) -> Change:
 
 
 @given(history=HISTORY, data=st.data())
-def test_the_order_of_hearing_does_not_matter(history: list[Change], data: st.DataObject) -> None:
+def test_script_changes_converge_in_any_order(history: list[Change], data: st.DataObject) -> None:
     stamped = [(stamp, without_values_of_flushes(change)) for stamp, change in enumerate(history)]
     in_order, shuffled, merged = Shared(), Shared(), Shared()
     for stamp, change in stamped:

@@ -65,7 +65,7 @@ def test_functions_use_no_globals(source: bytes) -> None:
     assert not list(Dump(dumped).globals_used())
 
 
-def test_the_check_itself() -> None:
+def test_the_check_finds_a_global_in_bytecode() -> None:
     lua = lupa.LuaRuntime(encoding=None)
     dumped = lua.eval(b"string.dump")(lua.compile(b"local f = print function g() return f(print, {}) end"))
     assert list(Dump(dumped).globals_used()) == [b"print"]

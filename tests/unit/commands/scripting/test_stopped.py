@@ -109,7 +109,7 @@ def test_unborrowable_key_undoes_a_script_unless_caught(
     assert ask(subject, wire, "EXISTS", "k") == b":%d\r\n" % kept
 
 
-def test_one_that_replies_with_the_same_words_keeps_its_writes(subject: NativeSubject) -> None:
+def test_a_script_that_imitates_the_timeout_error_keeps_its_writes(subject: NativeSubject) -> None:
     wire = subject.connect()
     script = "redis.call('SET', KEYS[1], 1) return redis.error_reply('ERR Script ran for too long')"
     assert ask(subject, wire, "EVAL", script, "1", "{k}1") == b"-ERR Script ran for too long\r\n"

@@ -1,4 +1,4 @@
-"""Channels over real sockets: all arrives in order, nobody is read from for ever, handlers are told once."""
+"""Channels over real sockets: order, backpressure, and one notification at the end."""
 
 from collections.abc import Iterator
 
@@ -89,7 +89,7 @@ def test_unread_large_reply_pauses_reading_from_the_peer(line: Line) -> None:
     assert line.handler.times_drained == 1
 
 
-def test_the_other_side_ends(line: Line) -> None:
+def test_a_channel_reports_that_the_other_side_has_closed(line: Line) -> None:
     line.far.close()
     line.turn(3)
 
@@ -97,7 +97,7 @@ def test_the_other_side_ends(line: Line) -> None:
     assert line.channel.is_closed
 
 
-def test_the_other_side_resets_while_something_is_unsent(line: Line) -> None:
+def test_a_reset_drops_unsent_bytes_and_is_reported_once(line: Line) -> None:
     line.channel.write(b"x" * (8 << 20))
     line.turn()
     line.far.close()
@@ -107,7 +107,7 @@ def test_the_other_side_resets_while_something_is_unsent(line: Line) -> None:
     assert line.channel.unsent == 0
 
 
-def test_the_other_side_resets_while_the_channel_is_held(line: Line) -> None:
+def test_a_reset_is_reported_while_the_channel_is_held(line: Line) -> None:
     line.channel.hold(True)
     line.far.close()
     line.turn(3)

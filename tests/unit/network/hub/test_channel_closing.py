@@ -1,4 +1,4 @@
-"""A channel that is closing, in the turn in which it was told to."""
+"""A closing channel reads nothing more, does not spin, and is freed."""
 
 import gc
 import socket

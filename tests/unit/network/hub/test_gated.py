@@ -79,7 +79,7 @@ def test_output_with_a_write_leaves_when_that_is_safe(line: Line) -> None:
     assert not line.channels[0].unsent
 
 
-def test_a_reader_waits_for_what_it_may_have_read(line: Line) -> None:
+def test_the_reply_to_a_read_waits_for_earlier_writes_to_be_safe(line: Line) -> None:
     line.says(0, b"ok", writes=True)
     line.says(1, b"value")
     assert line.heard(1) == b""
@@ -87,7 +87,7 @@ def test_a_reader_waits_for_what_it_may_have_read(line: Line) -> None:
     assert line.heard(1) == b"value"
 
 
-def test_later_commits_hold_back_later_words_only(line: Line) -> None:
+def test_a_later_commit_holds_back_only_later_output(line: Line) -> None:
     line.says(0, b"1", writes=True)
     line.says(0, b"2", writes=True)
     line.says(0, b"3")

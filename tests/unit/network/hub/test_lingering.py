@@ -1,4 +1,4 @@
-"""Last words arrive, though the other side still sends."""
+"""A final error reaches a client that is still sending."""
 
 import socket
 import time
@@ -76,7 +76,7 @@ def test_client_that_never_closes_is_dropped(hub: Hub, monkeypatch: pytest.Monke
     far.close()
 
 
-def test_only_so_many_may_take_their_time(hub: Hub, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_number_of_lingering_connections_is_limited(hub: Hub, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(lingering, "MOST", 2)
     ends = [connected(hub) for _ in range(3)]
     for channel, _, _ in ends:

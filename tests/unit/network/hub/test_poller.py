@@ -1,4 +1,4 @@
-"""A kqueue speaks as epoll does: the same conversation with sockets, over a kqueue made of `select.poll`."""
+"""The kqueue poller reports the same events as epoll, over a kqueue made of `select.poll`."""
 
 import os
 import select

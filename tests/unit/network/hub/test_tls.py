@@ -109,7 +109,7 @@ def test_output_of_a_turn_leaves_in_one_record(line: Line) -> None:
     assert line.there.chunks == 1
 
 
-def test_much_arrives_in_order(line: Line) -> None:
+def test_a_large_write_arrives_in_order(line: Line) -> None:
     data = b"".join([b"%07d\n" % number for number in range(500_000)])
     line.near.write(data)
     line.turn(1)

@@ -22,7 +22,7 @@ from trio_dynomite.network.seeds.sources import SeedsError, source_of
 HOST = "127.0.0.1"
 
 
-async def test_a_list_is_what_it_is() -> None:
+async def test_listed_seeds_are_returned_unchanged() -> None:
     listed = (Seed("::1", 8101), Seed("db1", 8101))
 
     assert await source_of(ListedSeeds(listed)).read() == list(listed)
@@ -188,7 +188,7 @@ async def web_server(body: bytes, status: int = 200) -> AsyncIterator[str]:
         nursery.cancel_scope.cancel()
 
 
-async def test_a_page_in_the_form_of_florida() -> None:
+async def test_seeds_are_read_from_a_page_in_floridas_format() -> None:
     async with web_server(b"10.0.0.1:8101:rack1:dc1:0|10.0.0.2:8101:rack2:dc1:0") as url:
         seeds = await source_of(HttpSeeds(url)).read()
 

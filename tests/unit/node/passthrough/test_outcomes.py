@@ -1,4 +1,4 @@
-"""Outcomes: what other servers run is what came of a write, and not what chance made of it."""
+"""Replicas get a write's outcome, so that random choices and generated ids are the same everywhere."""
 
 from collections.abc import Sequence
 from unittest.mock import Mock
@@ -75,12 +75,12 @@ def test_members_that_were_popped_are_removed() -> None:
         ("SETBIT k 1 1", True),
     ],
 )
-def test_which_writes_build_on_what_is_there(request_: str, is_so: bool) -> None:
+def test_writes_that_depend_on_the_old_value_are_recognised(request_: str, is_so: bool) -> None:
     args = [word.encode() for word in request_.split()]
     assert builds(lookup(args), args) is is_so
 
 
-def test_a_write_that_builds_is_run_where_the_same_keys_are() -> None:
+def test_a_dependent_write_is_replicated_with_a_check_of_its_keys() -> None:
     assert probe([b"a", b"b"]) == b"*2\r\n$6\r\nEXISTS\r\n$1\r\na\r\n*2\r\n$6\r\nEXISTS\r\n$1\r\nb\r\n"
     wanted = [b"FCALL", b"trio_dynomite_plain_1", b"2", b"a", b"b", b"10", b"RENAME", b"a", b"b"]
     assert told("RENAME a b", b"+OK\r\n", [b"a", b"b"], [b":1\r\n", b":0\r\n"]) == wanted
@@ -91,7 +91,7 @@ def test_a_sort_that_stores_nothing_is_not_replicated() -> None:
     assert told("SORT k STORE d", b":0\r\n") == [b"SORT", b"k", b"STORE", b"d"]
 
 
-def test_a_group_has_all_fields_of_a_place() -> None:
+def test_the_constructor_of_group_sets_every_field() -> None:
     """Its constructor is written by hand."""
     group = Group(Mock(), Mock(), 0, (), 1)
 

@@ -1,4 +1,4 @@
-"""The store without timestamps: what peers tell is run, or dropped; and only then it counts as told."""
+"""The store without timestamps runs a replicated write or deletes its keys, and only then confirms it."""
 
 import pytest
 
@@ -72,7 +72,7 @@ def test_server_that_cannot_delete_an_old_value_is_given_up(
     assert "refuses to delete old values: MISCONF" in server.why_closed
 
 
-def test_a_hint_drops_and_a_flush_drops_everything(
+def test_a_hint_deletes_its_key_and_a_flush_deletes_all(
     store: PassthroughStore, server: TinyServer, later: Queue
 ) -> None:
     server.held |= {b"a": b"old", b"b": b"kept"}
@@ -122,7 +122,7 @@ def test_start_empties_the_database_unless_keys_are_foreign(
     assert ("would be emptied" in server.why_closed) is not may_empty
 
 
-def test_the_mark_survives_a_flush_and_an_eviction(
+def test_the_ownership_mark_survives_a_flush_and_an_eviction(
     store: PassthroughStore, server: TinyServer, later: Queue
 ) -> None:
     store.flush(0, 16383, 1)

@@ -1,4 +1,4 @@
-"""The driver for memcached: envelopes, versions, how long what is dead is kept, and what cannot be."""
+"""The driver for memcached: envelopes, versions, tombstones, and unsupported keys and values."""
 
 from collections.abc import Callable
 
@@ -37,7 +37,7 @@ def test_a_record_comes_back_as_it_was(record: Record) -> None:
     assert line.split()[:2] == [b"ms", b"key"]
 
 
-def test_nothing_and_what_others_wrote() -> None:
+def test_a_miss_is_absent_and_a_foreign_value_is_an_old_record() -> None:
     assert DRIVER.found(b"key", b"EN\r\n").record is None
     foreign = DRIVER.found(b"key", b"VA 3 c5\r\nabc\r\n").record
     assert foreign is not None
@@ -80,11 +80,11 @@ def test_a_write_names_the_version_that_was_read() -> None:
         ((STAMP, b"v", STAMP, NOW_MS + 3_000_000_000, None), b" T1703000601 "),
     ],
 )
-def test_the_dead_are_kept_for_a_grace(record: Record, told: bytes) -> None:
+def test_tombstones_are_kept_for_a_grace_period(record: Record, told: bytes) -> None:
     assert told in DRIVER.write(b"key", Entry(record), NOW_MS)
 
 
-def test_replies_to_writes() -> None:
+def test_replies_to_writes_update_the_version_or_report_a_conflict() -> None:
     entry = Entry(VALUE, b"1")
     assert DRIVER.wrote(entry, b"HD c2\r\n")
     assert entry.token == b"2"
@@ -107,7 +107,7 @@ def test_replies_to_writes() -> None:
         (b" " * 187, False),
     ],
 )
-def test_which_keys_there_can_be(key: bytes, fits: bool) -> None:
+def test_keys_that_memcached_cannot_hold_are_refused(key: bytes, fits: bool) -> None:
     assert (DRIVER.refusal(key) is None) is fits
 
 

@@ -1,4 +1,4 @@
-"""Keys that leave together."""
+"""Writes of several keys go to the server in one request."""
 
 import pytest
 

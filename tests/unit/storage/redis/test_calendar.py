@@ -76,7 +76,7 @@ def test_a_key_that_is_planned_while_it_is_read_stays_planned(node: Dating) -> N
     assert node.expired_by(50) == [b"0"]
 
 
-def test_the_size_does_not_wait_for_the_server(node: Dating) -> None:
+def test_the_size_of_the_calendar_is_known_without_the_server(node: Dating) -> None:
     """Expiry takes its pace from it."""
     node.calendar.plan(b"new", NOW + 99_000)
     assert not list(node.calendar.take(NOW + 5100, 2))
@@ -100,7 +100,7 @@ def memory(used: int, freeing: int = 0) -> bytes:
 
 
 @pytest.mark.parametrize(("used", "room_for"), [(0, len(KEYS)), (13_700, 2), (14_500, 0)])
-def test_a_session_makes_it_from_the_heads(
+def test_a_new_session_rebuilds_the_calendar_from_the_heads(
     node: Dating, used: int, room_for: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Also for keys that an older version has written, and without the server's last eighth."""

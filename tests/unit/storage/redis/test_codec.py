@@ -37,7 +37,7 @@ def cells(draw: Any, kind: str) -> Record:
 
 
 @pytest.mark.parametrize("kind", ["hash", "set", "zset"])
-def test_cells(kind: str) -> None:
+def test_cells_are_equal_after_encoding_and_decoding(kind: str) -> None:
     @given(cells(kind))
     def check(cell: Record) -> None:
         data = encode_cell(kind, cell)
@@ -54,7 +54,7 @@ def test_plain_cell_is_its_timestamp() -> None:
 
 
 @given(stamps, stamps)
-def test_a_cell_without_its_native_element(stamp: int, expiry: int) -> None:
+def test_a_cell_whose_element_is_missing_is_lost_or_expired(stamp: int, expiry: int) -> None:
     lost: Record = (stamp, b"value", 0, 0, None)
     assert decode_cell("hash", encode_cell("hash", lost), None) is None
     expired: Record = (stamp, b"value", expiry, 5, None)
@@ -62,7 +62,7 @@ def test_a_cell_without_its_native_element(stamp: int, expiry: int) -> None:
 
 
 @given(stamps, st.one_of(st.none(), st.binary()), dates, st.none() | counts | stamps)
-def test_heads_of_strings_and_of_what_was_stripped(
+def test_heads_of_strings_and_stripped_records_survive_encoding(
     stamp: int, value: bytes | None, dated: tuple[int, int], extra: Any
 ) -> None:
     if type(extra) is tuple and value is not None:
@@ -87,7 +87,7 @@ WORDS = {
 
 
 @pytest.mark.parametrize("kind", WORDS)
-def test_heads_of_collections(kind: str) -> None:
+def test_heads_of_collections_survive_encoding(kind: str) -> None:
     node = Node()
     for words in WORDS[kind]:
         node.run(*words)

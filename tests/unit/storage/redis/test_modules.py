@@ -72,7 +72,7 @@ def test_deleted_and_created_keys_are_reported(wire: SyncConnection) -> None:
     assert wire.ask("KEYS", b"\x01[cgd]*") == []
 
 
-def test_a_server_that_has_something_else_is_found_out(wire: SyncConnection) -> None:
+def test_a_key_that_differs_on_the_server_is_detected(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     node.run(b"HSET", KEY, b"f", b"v")
     assert not run(wire, node, b"HGETALL", KEY, head=b"x").was_as_thought
@@ -98,7 +98,7 @@ def test_error_at_queueing_is_the_reply(wire: SyncConnection) -> None:
     assert wire.ask("PING") == b"PONG"
 
 
-def test_a_head_that_the_server_writes() -> None:
+def test_a_head_written_by_the_servers_function_is_decoded() -> None:
     written = b"m" + STAMP.to_bytes(12) + b"1700000000123:probe-num"
     record = decode_head(written)
     assert record[:4] == (STAMP, "probe-num", STAMP, 1_700_000_000_123)
@@ -127,7 +127,7 @@ def test_changes_beside_the_key_are_reported(wire: SyncConnection) -> None:
     assert wire.ask("EXISTS", groups_at(KEY)) == 0
 
 
-def test_the_deadline_of_what_stands_beside_its_key_moves(wire: SyncConnection) -> None:
+def test_the_expiry_time_of_a_stored_module_payload_can_be_changed(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     payload = sealed(bytes.fromhex("0781bde72cb1eb5e7400") + b"x\x00", 11)
     node.run(b"RESTORE", KEY, b"1000", payload)
@@ -150,7 +150,7 @@ def test_a_command_that_could_hold_up_all_runs_in_a_transaction(wire: SyncConnec
     assert replies_in(answers[-1]) == [b"*-1\r\n"]
 
 
-def test_a_server_without_modules_or_without_leave_has_none(wire: SyncConnection) -> None:
+def test_a_server_without_modules_or_permission_has_no_module_commands(wire: SyncConnection) -> None:
     found: list[list[Row]] = []
     step, answers = commands_step(found.append), list[bytes]()
     wire.send(step.request, answers.append)
@@ -160,6 +160,6 @@ def test_a_server_without_modules_or_without_leave_has_none(wire: SyncConnection
     assert found == [[], []]
 
 
-def test_replies_are_cut_as_they_are() -> None:
+def test_nested_replies_are_split_into_their_bytes() -> None:
     nested: Any = b"*3\r\n*2\r\n:1\r\n$1\r\na\r\n,1.5\r\n%1\r\n+a\r\n_\r\n"
     assert replies_in(nested) == [b"*2\r\n:1\r\n$1\r\na\r\n", b",1.5\r\n", b"%1\r\n+a\r\n_\r\n"]

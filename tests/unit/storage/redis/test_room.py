@@ -1,4 +1,4 @@
-"""How much room a server has: a shortage of memory is told before it is one, and of its disk."""
+"""A server's free memory and disk: a shortage is reported before writes fail."""
 
 import pytest
 
@@ -11,7 +11,7 @@ def said(used: int, limit: int, policy: str = "noeviction", evicted: int = 0) ->
     return b"$%d\r\n%b\r\n" % (len(text), text.encode())
 
 
-def test_the_last_sixteenth_is_kept() -> None:
+def test_a_server_is_short_of_memory_in_its_last_sixteenth() -> None:
     room = Room()
     room.received(said(1500, 1600))
     assert room.shortage is None
@@ -69,7 +69,7 @@ def test_server_is_polled_one_request_at_a_time() -> None:
     assert room.request(10.3) is not None
 
 
-def test_the_disk_is_looked_at() -> None:
+def test_too_little_free_disk_is_reported() -> None:
     free = [100]
     room = Room(lambda: free[0], 50)
     room.request(0.0)

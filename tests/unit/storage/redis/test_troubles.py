@@ -163,7 +163,9 @@ def test_native_keys_go_with_their_deadlines(wire: SyncConnection, kind: str) ->
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_deadline_that_moves_when_the_server_has_dropped_the_key(wire: SyncConnection, kind: str) -> None:
+def test_a_new_expiry_time_restores_a_key_that_the_server_has_expired(
+    wire: SyncConnection, kind: str
+) -> None:
     now_ms = time.time_ns() // 1_000_000
     node = RemoteNode(wire, now_ms=now_ms)
     node.run(*MAKE[kind])
@@ -176,7 +178,7 @@ def test_a_deadline_that_moves_when_the_server_has_dropped_the_key(wire: SyncCon
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_keys_that_were_there_before_are_older_than_all(wire: SyncConnection, kind: str) -> None:
+def test_keys_from_before_the_node_are_older_than_any_write(wire: SyncConnection, kind: str) -> None:
     wire.ask(*MAKE[kind])
     node, like = RemoteNode(wire), Node()
     like.run(*MAKE[kind])
@@ -259,7 +261,7 @@ def test_large_collections_are_written_whole_and_wiped(wire: SyncConnection) -> 
     assert wire.ask("KEYS", b"*") == [b"foreign"]
 
 
-def test_an_entry_with_more_fields_than_a_function_can_hand_on(wire: SyncConnection) -> None:
+def test_a_stream_entry_with_more_fields_than_lua_can_pass_is_stored(wire: SyncConnection) -> None:
     node, like = RemoteNode(wire), Node()
     wide = [b"%d" % number for number in range(20_000)]
     for words in (
@@ -273,7 +275,7 @@ def test_an_entry_with_more_fields_than_a_function_can_hand_on(wire: SyncConnect
         assert_there(node, like)
 
 
-def test_notes(wire: SyncConnection) -> None:
+def test_notes_are_written_replaced_and_read(wire: SyncConnection) -> None:
     driver = RedisDriver(SLOT_OF)
     answers: list[bytes] = []
     for request in (
@@ -338,7 +340,7 @@ def test_a_flush_frees_a_full_server(wire: SyncConnection) -> None:
     assert (node.store.failure, node.store.has_unstored) == (None, False)
 
 
-def test_which_mistakes_pass() -> None:
+def test_misconf_counts_as_a_full_server_and_readonly_does_not() -> None:
     assert isinstance(mistake_in(b"-MISCONF Errors writing to the AOF file: no room\r\n", "write"), FullError)
     replica = mistake_in(b"-READONLY You can't write against a read only replica.\r\n", "write a key")
     assert not isinstance(replica, FullError), "what it has will change: this life is over"

@@ -1,4 +1,4 @@
-"""A server that takes no writes: what it refuses stays here, nobody is told, and it is written in the end."""
+"""A write that a server refuses stays in the node, is not replicated, and is stored later."""
 
 from itertools import pairwise
 

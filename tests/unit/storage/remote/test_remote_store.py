@@ -80,7 +80,7 @@ def test_a_write_is_safe_when_the_server_has_it() -> None:
     assert at_server(server) == packed((STAMP, b"1", 0, 0, None))
 
 
-def test_a_turn_without_a_change_shuts_nothing() -> None:
+def test_a_turn_without_a_change_holds_back_no_output() -> None:
     store, server = connected()
     fetch(store, server, KEY)
     store.commit()
@@ -305,7 +305,7 @@ def test_key_flushed_in_flight_does_not_stay_on_the_server() -> None:
     assert len(store.records[SLOT]) == 1
 
 
-def test_a_whole_slot_is_looked_at_once_it_is_here() -> None:
+def test_a_slot_is_scanned_only_after_it_has_been_fetched() -> None:
     store, server = connected(cache_bytes=20_000)
     keys = [b"{key}:%d" % number for number in range(50)]
     fetch(store, server, *keys)

@@ -110,7 +110,7 @@ async def test_missing_server_is_called_with_growing_pauses(autojump_clock: Mock
     assert server.heard[0] == "up"
 
 
-async def test_calling_takes_only_so_long(autojump_clock: MockClock) -> None:
+async def test_connecting_times_out(autojump_clock: MockClock) -> None:
     server = Server(takes_s=100)
     async with kept(server) as connection:
         await trio.sleep(1.01)
@@ -205,7 +205,7 @@ async def test_server_that_reads_a_long_request_slowly_stays_up(autojump_clock: 
     assert server.heard[1:] == ["down: the node stops"]
 
 
-async def test_one_that_is_too_slow_for_too_long_is_given_up(autojump_clock: MockClock) -> None:
+async def test_a_server_that_stays_too_slow_is_disconnected(autojump_clock: MockClock) -> None:
     server = Server()
     async with kept(server) as connection:
         await until_up(connection)

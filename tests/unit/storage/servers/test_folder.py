@@ -19,7 +19,7 @@ def test_folder_is_private(tmp_path: Path) -> None:
     folder.release()
 
 
-def test_two_nodes_never_share_it(tmp_path: Path) -> None:
+def test_two_nodes_never_share_a_server_directory(tmp_path: Path) -> None:
     first, second = ServerFolder(tmp_path), ServerFolder(tmp_path)
     first.claim()
     with pytest.raises(DynomiteError, match="is used by another node"):
@@ -29,7 +29,7 @@ def test_two_nodes_never_share_it(tmp_path: Path) -> None:
     second.release()
 
 
-def test_where_it_cannot_be_made_that_is_said(tmp_path: Path) -> None:
+def test_a_directory_that_cannot_be_made_is_reported(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     with pytest.raises(DynomiteError, match="cannot be used"):
         ServerFolder(tmp_path / "file" / "redis").claim()

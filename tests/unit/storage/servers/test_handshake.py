@@ -1,4 +1,4 @@
-"""What is said to a server first, and what is made of its answers."""
+"""The handshake with a storage server, and how its replies are judged."""
 
 import pytest
 
@@ -40,7 +40,7 @@ def steps(greeted: Greeted, password: bytes | None = None, username: str | None 
 
 
 @pytest.mark.parametrize("welcome", [WELCOME, WELCOME_2])
-def test_all_is_said_at_once_and_all_must_be_well(welcome: bytes) -> None:
+def test_the_greeting_is_pipelined_and_records_kind_and_version(welcome: bytes) -> None:
     greeted = Greeted()
     sent, done = greet(steps(greeted, b"secret", "me"), welcome, b"+OK\r\n", b"+PONG\r\n", b"+OK\r\n")
 

@@ -1,4 +1,4 @@
-"""The pipelined connection: every reply to whoever asked, in order; everybody told when it ends."""
+"""The pipelined connection delivers replies in order, and notifies every waiter when it ends."""
 
 from typing import Any
 
@@ -37,7 +37,7 @@ def test_replies_go_to_those_who_asked_in_order(pipe: ServerPipe) -> None:
     assert pipe.pipe.sent == [b"a", b"b"]  # type: ignore[attr-defined]
 
 
-def test_a_reply_may_be_a_value(pipe: ServerPipe) -> None:
+def test_a_reply_is_delivered_parsed_or_as_bytes(pipe: ServerPipe) -> None:
     got: list[Any] = []
     pipe.ask(b"a", got.append)
     pipe.send(b"b", got.append)
@@ -95,7 +95,7 @@ def test_request_after_the_close_is_lost_immediately(pipe: ServerPipe) -> None:
     assert pipe.pipe.sent == [b"a"]  # type: ignore[attr-defined]
 
 
-def test_a_reply_may_ask_again(pipe: ServerPipe) -> None:
+def test_a_reply_callback_may_send_another_request(pipe: ServerPipe) -> None:
     got: list[Any] = []
     pipe.send(b"a", lambda reply: pipe.send(b"b", got.append))
     pipe.received(b"+one\r\n")
@@ -115,9 +115,7 @@ def test_close_in_a_callback_loses_the_other_requests(pipe: ServerPipe, ends: li
 
 
 @pytest.mark.parametrize("said", [b"+one\r\n+two\r\n", b"?\r\n"])
-def test_a_server_that_says_what_it_should_not_is_left(
-    pipe: ServerPipe, ends: list[str], said: bytes
-) -> None:
+def test_an_unexpected_reply_ends_the_connection(pipe: ServerPipe, ends: list[str], said: bytes) -> None:
     got: list[Any] = []
     pipe.send(b"a", got.append)
     pipe.received(said)
@@ -127,7 +125,7 @@ def test_a_server_that_says_what_it_should_not_is_left(
     assert got == [LOST]
 
 
-def test_room_is_what_the_wire_has_not_taken(pipe: ServerPipe) -> None:
+def test_a_pipe_has_no_room_while_much_is_unsent(pipe: ServerPipe) -> None:
     assert pipe.has_room
     pipe.pipe.unsent = 100  # type: ignore[misc]
 
