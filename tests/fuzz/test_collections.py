@@ -1,6 +1,6 @@
 """Malformed effects on collections: the native core refuses or merges them, and its records stay sound."""
 
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from random import Random
 
 import msgspec
@@ -76,5 +76,6 @@ def test_spoilt_payloads_leave_records_that_can_be_read_and_sent() -> None:
             assert verify(ks.store, head[1])
             _encode([pack_record(record) for record in ks.store.records[head[1]].values()])
             for line in READS:
-                with suppress(Exception):  # the client gets an error
+                # A hash also takes a number as a field's value from a peer. Its readers then get an error.
+                with suppress(TypeError) if b" hash" in line else nullcontext():
                     Subject(ks, lambda now_ms: None)(*line.split())
