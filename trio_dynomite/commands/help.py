@@ -7,13 +7,8 @@ from typing import Any
 from trio_dynomite.commands.reference import docs
 from trio_dynomite.protocol.replies import array, simple
 
-_USELESS = frozenset(
-    [
-        *("acl|load", "acl|save", "function|kill", "memory|malloc-stats", "script|debug", "script|kill"),
-        *("module|load", "module|loadex", "module|unload"),
-    ]
-)
-"""Subcommands that are refused or never do anything here, which HELP therefore does not offer."""
+_USELESS = frozenset(["function|kill", "memory|malloc-stats", "script|debug", "script|kill"])
+"""Subcommands that never do anything here. HELP offers neither these nor those that are refused."""
 
 
 def help_reply(name: str, lines: Iterable[str]) -> bytes:
@@ -36,7 +31,7 @@ def _documented(name: str) -> bytes:
 def _lines(name: str) -> Iterator[str]:
     for child, about in sorted(docs(name)["subcommands"].items()):
         word = child.partition("|")[2]
-        if word != "help" and child not in _USELESS:
+        if word != "help" and child not in _USELESS and not about["summary"].startswith("Is refused"):
             yield " ".join([word.upper(), *map(_usage, about.get("arguments", []))])
             yield f"    {about['summary']}"
 

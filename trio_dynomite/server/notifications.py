@@ -155,7 +155,7 @@ class Notifications:
         """Whether a subscriber gets the events of a key."""
         if session.modes & GATED and not acting(session.server.users, session.user).may_select(database):
             return False
-        if session.share is None or not self.shares.has_slots:
+        if not session.is_at_shard_port or not self.shares.has_slots:
             return True
         route = self.engine.table.of_key(name)
         return self.shares.has_events(route, session.created_s, self.audience.listening)

@@ -45,7 +45,7 @@ class Outbox:
     unanswered: Unanswered = field(factory=Unanswered, init=False)
     """The writes in the queue, for which pushes and messages wait."""
     share: Callable[[Route], bool] | None = field(default=None, init=False)
-    """The routes that commands on all keys cover; None: all."""
+    """The routes that its latest command on all keys covers; None: all."""
     client: Client | None = field(default=None, init=False)
     """The client in the native core, if there is one."""
     _queue: deque[Place] = field(factory=deque, init=False)

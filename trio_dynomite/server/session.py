@@ -96,6 +96,8 @@ class Session(Paced):
     """Keys that come before it in the order of bytes are names themselves."""
     is_secure: bool = False
     """It is connected with TLS."""
+    is_at_shard_port: bool = False
+    """It takes this node for one shard, so it is shown only this node's share of the keys (`shares.py`)."""
     skipping: Skipping | None = field(default=None, init=False)
     """Set in the mode SKIPPING."""
 
@@ -404,7 +406,7 @@ class Session(Paced):
         if row.spread is Spread.SESSION:
             reply = self._answer(row, args)
         else:
-            was_apart, share = self._is_apart, self.share
+            was_apart = self._is_apart
             if row.spread is Spread.KEYSPACE:
                 self.share = self.share_for(row)
             self._is_apart = was_apart or bool(self.modes & QUIET)
@@ -412,7 +414,7 @@ class Session(Paced):
                 reply = self._submit_changed(row, args)
             else:
                 reply = self.server.engine.submit(row, args, self)
-            self._is_apart, self.share = was_apart, share
+            self._is_apart = was_apart
             if reply is None and row.blocking is not None:
                 self.last_blocking = row, args
             if reply is None and row.write:
@@ -422,7 +424,7 @@ class Session(Paced):
 
     def share_for(self, row: Row) -> Callable[[Route], bool] | None:
         """Return the routes that a command on all keys covers; None: all."""
-        if self.share is not None:
+        if self.is_at_shard_port:
             return self.server.shares.for_command(row.name, self.created_s)
         if self.is_readonly and row.name == "scan" and libraries.scans_replicas(self.library, self.resp):
             return self.server.shares.as_replica()

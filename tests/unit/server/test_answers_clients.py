@@ -225,4 +225,4 @@ def test_help_names_every_subcommand_that_does_something(client: Client, contain
     for name in listed - heads:
         (row,) = client("COMMAND", "INFO", f"{container}|{name}")
         reply = client(container, name, *["1"] * (abs(row[1]) - 2))
-        assert name in ("GETSLOTMIGRATIONS", "SAVECONFIG") or " is not " in str(reply)
+        assert " is not " in str(reply), name

@@ -56,7 +56,7 @@ def is_cluster(server: Server) -> bool:
 
 def mode_of(session: Session) -> str:
     """Return the mode in INFO and HELLO. Clients that find "cluster" there refuse keys of several slots."""
-    return "cluster" if session.share is not None and is_cluster(session.server) else "standalone"
+    return "cluster" if session.is_at_shard_port and is_cluster(session.server) else "standalone"
 
 
 def yes_or_no(word: bytes, yes: bytes, no: bytes) -> bool:

@@ -99,7 +99,7 @@ def _follow_scripts(session: Session) -> None:
 
 def _ask(session: Session, question: list[bytes], finish: Callable[[list[list[Any]]], bytes]) -> bytes | None:
     ours = session.server.pubsub.ask(*question)
-    if session.share is not None:  # cluster clients ask every primary, and add up
+    if session.is_at_shard_port:  # cluster clients ask every primary, and add up
         return finish([ours])
     call = AskPubSub(question[0], question[1:])
     return ask_peers(session, session.server.audience.send, call, lambda others: finish([ours, *others]))

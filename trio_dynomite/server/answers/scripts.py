@@ -37,7 +37,7 @@ def script(session: Session, args: list[bytes]) -> bytes | None:
 def function(session: Session, args: list[bytes]) -> bytes | None:
     """FUNCTION and its subcommands."""
     engine, level = session.server.engine, session.write_level
-    if session.share is not None and (reply := repeated(session.server.scripts, args)) is not None:
+    if session.is_at_shard_port and (reply := repeated(session.server.scripts, args)) is not None:
         return _confirmed(engine, level, reply)
     if args[1].lower() in (b"list", b"dump") and (outdated := lua.why_outdated(session)) is not None:
         return error(outdated)

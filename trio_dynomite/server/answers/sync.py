@@ -77,7 +77,8 @@ class _Transfer:
         client = self.client
         reader = self._reader = client.server.open_session(self, client.address, client.local_address)
         reader.enter(client.user)
-        reader.share, reader.read_level, reader.levels_chosen = client.share, client.read_level, True
+        reader.is_at_shard_port = client.is_at_shard_port
+        reader.read_level, reader.levels_chosen = client.read_level, True
         reader.name = b"sync"
         self._step()
 

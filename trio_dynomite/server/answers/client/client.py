@@ -66,7 +66,7 @@ def client_setinfo(session: Session, args: list[bytes]) -> bytes:
         session.library = checked_name(args[3], "lib-name")
         # Our client finds the ports for Dyno in token maps, but asks only one node for all keys.
         if session.library == b"trio-dynomite" and not is_cluster(session.server):
-            session.share = None
+            session.is_at_shard_port = False
     elif option == b"lib-ver":
         session.library_version = checked_name(args[3], "lib-ver")
     else:

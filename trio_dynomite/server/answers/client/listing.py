@@ -40,7 +40,7 @@ def client_list(session: Session, args: list[bytes]) -> bytes | None:
     filters = parse_filters(server, args[2:])
     found = filters.among(server, but=session if filters.skips_me else None)
     own = _lines(found)
-    if session.share is not None or filters.are_all_in(found):
+    if session.is_at_shard_port or filters.are_all_in(found):
         return verbatim(own, resp)
     send, call = server.engine.broadcasts.send_all, ListClients(args[2:])
     return ask_peers(session, send, call, lambda others: verbatim(b"".join([own, *others]), resp))

@@ -14,13 +14,14 @@ from typing import TYPE_CHECKING, NamedTuple
 import xxhash
 
 from trio_dynomite.cluster.peers.peer import Peer
+from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.refusals import CLUSTER_DISABLED, quoted
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Node
 from trio_dynomite.protocol.replies import EMPTY_ARRAY, array, bulk, bulk_array, integer, mapping, verbatim
 from trio_dynomite.server import libraries
-from trio_dynomite.server.answers.answer import Answer, help_answer, is_cluster, ok, refused
+from trio_dynomite.server.answers.answer import Answer, is_cluster, ok, refused
 from trio_dynomite.server.answers.cluster import members
 from trio_dynomite.server.answers.cluster.repair import repair
 from trio_dynomite.server.answers.cluster.shards import (
@@ -45,43 +46,6 @@ from trio_dynomite.topology.partitioner import SLOT_COUNT, redis_slot
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.server.session import Session
-
-_HELP = (
-    "COUNT-FAILURE-REPORTS <node-id>",
-    "    Return 1 if this node has found <node-id> dead, else 0.",
-    "COUNTKEYSINSLOT <slot>",
-    "    Count the keys of a slot in this node's copy.",
-    "FORGET <node-id>|<name> [FORCE]",
-    "    Take a node that is down, and never comes back, out of the ring. FORCE: even if keys are lost.",
-    "GETKEYSINSLOT <slot> <count>",
-    "    List up to <count> of those keys.",
-    "INFO",
-    "    Show whether all slots are served, and how many nodes there are.",
-    "KEYSLOT <key>",
-    "    Compute the slot of a key.",
-    "LINKS",
-    "    Show this node's connections to and from other nodes.",
-    "MEET <host> <port> [<peer-port>]",
-    "    Ask this address, where a node listens for its peers, who is in the cluster.",
-    "MYID",
-    "    Show the id that this port has in CLUSTER NODES.",
-    "MYSHARDID",
-    "    Show the id that this node's slots have in CLUSTER SHARDS.",
-    "NODES",
-    "    Show each node twice: its shard_port as a primary with its slots, and its client_port as a replica.",
-    "REPAIR NOW [<first-slot> <last-slot>] | STATUS",
-    "    Have every node compare its copies with the others at once; what this node is comparing.",
-    "REPLICAS <node-id>",
-    "    Show the lines of CLUSTER NODES for the replicas of a primary.",
-    "SHARDS",
-    "    Show each primary with its slots and replicas.",
-    "SLAVES <node-id>",
-    "    The same as REPLICAS.",
-    "SLOT-STATS (SLOTSRANGE <first> <last> | ORDERBY KEY-COUNT [LIMIT <count>] [ASC|DESC])",
-    "    Count the keys in each slot of this node.",
-    "SLOTS",
-    "    Show each range of slots with its primary and its live replicas.",
-)
 
 
 def slots(session: Session, args: list[bytes]) -> bytes:
@@ -171,7 +135,7 @@ def nodes(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER NODES: a line for each node as a replica, and one as a primary, with its slots."""
     listed = _listed(session)
     if libraries.probes_for_mode(session.library, session.name):
-        if session.share is None:
+        if not session.is_at_shard_port:
             raise CommandError(f"{CLUSTER_DISABLED} for StackExchange.Redis at this port; use shard_port")
         listed = [one for one in listed if one.primary is None]
     return verbatim("".join([_node_line(one, session) + "\n" for one in listed]).encode(), session.resp)
@@ -210,7 +174,7 @@ def _listed(session: Session) -> list[_Listed]:
 def _endpoint(session: Session) -> Endpoint:
     """Return the endpoint of this node that the client is connected to."""
     engine = session.server.engine
-    return as_replica(engine.node) if session.share is None else as_primary(engine.node, engine.roster)
+    return as_primary(engine.node, engine.roster) if session.is_at_shard_port else as_replica(engine.node)
 
 
 def _node_line(listed: _Listed, session: Session) -> str:
@@ -336,7 +300,7 @@ _IN_A_CLUSTER: Mapping[str, Answer] = {
     "count-failure-reports": failure_reports,
     "countkeysinslot": count_keys,
     "getkeysinslot": get_keys,
-    "help": help_answer("CLUSTER", _HELP),
+    "help": documented_help,
     "info": info,
     "keyslot": key_slot,
     "links": links,

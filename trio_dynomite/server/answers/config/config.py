@@ -8,28 +8,17 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.patterns import compile_glob, is_literal, pattern_argument
 from trio_dynomite.commands.refusals import SYNTAX, quoted
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import OK, bulk, mapping
-from trio_dynomite.server.answers.answer import Answer, help_answer
+from trio_dynomite.server.answers.answer import Answer
 from trio_dynomite.server.answers.config.parameters import SHARED, Act, parameters, prepare
 from trio_dynomite.server.deferred import reply_of
 
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
-
-_HELP = (
-    "GET <pattern> [<pattern> ...]",
-    "    Show this node's parameters whose names fit a pattern, in which * and ? are wildcards.",
-    "SET <name> <value> [<name> <value> ...]",
-    "    Change parameters until this node restarts. If one value is refused, nothing changes.",
-    "    All nodes share requirepass and notify-keyspace-events; the others are per node.",
-    "RESETSTAT",
-    "    Start this node's counters in INFO from zero.",
-    "REWRITE",
-    "    Save the changed parameters and users in this node's cluster.toml.",
-)
 
 _UNKNOWN = "ERR Unknown option or number of arguments for CONFIG SET - "
 _FAILED = "ERR CONFIG SET failed (possibly related to argument "
@@ -100,7 +89,7 @@ def config_rewrite(session: Session, args: list[bytes]) -> bytes | None:
 
 ANSWERS: Mapping[str, Answer] = {
     "config|get": config_get,
-    "config|help": help_answer("CONFIG", _HELP),
+    "config|help": documented_help,
     "config|resetstat": config_resetstat,
     "config|rewrite": config_rewrite,
     "config|set": config_set,

@@ -61,7 +61,7 @@ def info_for_script(server: Server, args: list[bytes], resp: int) -> bytes:
 def _fields(session: Session, title: str) -> node.Fields:
     """Return the fields of a section. A client of one shard gets the keys of that shard only."""
     server = session.server
-    if session.share is None:
+    if not session.is_at_shard_port:
         return SECTIONS[title](server)
     if title == "Keyspace" and is_cluster(server):
         return node.keyspace_fields(server, server.shares.has)
