@@ -46,15 +46,21 @@ class Connection:
 
     @classmethod
     def open(
-        cls, node: SimNode, level: Level, on_push: OnReply = lambda message: None, *, is_raw: bool = False
+        cls,
+        node: SimNode,
+        level: Level | None,
+        on_push: OnReply = lambda message: None,
+        *,
+        is_raw: bool = False,
     ) -> Connection:
         """Connect to a node that is up. `is_raw`: replies stay bytes; send one request at a time then."""
         made = cls(node, on_push=on_push)
         if is_raw:
             made._reader = _Unparsed()
         made.session = node.front.open_session(made, "10.0.0.9:5000", "127.0.0.1:7001")
-        made.session.read_level = made.session.write_level = level
-        made.session.levels_chosen = True
+        if level is not None:
+            made.session.read_level = made.session.write_level = level
+            made.session.levels_chosen = True
         node.connections[made] = None
         return made
 

@@ -137,6 +137,8 @@ class SimDisk:
 
     def back_up(self, *, is_last: bool = False) -> bytes:
         """Return a snapshot of the records. With `is_last`, nothing in it shows that later writes exist."""
+        if self._backup is not None:
+            return self._backup
         assert self._store is not None
         facts = {"identity": self._store.identity, "members": self._store.members, "is_last": is_last}
         return b"".join(snapshot.pieces(self._store, {"partitioner": "", **facts}))

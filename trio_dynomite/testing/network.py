@@ -29,15 +29,15 @@ class Timeline:
     rng: random.Random
     now_s: float = 0.0
     steps: int = 0
-    _events: list[tuple[float, int, Callable[[], None]]] = field(factory=list)
+    _events: list[tuple[float, int, Callable[[], object]]] = field(factory=list)
     _order: int = 0
 
-    def at(self, when_s: float, act: Callable[[], None]) -> None:
+    def at(self, when_s: float, act: Callable[[], object]) -> None:
         """Call `act` at `when_s`. Events at the same time keep their order."""
         self._order += 1
         heapq.heappush(self._events, (max(when_s, self.now_s), self._order, act))
 
-    def after(self, delay_s: float, act: Callable[[], None]) -> None:
+    def after(self, delay_s: float, act: Callable[[], object]) -> None:
         """Call `act` in `delay_s` seconds."""
         self.at(self.now_s + delay_s, act)
 
@@ -48,6 +48,16 @@ class Timeline:
             self.steps += 1
             act()
         self.now_s = max(self.now_s, end_s)  # an event may have taken time
+
+    def run_while(self, must_wait: Callable[[], bool], within_s: float) -> bool:
+        """Run events until nothing must wait. Return whether that came in time."""
+        end_s = self.now_s + within_s
+        while must_wait():
+            if not self._events or self._events[0][0] > end_s:
+                self.run_until(end_s)
+                return False
+            self.run_until(self._events[0][0])
+        return True
 
 
 @define(eq=False)

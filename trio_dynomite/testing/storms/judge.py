@@ -10,9 +10,10 @@ from trio_dynomite.data.effect import pack_record, unpack_record
 from trio_dynomite.data.merge import merge
 from trio_dynomite.data.record import Record
 from trio_dynomite.testing.contents import contents, record_on
+from trio_dynomite.testing.replicas import differences
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
-from trio_dynomite.testing.storms.soundness import plain, unsound
+from trio_dynomite.testing.storms.soundness import unsound
 from trio_dynomite.testing.storms.workload import Workload
 
 _MISTAKES = ("command.failed", "digest.drifted", "peer.protocol_error", "broke the peer protocol")
@@ -54,25 +55,11 @@ def _replicas(simulation: Simulation, key: bytes) -> list[SimNode]:
     return [simulation.nodes[name] for name in any_engine.table.of_key(key).placement.all]
 
 
-def _keys(simulation: Simulation) -> set[bytes]:
-    stores = [node.engine.store for node in simulation.nodes.values()]
-    here = {key for store in stores for slot in store.records for key, _ in slot.items()}
-    servers = [node.server for node in simulation.nodes.values() if node.server is not None]
-    return here.union(*[server.held for server in servers])
-
-
 def _diverged(simulation: Simulation) -> Iterator[str]:
     """Check that all replicas of a key have equal records. Servers without lists of keys converge only on
     reads."""
-    if not all(node.engine.store.capabilities.can_list for node in simulation.nodes.values()):
-        return
-    for key in sorted(_keys(simulation)):
-        known = {}
-        for node in _replicas(simulation, key):
-            known[node.name] = plain(record_on(node.engine)(key))
-        first, *others = known.values()
-        if any(other != first for other in others):
-            yield f"replicas differ at {key!r}: {known}"
+    if all(node.engine.store.capabilities.can_list for node in simulation.nodes.values()):
+        yield from differences(simulation.nodes)
 
 
 def _unsound(simulation: Simulation) -> Iterator[str]:

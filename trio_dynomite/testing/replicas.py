@@ -1,0 +1,49 @@
+"""Compare the replicas of a simulated cluster from outside, so that no read repairs them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from trio_dynomite.model import NodeState
+from trio_dynomite.testing.contents import record_on
+from trio_dynomite.testing.sim_node import SimNode
+from trio_dynomite.testing.storms.soundness import plain
+
+Nodes = Mapping[str, SimNode]
+"""Running nodes of one cluster, by their names in it."""
+
+
+def stored_keys(node: SimNode) -> set[bytes]:
+    """The keys of which a node has records, also tombstones."""
+    keys = {key for slot in node.engine.store.records for key, _ in slot.items()}
+    return keys.union(() if node.server is None else node.server.held)
+
+
+def differences(nodes: Nodes) -> Iterator[str]:
+    """The keys of which these nodes are replicas, and have different records."""
+    table = next(iter(nodes.values())).engine.table
+    for key in sorted(set[bytes]().union(*map(stored_keys, nodes.values()))):
+        names = [name for name in table.of_key(key).placement.all if name in nodes]
+        known = {name: plain(record_on(nodes[name].engine)(key)) for name in names}
+        if any([record != known[names[0]] for record in known.values()]):
+            yield f"replicas differ at {key!r}: {known}"
+
+
+def why_unsettled(nodes: Nodes) -> str:
+    """What one of these nodes still has to do with the others; "" if all serve with one ring."""
+    if len({node.engine.table.view.ring for node in nodes.values()}) > 1:
+        return "the nodes have different rings"
+    for name, node in nodes.items():
+        engine = node.engine
+        if engine.own.state is not NodeState.NORMAL or not engine.own.has_all_data:
+            return f"{name} lacks data, or is {engine.own.state.name}"
+        if engine.moves.pending.is_waiting or engine.moves.is_busy:
+            return f"{name} takes part in a move"
+        for peer in engine.roster.awake:
+            if peer.name in nodes and not (peer.is_serving and peer.has_all_data and peer.has_same_ring):
+                return f"{name} waits for {peer.name}"
+            if peer.name in nodes and (peer.needs_sync or peer.hints):
+                return f"{name} and {peer.name} have writes to exchange"
+        if any([route.formers or route.unsynced for route in engine.table.routes]):
+            return f"{name} waits for former replicas"
+    return ""

@@ -1,0 +1,388 @@
+"""The simulator's interface for tests of behaviour: commands, faults, operators' actions, status and logs.
+
+    cluster = SimCluster.started("a1 b1 c1", storage="disk")
+    assert cluster.ask("a1", "SET key value") == "OK"
+    cluster.kill("a1")
+    cluster.wait(2)
+    assert cluster.ask("b1", "GET key") == "value"
+    assert "node_down" in cluster.problems("b1")
+
+The first letter of a node's name is its rack. The racks `x`, `y` and `z` are in a second datacenter, and `u`,
+`v` and `w` in a third. `other.a1` is the node `a1` of another cluster. Arguments that name nodes take several
+names, with spaces between them. All times are virtual seconds, and a seed repeats a run exactly.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from itertools import permutations
+from types import MappingProxyType
+from typing import Any, Self
+
+from attrs import evolve
+
+from trio_dynomite.admin.health import why_not_ready
+from trio_dynomite.config.nodes import NodeSettings
+from trio_dynomite.config.settings import Settings
+from trio_dynomite.membership.seeds import ListedSeeds
+from trio_dynomite.model import Level
+from trio_dynomite.testing import replicas, sim_admin
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.machine import Machine, Storage
+from trio_dynomite.testing.sim_client import REPLY_S, Command, SimClient
+from trio_dynomite.testing.sim_node import PEER_PORT, SimNode
+from trio_dynomite.testing.simulation import Simulation
+
+Changes = Mapping[str, Any]
+"""Settings by the names that `--set` takes, with seconds and bytes as numbers: `{"timeouts.request": 1.0,
+"consistency.write": "DC_QUORUM", "cluster.seeds": "a1 b1", "nodes.a2.tokens": (31,)}`."""
+QUORUM = "DC_QUORUM"
+_NO_CHANGES: Changes = MappingProxyType({})
+_DATACENTERS = MappingProxyType(dict.fromkeys("xyz", "dc2") | dict.fromkeys("uvw", "dc3"))
+_LOOK_S = 0.02
+
+
+def rack_of(name: str) -> str:
+    """The rack of a node."""
+    return name.rpartition(".")[2][0]
+
+
+def datacenter_of(name: str) -> str:
+    """The datacenter of a node."""
+    return _DATACENTERS.get(rack_of(name), "dc1")
+
+
+class SimCluster:
+    """Machines with one node each, and the network between them.
+
+    Without `seeds`, each file lists all nodes. With them, it has only its own. `layouts.layout` has the
+    defaults that differ from those of real nodes: short timeouts, and no anti-entropy."""
+
+    def __init__(
+        self,
+        nodes: str = "a1 b1 c1",
+        *,
+        storage: Storage = "memory",
+        seeds: str | None = None,
+        settings: Changes = _NO_CHANGES,
+        seed: int = 1,
+        has_core: bool = True,
+    ) -> None:
+        self._simulation = Simulation(layout(), seed)
+        self._machines: dict[str, Machine] = {}
+        self._tables: dict[str, NodeSettings] = {}
+        self._storage, self._has_core = storage, has_core
+        self._changes = {"cluster.seeds": seeds, **settings}
+        self.add(nodes)
+        if seeds is None:
+            self.edit(nodes)
+
+    @classmethod
+    def started(cls, nodes: str = "a1 b1 c1", **options: Any) -> Self:
+        """A cluster whose nodes all serve."""
+        cluster = cls(nodes, **options)
+        cluster.start()
+        cluster.wait_settled()
+        return cluster
+
+    # Time
+
+    @property
+    def now_s(self) -> float:
+        """The time since the cluster was made."""
+        return self._simulation.timeline.now_s
+
+    def wait(self, seconds: float) -> None:
+        """Let time pass."""
+        self._simulation.run_for(seconds)
+
+    def wait_until(self, is_reached: Callable[[], object], within_s: float = 30.0) -> None:
+        """Let time pass until something is true, or fail."""
+        end_s = self.now_s + within_s
+        while not is_reached():
+            assert self.now_s < end_s, "\n".join([f"not reached in {within_s} s:", *self.log[-30:]])
+            self.wait(_LOOK_S)
+
+    def wait_settled(self, nodes: str = "", within_s: float = 30.0) -> None:
+        """Let time pass until these nodes, or all that run, have nothing left to do with each other."""
+        end_s = self.now_s + within_s
+        while reason := self.why_unsettled(nodes):
+            assert self.now_s < end_s, "\n".join([reason, *self.log[-30:]])
+            self.wait(_LOOK_S)
+
+    def after(self, seconds: float, act: Callable[[], object]) -> None:
+        """Call `act` later, while something else waits. It must not wait itself."""
+        self._simulation.timeline.after(seconds, act)
+
+    # Commands
+
+    def connect(self, node: str, level: str | None = QUORUM) -> SimClient:
+        """Open a connection with this consistency level; with None, that of the node's file."""
+        return SimClient(self._node(node), level)
+
+    def ask(self, node: str, *commands: Command, level: str | None = QUORUM, within_s: float = REPLY_S) -> Any:
+        """Send a pipeline over a new connection, and return the last reply."""
+        client = self.connect(node, level)
+        reply = client.ask(*commands, within_s=within_s)
+        client.close()
+        return reply
+
+    def ask_each(self, node: str, commands: Iterable[Command], level: str | None = QUORUM) -> list[Any]:
+        """Send all commands at once, each over a new connection, and return their replies."""
+        clients = [(self.connect(node, level), command) for command in commands]
+        replies = [client.send(command) for client, command in clients]
+        assert self._simulation.timeline.run_while(lambda: not all(replies), REPLY_S), f"{node} does not reply"
+        for client, _ in clients:
+            client.close()
+        return [reply for (reply,) in replies]
+
+    # Operators' actions
+
+    def add(self, nodes: str, *, storage: Storage | None = None, settings: Changes = _NO_CHANGES) -> None:
+        """Set up machines, with the first settings of the cluster and these. Their files list no other."""
+        for name in nodes.split():
+            assert name not in self._machines, f"{name} exists"
+            self._tables[name] = table = _table_of(name)
+            file = evolve(self._simulation.settings, nodes=(table,))
+            node = SimNode(self._simulation, name, file, alias=table.name, has_core=self._has_core)
+            self._simulation.nodes[name], self._simulation.hosts[name] = node, name
+            self._machines[name] = Machine(node, storage or self._storage)
+            self._machines[name].wipe()
+        self.configure({**self._changes, **settings}, on=nodes)
+
+    def edit(self, nodes: str, *, on: str = "") -> None:
+        """List these nodes in the files of all machines, or of those `on`. New ones get a machine."""
+        if new := [name for name in nodes.split() if name not in self._machines]:
+            self.add(" ".join(new))
+        for node in self._nodes(on):
+            node.settings = evolve(node.settings, nodes=tuple([self._tables[name] for name in nodes.split()]))
+
+    def configure(self, settings: Changes, *, on: str = "") -> None:
+        """Change the files of all machines, or of those `on`. Nodes read them at a start, but seeds at once."""
+        for setting, value in settings.items():
+            place, _, key = setting.rpartition(".")
+            if (name := place.removeprefix("nodes.")) != place and name in self._tables:
+                self._tables[name] = evolve(self._tables[name], **{key: value})
+            for node in self._nodes(on):
+                if setting == "cluster.seeds":
+                    node.seeds = (value or "").split()
+                node.settings = _changed(node.settings, place, key, value)
+
+    def start(self, nodes: str = "") -> None:
+        """Start these nodes, or all that are stopped."""
+        for node in self._nodes(nodes):
+            assert not (nodes and node.is_up), f"{node.name} runs already"
+            if not node.is_up:
+                node.start()
+
+    def stop(self, nodes: str = "") -> None:
+        """Stop these nodes in order, or all that run. `drain` comes first on a real node."""
+        for machine in self._running(nodes):
+            machine.stop()
+
+    def admin(self, node: str, path: str, *, within_s: float = 60.0, **fields: object) -> dict[str, Any]:
+        """POST to a node's admin port, as the command line does: `admin("a1", "/api/plan", remove="b2")`.
+
+        A refusal has the field `error`. So has a request that is still open after `within_s`."""
+        return sim_admin.post(self._node(node), path, fields, within_s)
+
+    def back_up(self, node: str) -> bytes:
+        """Return a backup of a node."""
+        return self._machines[node].back_up()
+
+    def restore(self, node: str, backup: bytes) -> None:
+        """Replace the data of a stopped node, or those of a running node's storage server."""
+        self._machines[node].restore(backup)
+
+    def move(self, node: str, host: str, *, leaves_void: bool = False) -> None:
+        """Give a stopped node another host. The old one refuses connections, or is silent if `leaves_void`."""
+        self._simulation.move(node, host, leaves_void=leaves_void)
+        self._tables[node] = evolve(self._tables[node], host=host)
+
+    # Faults
+
+    def kill(self, nodes: str = "", *, power: bool = False) -> None:
+        """Kill these nodes, or all that run. With `power`, what they have just sent is lost, too."""
+        for machine in self._running(nodes):
+            machine.kill(power=power)
+
+    def pause(self, nodes: str) -> None:
+        """Let processes hang until `resume`."""
+        for machine in self._running(nodes):
+            machine.node.pause()
+
+    def resume(self, nodes: str = "") -> None:
+        """Let these processes go on, or all."""
+        for node in self._nodes(nodes):
+            node.resume()
+
+    def wipe(self, nodes: str, *, storage: Storage | None = None) -> None:
+        """Delete the data and the directories of stopped nodes. They may get another kind of storage."""
+        for name in nodes.split():
+            machine = self._machines[name]
+            assert not machine.node.is_up, f"{name} still runs"
+            machine.storage = storage or machine.storage
+            machine.wipe()
+
+    def lose_data(self, nodes: str) -> None:
+        """Damage the snapshots of stopped nodes, or empty storage servers. Their directories stay."""
+        for name in nodes.split():
+            self._machines[name].restore(None)
+
+    def fill_storage(self, nodes: str, *, after_writes: float = 0) -> None:
+        """Let RocksDB or the storage server refuse writes after so many more; `inf` makes room again."""
+        for name in nodes.split():
+            self._machines[name].space.writes_left = after_writes
+
+    def pause_storage(self, node: str, seconds: float) -> None:
+        """Let the storage server of a node hang."""
+        server = self._node(node).server
+        assert server is not None, f"{node} has no storage server"
+        server.pause(seconds)
+
+    def set_clock(self, node: str, ahead_s: float) -> None:
+        """Let the wall clock of a machine be ahead, or behind if negative."""
+        self._node(node).skew_ms = round(1000 * ahead_s)
+
+    def isolate(self, nodes: str) -> None:
+        """Cut these nodes off from all others until `heal`. Clients still reach them."""
+        self._simulation.isolate(nodes.split())
+
+    def cut(self, sources: str, targets: str, *, is_one_way: bool = False) -> None:
+        """Let no data pass between these nodes until `heal`."""
+        for source, target in _pairs(sources, targets, is_one_way=is_one_way):
+            self._simulation.network.cut(source, target)
+
+    def delay(self, sources: str, targets: str, seconds: float, *, is_one_way: bool = False) -> None:
+        """Let data between these nodes take so much longer, also after `heal`."""
+        pairs = _pairs(sources, targets, is_one_way=is_one_way)
+        self._simulation.network.distances |= dict.fromkeys(pairs, seconds)
+
+    def reset_connections(self, nodes: str) -> None:
+        """Break all connections between these nodes once."""
+        for one, other in permutations(nodes.split(), 2):
+            self._simulation.reset_connections(one, other)
+
+    def heal(self) -> None:
+        """End all cuts."""
+        self._simulation.network.heal()
+
+    # Status and logs
+
+    @property
+    def nodes(self) -> list[str]:
+        """The names of all machines."""
+        return list(self._machines)
+
+    @property
+    def running(self) -> list[str]:
+        """The nodes whose process runs."""
+        return [name for name, machine in self._machines.items() if machine.node.is_up]
+
+    def accepts_clients(self, node: str) -> bool:
+        """Whether a node's client port is open."""
+        return self._node(node).is_serving
+
+    def why_not_ready(self, node: str) -> str:
+        """The reason that `/readyz` gives; "" if the node is ready."""
+        return why_not_ready(self._node(node).engine) if self._node(node).is_up else "it does not run"
+
+    def why_unsettled(self, nodes: str = "") -> str:
+        """What these nodes, or all that run, still have to do with each other; "" if nothing."""
+        for machine in self._running(nodes):
+            if reason := self.why_not_ready(machine.node.name):
+                return f"{machine.node.name} is not ready: {reason}"
+        return replicas.why_unsettled(self._members(nodes))
+
+    def status(self, node: str) -> dict[str, Any]:
+        """What `status --json` prints when it asks this node. It takes a moment."""
+        return sim_admin.run(self._node(node), sim_admin.observer_of(self._node(node)).document, REPLY_S)
+
+    def problems(self, node: str) -> dict[str, str]:
+        """The text of each kind of problem in `status`."""
+        return {problem["kind"]: problem["text"] for problem in self.status(node)["problems"]}
+
+    def where(self, node: str, key: str) -> dict[str, Any]:
+        """A key's range in the node's datacenter, as `where` shows it: `leader`, `replicas` and more."""
+        seen = sim_admin.observer_of(self._node(node)).where(key.encode())
+        return dict(seen["datacenters"][0]["ranges"][0])
+
+    def replicas(self, node: str, key: str) -> list[str]:
+        """A key's replicas in the node's datacenter, in the order in which they become primary."""
+        return list(self._node(node).engine.table.of_key(key.encode()).local_names)
+
+    def metric(self, node: str, sample: str) -> float:
+        """The value of a metric, without its prefix: `metric("a1", 'failed_total{error="TIMEOUT"}')`."""
+        lines = sim_admin.observer_of(self._node(node)).metrics().decode().splitlines()
+        (found,) = [line for line in lines if line.startswith(f"trio_dynomite_{sample}")]
+        return float(found.split()[-1])
+
+    def info(self, node: str, section: str = "everything") -> dict[str, str]:
+        """The fields of `INFO`."""
+        lines = self.ask(node, f"INFO {section}").splitlines()
+        return dict([line.split(":", 1) for line in lines if ":" in line])
+
+    @property
+    def log(self) -> list[str]:
+        """The logs of all nodes. Each line has the time, the node, the event and its fields."""
+        return self._simulation.notes
+
+    def logged(self, event: str, node: str = "") -> list[str]:
+        """The lines of the log with this event, of one node or of all."""
+        return [line for line in self.log if f" {node} {event} ".replace("  ", " ") in line]
+
+    def stored_keys(self, node: str) -> set[str]:
+        """The keys of which a node has records, also tombstones. No client could ask without repairing."""
+        return {key.decode(errors="surrogateescape") for key in replicas.stored_keys(self._node(node))}
+
+    def differences(self, nodes: str = "") -> list[str]:
+        """The keys whose records differ between their replicas among these nodes, or among all that run."""
+        return list(replicas.differences(self._members(nodes)))
+
+    @property
+    def bytes_sent(self) -> int:
+        """The traffic between the nodes so far, without gossip."""
+        return self._simulation.network.sent
+
+    def _node(self, name: str) -> SimNode:
+        return self._machines[name].node
+
+    def _nodes(self, names: str) -> list[SimNode]:
+        return [self._node(name) for name in names.split() or self._machines]
+
+    def _running(self, names: str) -> list[Machine]:
+        machines = [self._machines[name] for name in names.split() or self.running]
+        assert all([one.node.is_up for one in machines]), f"not all of {names} run"
+        return machines
+
+    def _members(self, names: str) -> replicas.Nodes:
+        return {machine.node.alias: machine.node for machine in self._running(names)}
+
+
+def _table_of(name: str) -> NodeSettings:
+    return NodeSettings(
+        name=name.rpartition(".")[2],
+        host=name,
+        datacenter=datacenter_of(name),
+        rack=rack_of(name),
+        client_port=1,
+        peer_port=PEER_PORT,
+        admin_port=1,
+    )
+
+
+def _changed(file: Settings, place: str, key: str, value: Any) -> Settings:
+    if place.startswith("nodes."):
+        name = place.rpartition(".")[2]
+        nodes = [evolve(one, **{key: value}) if one.name == name else one for one in file.nodes]
+        return evolve(file, nodes=tuple(nodes))
+    if (place, key) == ("cluster", "seeds"):
+        value = None if value is None else ListedSeeds(())  # the simulator asks them itself
+    elif place == "consistency" and key in ("read", "write"):
+        value = Level[value]
+    return evolve(file, **{place: evolve(getattr(file, place), **{key: value})})
+
+
+def _pairs(sources: str, targets: str, *, is_one_way: bool) -> list[tuple[str, str]]:
+    pairs = [(source, target) for source in sources.split() for target in targets.split() if source != target]
+    return pairs if is_one_way else pairs + [(target, source) for source, target in pairs]
