@@ -14,7 +14,7 @@ from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.space import Space
 
 Storage = Literal["memory", "snapshots", "disk", "rocksdb", "redis", "synced-redis"]
-"""`disk` keeps every write as RocksDB does, but is much quicker to simulate. `rocksdb` is a real one with slow
+"""`disk` keeps every write as RocksDB does, but is quicker to simulate. `rocksdb` is a real one with slow
 reads, and has no backups. `snapshots` are written at a stop and with each backup. `synced-redis` is a
 storage server with `append_only = "always"`."""
 
@@ -95,10 +95,12 @@ class Machine:
         """The free space of its RocksDB or storage server."""
         if self.node.server is not None:
             return self.node.server.space
-        assert self.storage == "rocksdb" and self.node.disk is not None, f"{self.storage} never fills"
+        assert self.storage == "rocksdb", f"{self.storage} never fills"
+        assert self.node.disk is not None
         return self.node.disk.space
 
     @property
     def _disk(self) -> SimDisk:
-        assert self.storage != "rocksdb" and self.node.disk is not None, f"{self.storage} has no backups"
+        assert self.storage in ("disk", "snapshots"), f"{self.storage} has no backups"
+        assert self.node.disk is not None
         return self.node.disk

@@ -26,9 +26,10 @@ from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.membership.seeds import ListedSeeds
 from trio_dynomite.model import Level
-from trio_dynomite.testing import replicas, sim_admin
+from trio_dynomite.testing import sim_admin
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.machine import Machine, Storage
+from trio_dynomite.testing.replicas import Nodes, differences, stored_keys, why_unsettled
 from trio_dynomite.testing.sim_client import REPLY_S, Command, SimClient
 from trio_dynomite.testing.sim_node import PEER_PORT, SimNode
 from trio_dynomite.testing.simulation import Simulation
@@ -120,7 +121,9 @@ class SimCluster:
         """Open a connection with this consistency level; with None, that of the node's file."""
         return SimClient(self._node(node), level)
 
-    def ask(self, node: str, *commands: Command, level: str | None = QUORUM, within_s: float = REPLY_S) -> Any:
+    def ask(
+        self, node: str, *commands: Command, level: str | None = QUORUM, within_s: float = REPLY_S
+    ) -> Any:
         """Send a pipeline over a new connection, and return the last reply."""
         client = self.connect(node, level)
         reply = client.ask(*commands, within_s=within_s)
@@ -131,7 +134,9 @@ class SimCluster:
         """Send all commands at once, each over a new connection, and return their replies."""
         clients = [(self.connect(node, level), command) for command in commands]
         replies = [client.send(command) for client, command in clients]
-        assert self._simulation.timeline.run_while(lambda: not all(replies), REPLY_S), f"{node} does not reply"
+        assert self._simulation.timeline.run_while(lambda: not all(replies), REPLY_S), (
+            f"{node} does not reply"
+        )
         for client, _ in clients:
             client.close()
         return [reply for (reply,) in replies]
@@ -158,7 +163,7 @@ class SimCluster:
             node.settings = evolve(node.settings, nodes=tuple([self._tables[name] for name in nodes.split()]))
 
     def configure(self, settings: Changes, *, on: str = "") -> None:
-        """Change the files of all machines, or of those `on`. Nodes read them at a start, but seeds at once."""
+        """Change the files of all machines, or of those `on`. Nodes read them at a start, and seeds now."""
         for setting, value in settings.items():
             place, _, key = setting.rpartition(".")
             if (name := place.removeprefix("nodes.")) != place and name in self._tables:
@@ -180,7 +185,7 @@ class SimCluster:
         for machine in self._running(nodes):
             machine.stop()
 
-    def admin(self, node: str, path: str, *, within_s: float = 60.0, **fields: object) -> dict[str, Any]:
+    def admin(self, node: str, path: str, /, *, within_s: float = 60.0, **fields: object) -> dict[str, Any]:
         """POST to a node's admin port, as the command line does: `admin("a1", "/api/plan", remove="b2")`.
 
         A refusal has the field `error`. So has a request that is still open after `within_s`."""
@@ -195,7 +200,7 @@ class SimCluster:
         self._machines[node].restore(backup)
 
     def move(self, node: str, host: str, *, leaves_void: bool = False) -> None:
-        """Give a stopped node another host. The old one refuses connections, or is silent if `leaves_void`."""
+        """Give a stopped node another host. The old one refuses connections, or is a silent void."""
         self._simulation.move(node, host, leaves_void=leaves_void)
         self._tables[node] = evolve(self._tables[node], host=host)
 
@@ -292,7 +297,7 @@ class SimCluster:
         for machine in self._running(nodes):
             if reason := self.why_not_ready(machine.node.name):
                 return f"{machine.node.name} is not ready: {reason}"
-        return replicas.why_unsettled(self._members(nodes))
+        return why_unsettled(self._members(nodes))
 
     def status(self, node: str) -> dict[str, Any]:
         """What `status --json` prints when it asks this node. It takes a moment."""
@@ -333,11 +338,11 @@ class SimCluster:
 
     def stored_keys(self, node: str) -> set[str]:
         """The keys of which a node has records, also tombstones. No client could ask without repairing."""
-        return {key.decode(errors="surrogateescape") for key in replicas.stored_keys(self._node(node))}
+        return {key.decode(errors="surrogateescape") for key in stored_keys(self._node(node))}
 
     def differences(self, nodes: str = "") -> list[str]:
         """The keys whose records differ between their replicas among these nodes, or among all that run."""
-        return list(replicas.differences(self._members(nodes)))
+        return list(differences(self._members(nodes)))
 
     @property
     def bytes_sent(self) -> int:
@@ -355,7 +360,7 @@ class SimCluster:
         assert all([one.node.is_up for one in machines]), f"not all of {names} run"
         return machines
 
-    def _members(self, names: str) -> replicas.Nodes:
+    def _members(self, names: str) -> Nodes:
         return {machine.node.alias: machine.node for machine in self._running(names)}
 
 

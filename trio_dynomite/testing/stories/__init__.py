@@ -1,0 +1,11 @@
+"""Stories: lists of faults and operators' actions on a `SimCluster`, which one checker judges.
+
+The checker asks three questions:
+
+1. Does every quorum read return a value that the acknowledged writes allow (`history.py`)?
+2. Is every transaction whole (`clients.py`)?
+3. Does the cluster recover without an operator once the faults have ended (`recovery.py`)?
+
+It also records the errors and stalls after each step (`impacts.py`). `steps.py` has the words of a story.
+`generator.py` draws stories within the documented limits (`limits.py`), and `shrinking.py` shortens them.
+"""

@@ -1,0 +1,99 @@
+"""Play a story, and judge it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from types import MappingProxyType
+from typing import Any
+
+from attrs import define, field
+
+from trio_dynomite.testing.stories import steps
+from trio_dynomite.testing.stories.expectations import EXPECTATIONS
+from trio_dynomite.testing.stories.impacts import Impact
+from trio_dynomite.testing.stories.recovery import settle
+from trio_dynomite.testing.stories.stage import Stage
+from trio_dynomite.testing.stories.story import ImpossibleStepError, OperatorNeededError, Story
+
+_Step = Callable[..., None]
+
+
+def _by_word(functions: Iterable[_Step]) -> Mapping[str, _Step]:
+    return MappingProxyType({one.__name__.strip("_").replace("_", "-"): one for one in functions})
+
+
+_STRIKES = _by_word([*steps.FAULTS, *steps.ACTIONS, settle])
+STEPS = _by_word([*steps.CLIENTS, *_STRIKES.values(), *EXPECTATIONS])
+"""The words of a story."""
+
+
+@define(eq=False)
+class Outcome:
+    """What has happened in a story."""
+
+    stage: Stage
+    played: list[str] = field(factory=list)
+    """The steps up to the one that failed."""
+    failure: Exception | None = None
+    """A `BrokenPromiseError`, or any other exception of a node."""
+    waits_for: str = ""
+    """Why the story has ended early, if the cluster needs an operator as the manual allows."""
+
+    @property
+    def kind(self) -> str:
+        """The kind of the failure, or ""."""
+        return "" if self.failure is None else getattr(self.failure, "kind", type(self.failure).__name__)
+
+    @property
+    def is_over(self) -> bool:
+        """Whether no more steps can follow."""
+        return bool(self.failure or self.waits_for)
+
+    def play(self, step: str) -> None:
+        """Play one more step. Raises ImpossibleStepError."""
+        word, *arguments = step.split()
+        if word not in STEPS:
+            raise ImpossibleStepError(f"{word!r} is no step; the steps are: {', '.join(STEPS)}")
+        stage = self.stage
+        impacts, line = list(stage.impacts), len(stage.cluster.log)
+        stage.impacts += [Impact(step)] * (word in _STRIKES)
+        stage.cluster.log.append(f"{stage.cluster.now_s:9.4f} STEP {step}")
+        try:
+            STEPS[word](stage, *arguments)
+        except ImpossibleStepError as refusal:
+            stage.impacts = impacts
+            del stage.cluster.log[line]
+            raise ImpossibleStepError(f"{step!r}: {refusal}") from None
+        except OperatorNeededError as reason:
+            self.waits_for = str(reason)
+        except Exception as failure:
+            self.failure = failure
+        self.played.append(step)
+
+
+def begin(story: Story) -> Outcome:
+    """Set up the cluster of a story, and start it unless the story does."""
+    outcome = Outcome(Stage.of(story))
+    if not story.is_cold:
+        outcome.play("settle")
+        outcome.played.clear()
+    return outcome
+
+
+def play(story: Story) -> Outcome:
+    """Play a story until its end or its first failure."""
+    outcome = begin(story)
+    for step in (*story.steps, "settle"):
+        if not outcome.is_over:
+            outcome.play(step)
+    return outcome
+
+
+def check(story: Story | str, **setup: Any) -> Outcome:
+    """Fail unless a story keeps all promises: `check("write; kill a1", storage="memory")`."""
+    story = Story(story, **setup) if isinstance(story, str) else story
+    outcome = play(story)
+    if outcome.failure is not None:
+        outcome.failure.add_note("\n".join([*outcome.stage.cluster.log[-60:], f"after {outcome.played}"]))
+        raise outcome.failure
+    return outcome

@@ -1,0 +1,238 @@
+"""The clients of a story: they write strings, fields, counters and pairs, and judge every reply."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Sequence
+from functools import partial
+from itertools import count
+from typing import Any
+
+from attrs import define, field
+
+from trio_dynomite.testing.replies import Result, result_of
+from trio_dynomite.testing.sim_client import DISCONNECTED, NOT_CONNECTED, Command, ErrorReply
+from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster, datacenter_of
+from trio_dynomite.testing.stories.history import History, Register, Write
+from trio_dynomite.testing.stories.story import BrokenPromiseError
+
+TAGS = tuple([f"{{{number}}}" for number in (701, 695, 325, 1459, 1676, 481, 0, 1, 2, 3)])
+DIVIDING_TOKENS = (1375429731, 1383429731, 1387429731)
+"""With murmur and 64 slots, the first six tags share a slot, which these tokens divide."""
+_LISTING = "return redis.call('KEYS', ARGV[1])"
+_INCREMENTS_MAX = 60
+"""Each increment sets a bit of its own."""
+_DELETES = 0.25
+OnEnd = Callable[[str], None]
+"""Called with the error of a request, or with ""."""
+
+
+@define(eq=False)
+class Item:
+    """What one request writes or reads."""
+
+    kind: str
+    """`constant` (written once), `string`, `field`, `counter` or `pair` (written in a transaction)."""
+    places: list[str]
+    """Keys, or a key and a field."""
+    datacenter: str
+    registers: list[Register] = field(factory=list)
+    may_be_torn: bool = False
+
+    def commands(self, name: str, *rest: object) -> list[Command]:
+        """The requests that run a command on all its places."""
+        each = [" ".join(["H" * (self.kind == "field") + name, at, *map(str, rest)]) for at in self.places]
+        return ["MULTI", *each, "EXEC"] if self.kind == "pair" else [*each]
+
+
+@define(eq=False, repr=False)
+class Clients:
+    """Each request has a connection of its own. A wrong reply raises `BrokenPromiseError`."""
+
+    cluster: SimCluster
+    history: History
+    rng: random.Random
+    may_be_evicted: bool
+    is_promised: Callable[[], bool]
+    """Whether a write that is acknowledged now must stay."""
+    items: list[Item] = field(factory=list)
+    scripts_can_list: bool = True
+    """They cannot with a storage server."""
+    is_settled: bool = False
+    """Whether all nodes are back, and have equal data."""
+    judged: int = 0
+    """The reads that could have been wrong."""
+    _values: count[int] = field(factory=lambda: count(1))
+
+    def add_items(self, datacenter: str) -> None:
+        """Make the items that the clients of a datacenter use."""
+        keys = [f"{tag}{datacenter}:" for tag in TAGS]
+        kinds = {
+            "constant": [[key + "c"] for key in (*keys, *[f"{datacenter}:{at}:" for at in range(6)])],
+            "string": [[key + "s"] for key in keys],
+            "field": [[f"{key}h {name}"] for key in keys[1::3] for name in "ab"],
+            "counter": [[key + "n"] for key in keys[::3]],
+            "pair": [[keys[at] + "l", f"{keys[at + at % 2]}r{at}"] for at in (0, 3, 6, 7)],
+        }
+        for kind, all_places in kinds.items():
+            for places in all_places:
+                made = [self._register(place, datacenter) for place in places if kind != "counter"]
+                self.items.append(Item(kind, places, datacenter, made))
+
+    def _register(self, name: str, datacenter: str) -> Register:
+        register = self.history.add(name, datacenter)
+        self._allow_eviction(register)
+        return register
+
+    def _allow_eviction(self, register: Register) -> None:
+        if self.may_be_evicted:
+            self.history.begin(register, None)
+
+    def items_at(self, node: str, *kinds: str) -> list[Item]:
+        """The items of a node's datacenter, of these kinds or of all."""
+        own = [item for item in self.items if item.datacenter == datacenter_of(node)]
+        return [item for item in own if not kinds or item.kind in kinds]
+
+    def write(self, node: str, item: Item, on_end: OnEnd, level: str = QUORUM) -> None:
+        """Send a write of an item."""
+        value = None if item.kind != "constant" and self.rng.random() < _DELETES else str(next(self._values))
+        registers, commands = item.registers, item.commands("SET", value) if value else item.commands("DEL")
+        if item.kind == "counter":
+            if len(registers) == _INCREMENTS_MAX:
+                self.read(node, item, on_end)
+                return
+            value, commands = "1", item.commands("INCRBY", 1 << len(registers))
+            registers.append(self._register(f"{item.places[0]} +{1 << len(registers)}", item.datacenter))
+            registers = registers[-1:]
+        was_promised = self._may_confirm(item)
+        writes = [self.history.begin(register, value) for register in registers]
+
+        def replied(reply: Any, error: str) -> None:
+            result = _result_of(error)
+            for register, write in zip(registers, writes, strict=True):
+                write.is_gone = result is Result.UNDONE
+                if result is Result.DONE and was_promised and self._may_confirm(item):
+                    self.history.confirm(register, write)
+                elif error.startswith("UNKNOWN") and was_promised:
+                    write.ended = min(write.ended, self.history.tick())
+
+        self._send(node, commands, level, replied, on_end)
+
+    def _may_confirm(self, item: Item) -> bool:
+        return self.is_promised() and not any([register.is_in_doubt for register in item.registers])
+
+    def read(self, node: str, item: Item, on_end: OnEnd, level: str = QUORUM) -> None:
+        """Send a read of an item. At `DC_ONE`, only constant ones have a certain value."""
+        sent = self.history.tick()
+
+        def replied(reply: Any, error: str) -> None:
+            if error:
+                return
+            values = reply if item.kind == "pair" else [reply]
+            if item.kind == "counter":
+                values = _bits(item, int(reply or 0))
+            for register, value in zip(item.registers, values, strict=True):
+                found = self._judge(node, item, register, sent, partial(_has_value, value), repr(value))
+                if self.is_settled:
+                    self.history.settle(register, found)
+                    self._allow_eviction(register)
+            is_evicted = self.may_be_evicted and None in values
+            is_torn = item.kind == "pair" and values[0] != values[1]
+            if is_torn and not (item.may_be_torn or is_evicted):
+                raise BrokenPromiseError("torn", f"{node} reads {item.places} as {values}")
+            item.may_be_torn &= is_torn or not self.is_settled
+
+        self._send(node, item.commands("GET"), level, replied, on_end)
+
+    def list_keys(self, node: str, on_end: OnEnd, level: str = QUORUM) -> None:
+        """Send a request for all keys, or a script that lists those of one hash tag."""
+        tag = self.rng.choice(TAGS) if self.scripts_can_list and self.rng.random() < 0.5 else ""
+        script = [self.rng.choice(["EVAL", "EVAL_RO"]), _LISTING, *self.rng.choice([["0"], ["1", tag]])]
+        sent, kinds = self.history.tick(), ("constant", "string") if level == QUORUM else ("constant",)
+
+        def replied(keys: Any, error: str) -> None:
+            if error:
+                return
+            if foreign := [key for key in keys if key.startswith("other:")]:
+                raise BrokenPromiseError("merged", f"{node} has the keys {foreign} of another cluster")
+            for item in [one for one in self.items_at(node, *kinds) if one.places[0].startswith(tag)]:
+                is_listed = item.places[0] in keys
+                shown = "listed" if is_listed else "not listed"
+                self._judge(node, item, item.registers[0], sent, partial(_exists, is_listed), shown)
+
+        self._send(node, [[*script, f"{tag}*"] if tag else "KEYS *"], level, replied, on_end)
+
+    def touch(self, node: str, item: Item, on_end: OnEnd, level: str) -> None:
+        """Send a write that must find a constant item, and so changes nothing."""
+        sent, (register,) = self.history.tick(), item.registers
+
+        def replied(reply: Any, error: str) -> None:
+            if not error:
+                self._judge(node, item, register, sent, partial(_exists, reply is not None), repr(reply))
+
+        self._send(node, [f"GETEX {item.places[0]} PERSIST"], level, replied, on_end)
+
+    def _judge(
+        self,
+        node: str,
+        item: Item,
+        register: Register,
+        sent: float,
+        fits: Callable[[Write], bool],
+        shown: str,
+    ) -> Write:
+        """Return the earliest write that explains a reply."""
+        allowed = register.allowed(sent, is_settled=self.is_settled)
+        found = list(filter(fits, allowed))
+        self.judged += len(allowed) < len(register.writes)
+        if not found:
+            values = [write.value for write in allowed]
+            kind = "undeleted" if not any(values) else "absent" if fits(Write(None, 0)) else "stale"
+            raise BrokenPromiseError(
+                kind, f"{node} reads {register.name} as {shown}, and not one of {values}"
+            )
+        if len(found) == 1 and found[0].value and item.kind != "constant" and self._may_confirm(item):
+            self.history.confirm(register, found[0])  # reads never go back
+        return found[0]
+
+    def _send(
+        self,
+        node: str,
+        commands: Sequence[Command],
+        level: str,
+        replied: Callable[[Any, str], None],
+        on_end: OnEnd,
+    ) -> None:
+        client = self.cluster.connect(node, level)
+
+        def then(replies: list[Any]) -> None:
+            last = replies[-1]
+            parts = last if isinstance(last, list) else [last]
+            error = next((part for part in parts if isinstance(part, ErrorReply)), "")
+            if _result_of(error) is Result.WRONG:
+                raise BrokenPromiseError("error", f"{node} answers {commands} with {error}")
+            replied(last, error)
+            self.cluster.after(0, client.close)
+            on_end(error)
+
+        client.send(*commands, then=then)
+
+
+def _result_of(error: str) -> Result:
+    if error in (DISCONNECTED, NOT_CONNECTED):
+        return Result.UNKNOWN if error == DISCONNECTED else Result.UNDONE
+    return result_of(f"-{error}".encode()) if error else Result.DONE
+
+
+def _bits(counter: Item, value: int) -> list[str | None]:
+    if not 0 <= value < 1 << len(counter.registers):
+        raise BrokenPromiseError("repeated", f"{counter.places[0]} is {value}, more than all increments")
+    return ["1" if value >> at & 1 else None for at in range(len(counter.registers))]
+
+
+def _has_value(value: object, write: Write) -> bool:
+    return write.value == value
+
+
+def _exists(exists: bool, write: Write) -> bool:
+    return exists == (write.value is not None)

@@ -1,0 +1,274 @@
+"""Draw a story from a seed: a cluster, and then episodes of what happens to clusters, in any order.
+
+The steps are drawn while the story is played, because each depends on the state that the others have left.
+Those that are impossible, or beyond the documented limits, are left out.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from typing import Any
+
+from attrs import define, evolve
+
+from trio_dynomite.testing.machine import Storage
+from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
+from trio_dynomite.testing.stories.checker import Outcome, begin
+from trio_dynomite.testing.stories.clients import DIVIDING_TOKENS
+from trio_dynomite.testing.stories.stage import Stage
+from trio_dynomite.testing.stories.story import ImpossibleStepError, Story
+
+_NODES = (
+    *["a1 b1 c1"] * 6,
+    *["a1 a2 b1 c1", "a1 a2 b1 b2 c1 c2", "a1 b1", "a1 a2 b1 b2", "a1 a2", "a1 b1 c1 d1 e1"],
+    *["a1 b1 c1 x1", "a1 b1 c1 x1 y1"],
+)
+_STORAGES: tuple[Storage, ...] = ("disk", "disk", "memory", "snapshots", "rocksdb", "redis", "synced-redis")
+_GAPS_S = (0, 0, 0.05, 0.3, 1.5, 1.5, 4)
+"""On both sides of the times after which nodes give up waiting."""
+_CACHE = 150_000
+_LAST_TOKEN = 3530913377
+Steps = Iterator[str]
+
+
+def draw(seed: int) -> tuple[Story, Outcome]:
+    """Draw a story, and play it. Playing the story again has the same outcome."""
+    rng = random.Random(f"story {seed}")
+    story = _setup(rng, seed)
+    outcome = begin(story)
+    for step in _Author(outcome.stage, rng).steps():
+        if outcome.is_over:
+            break
+        with suppress(ImpossibleStepError):
+            outcome.play(step)
+    story = evolve(story, steps=outcome.played)
+    if not outcome.is_over:
+        outcome.play("settle")
+    return story, outcome
+
+
+def _setup(rng: random.Random, seed: int) -> Story:
+    nodes, storage = rng.choice(_NODES), rng.choice(_STORAGES)
+    racks = sorted(set(map(rack_of, nodes.split())))
+    mixed = (
+        {rack: rng.choice(_STORAGES) for rack in racks if rng.random() < 0.5} if rng.random() < 0.3 else {}
+    )
+    firsts = [f"{rack}1" for rack in racks]
+    seeds = " ".join(firsts[: rng.choice([2, 3])]) if rng.random() < 0.5 else None
+    settings: dict[str, Any] = {"consistency.read": "DC_QUORUM", "consistency.write": "DC_QUORUM"}
+    if rng.random() < 0.6:
+        settings |= {"repair.interval": 0.5, "repair.tombstone_grace": rng.choice([0.3, 1.0])}
+    if {storage, *mixed.values()} <= {"memory", "snapshots"} and rng.random() < 0.5:
+        policy = rng.choice(["volatile-lru", "allkeys-lru"])
+        settings |= {"limits.max_memory": _CACHE, "limits.max_memory_policy": policy}
+    if seeds is None and rng.random() < 0.3:
+        settings["cluster.partitioner"] = "murmur"
+        for rack in racks if rng.random() < 0.5 else ():
+            settings |= {f"nodes.{rack}1.tokens": (rng.choice(DIVIDING_TOKENS),)}
+            settings |= {f"nodes.{rack}{at}.tokens": (_LAST_TOKEN + 1000 * at,) for at in range(2, 6)}
+    has_core, is_cold = rng.random() < 0.7, rng.random() < 0.1
+    return Story((), nodes, storage, mixed, seeds, settings, seed, has_core, is_cold, has_limits=True)
+
+
+@define(eq=False)
+class _Author:
+    stage: Stage
+    rng: random.Random
+
+    def steps(self) -> Steps:
+        rng = self.rng
+        if self.stage.story.is_cold:
+            yield from self._start(self.stage.stopped)
+            yield "settle"
+        yield from self._work()
+        yield from ["load"] * (rng.random() < 0.5)
+        episodes: list[Callable[[], Steps]] = [
+            *[self._fault, self._lag, self._lose_data, self._change_ring] * 2,
+            *[self._full_stop, self._restore_all, self._drain, self._move, self._work],
+        ]
+        for _ in range(rng.randint(2, 5)):
+            yield from rng.choice(episodes)()
+            yield from rng.choice([self._start_some, self._start_some, self._mend, self._look])()
+            if rng.random() < 0.2:
+                yield "settle"
+
+    def _some(self, names: Sequence[str], most: int = 9) -> list[str]:
+        return self.rng.sample(names, self.rng.randint(1, min(most, len(names)))) if names else []
+
+    def _one(self, names: Sequence[str]) -> str:
+        return self.rng.choice(names) if names else "nobody"
+
+    @property
+    def _running(self) -> list[str]:
+        return [name for name in self.stage.members if name not in self.stage.stopped]
+
+    def _gap(self) -> Steps:
+        if seconds := self.rng.choice(_GAPS_S):
+            yield f"wait {seconds}"
+
+    def _end(self, names: Sequence[str]) -> Steps:
+        if names := [name for name in names if name in self._running]:
+            yield f"{self.rng.choice(['kill', 'unplug', 'stop'])} {' '.join(names)}"
+
+    def _look(self) -> Steps:
+        yield f"try-read {self._one(self.stage.serving)}"
+        if self.rng.random() < 0.1:
+            yield f"expect-true-status {self._one(self.stage.serving)}"
+
+    def _work(self) -> Steps:
+        stage, rng = self.stage, self.rng
+        yield f"try-write {self._one(stage.serving)}"
+        if "limits.max_memory" in stage.story.settings:
+            yield f"flood {self._one(stage.serving)}"
+        if rng.random() < 0.5:
+            yield f"delete-beside {self._one(stage.serving)}"
+        yield from self._gap()
+        if rng.random() < 0.6:
+            yield f"backup {len(stage.backups) + 1}"
+
+    def _start(self, names: Sequence[str]) -> Steps:
+        """Start nodes in any order. What they serve meanwhile must be right, too."""
+        for name in self.rng.sample(names, len(names)):
+            yield f"start {name}"
+            yield from self._gap()
+            if (chance := self.rng.random()) < 0.3:
+                yield from self._look()
+            elif chance < 0.4:
+                yield from self._work()
+            elif chance < 0.5:
+                yield from self._end([name])
+                yield f"start {name}"
+
+    def _start_some(self) -> Steps:
+        yield from self._start(self._some(self.stage.stopped))
+        yield from self._look()
+
+    def _mend(self) -> Steps:
+        yield from ["heal"] * bool(self.stage.cut)
+        yield from ("resume", "free", *[f"undrain {name}" for name in sorted(self.stage.drained)])
+        yield from self._start(self.stage.stopped)
+
+    def _fault(self) -> Steps:
+        rng, members = self.rng, self.stage.members
+        name, other = self._one(self._running), rng.choice(members)
+        place = rng.choice([rack_of, datacenter_of])
+        together = " ".join([one for one in members if place(one) == place(name)])
+        kinds = ["kill", "unplug", "pause", "isolate", "slow", "fill"]
+        links = [f"cut {name} {other}", f"cut {name} {other} one-way", f"reset {name} {other}"]
+        others = [f"isolate {together}", f"clock {name} {rng.choice([-0.3, 0.3])}"]
+        yield rng.choice([*[f"{kind} {name}" for kind in kinds], *links, *others])
+        yield from self._work()
+
+    def _lag(self) -> Steps:
+        """One replica misses writes, and another then fails. So a third may have the only copy."""
+        name = self._one(self._running)
+        yield f"{self.rng.choice(['stop', 'kill', 'pause', 'isolate'])} {name}"
+        yield f"wait {self.rng.choice([1.5, 4])}"
+        yield f"try-write {self._one([one for one in self.stage.serving if one != name])}"
+        others = [one for one in self._running if rack_of(one) != rack_of(name)]
+        yield from self._end(failing := self._some(others))
+        if failing and self.rng.random() < 0.7:
+            yield from self._replace_data(failing[0])
+        if self.rng.random() < 0.4:
+            yield from self._change_ring()
+
+    def _replace_data(self, name: str) -> Steps:
+        rng, stage = self.rng, self.stage
+        labels = [label for label, made in stage.backups.items() if name in made]
+        if labels and rng.random() < 0.6:
+            yield f"restore {rng.choice(labels)} {name}"
+        elif stage.storages[name] in ("snapshots", "redis", "synced-redis") and rng.random() < 0.6:
+            yield f"lose {name}"
+        else:
+            yield f"wipe {name}" if rng.random() < 0.8 else f"change-storage {name} {rng.choice(_STORAGES)}"
+
+    def _lose_data(self) -> Steps:
+        """Some nodes of one rack lose data, or of all racks but one."""
+        rng, members = self.rng, self.stage.members
+        rack, is_spared = rack_of(rng.choice(members)), rng.random() < 0.4
+        names = [name for name in members if (rack_of(name) == rack) != is_spared]
+        if rng.random() < 0.8:
+            yield from self._end(members if rng.random() < 0.5 else names)
+        for name in names if rng.random() < 0.7 else self._some(names):
+            yield from self._replace_data(name)
+
+    def _full_stop(self) -> Steps:
+        yield from self._end(self.stage.members)
+        if self.rng.random() < 0.5:
+            yield from self._change_ring()
+
+    def _restore_all(self) -> Steps:
+        stage = self.stage
+        if stage.backups:
+            yield from self._end(stage.members)
+            if self.rng.random() < 0.4:
+                yield f"restore {self.rng.choice(list(stage.backups))}"
+            else:
+                for name in stage.members:
+                    yield f"restore {self.rng.choice(list(stage.backups))} {name}"
+
+    def _drain(self) -> Steps:
+        yield f"drain {(name := self._one(self.stage.serving))}"
+        yield from self._work()
+        yield f"{self.rng.choice(['stop', 'undrain'])} {name}"
+
+    def _new_name(self, rack: str) -> str:
+        return f"{rack}{1 + sum([rack_of(name) == rack for name in self.stage.storages])}"
+
+    def _change_ring(self) -> Steps:
+        rng, stage = self.rng, self.stage
+        racks = sorted({rack_of(name) for name in stage.members if datacenter_of(name) == "dc1"})
+        growing = rng.choice([racks, racks, self._some(racks), self._some([*"bcde"], 2)])
+        new = [self._new_name(rack) for rack in growing][: max(8 - len(stage.members), 0)]
+        yield from self._edit(new) if stage.story.seeds is None else self._plan(new)
+        yield from self._gap()
+        yield from self._work() if rng.random() < 0.5 else ()
+
+    def _edit(self, new: list[str]) -> Steps:
+        rng, members = self.rng, self.stage.members
+        if (chance := rng.random()) < 0.2:
+            yield from self._end([deleted := rng.choice(members)])
+            listed = [name for name in members if name != deleted]
+        else:
+            listed = [*members, *new] if chance < 0.7 else members
+            listed = rng.sample(listed, len(listed)) if chance > 0.5 else listed
+        yield f"edit {' '.join(sorted(listed, key=rack_of))}"
+        for name in self._some(self._running):
+            yield from self._end([name])
+            yield from self._start([name])
+
+    def _plan(self, new: list[str]) -> Steps:
+        rng, stage = self.rng, self.stage
+        name, chance = rng.choice(stage.members), rng.random()
+        if chance < 0.5:
+            yield from [f"add {one} joins=True" for one in new]
+            yield from [f"start {one}" for one in new]
+        elif chance < 0.6:
+            yield f"add {(heir := self._new_name(rack_of(name)))} replaces={name!r}"
+            yield f"start {heir}"
+        elif chance < 0.75:
+            yield f"remove {' '.join([one for one in stage.members if one[1:] == name[1:] != '1'] or [name])}"
+        elif chance < 0.9:
+            weights = [f"{one}={rng.randint(2, 9)}" for one in stage.members if one[1:] == "1"]
+            yield f"rebalance {' '.join(weights)}"
+        else:
+            yield from self._end([name])
+            yield from ("wait 1.5", f"forget {name}")
+
+    def _move(self) -> Steps:
+        """Nodes return at other addresses. The seeds may follow, and another cluster may take an old one."""
+        rng, strangers = self.rng, self.stage.strangers
+        if strangers.seeds is None:
+            return
+        names, seeds = self._some(self.stage.members, 2), list(filter(strangers.is_seed, self.stage.members))
+        yield from self._end(names)
+        old = [strangers.hosts.get(name, name) for name in names]
+        is_swap = len(names) > 1 and rng.random() < 0.3
+        for name, host in zip(names, old[::-1] if is_swap else [f"{one}x" for one in old], strict=True):
+            yield f"move {name} {host}{' void' * (rng.random() < 0.3)}"
+        if is_swap or rng.random() < 0.6:
+            yield f"set cluster.seeds {','.join([strangers.hosts.get(name, name) for name in seeds])}"
+        if rng.random() < 0.3:
+            yield f"start-other-cluster {old[0]}"

@@ -1,0 +1,166 @@
+"""The writes of a story, and the values that a read may return after them.
+
+A read may return the value of any write that no binding write has replaced. An acknowledged write binds while
+a rack that certainly had it has kept its data. At first, that is true of a majority of the racks, and of all
+once the cluster has settled.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from itertools import count
+from math import inf
+
+from attrs import define, field, frozen
+
+from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
+
+
+@define(eq=False)
+class Write:
+    """One write of one value. Its times come from `History.tick`."""
+
+    value: object
+    sent: float
+    ended: float = inf
+    """From then on, it replaces no later write."""
+    known: float = inf
+    """When it was acknowledged, or first read."""
+    racks: frozenset[str] = frozenset()
+    copies: int = 0
+    """So many of these racks had it."""
+    quorum: int = 0
+    lost_by: dict[str, bool] = field(factory=dict)
+    """The nodes that may have lost it, and whether they are empty. Others have older values."""
+    is_gone: bool = False
+    """It was refused, or the cluster has settled without it. Only a backup can have it."""
+    is_given_up: bool = False
+    """Nodes have run while no copy of it was certain."""
+
+    @property
+    def _losses(self) -> int:
+        return len(self.racks.intersection(map(rack_of, self.lost_by)))
+
+    @property
+    def survives(self) -> bool:
+        """Whether the cluster must have it, or a later write, when all nodes are back."""
+        return self._losses < self.copies and not (self.is_gone or self.is_given_up)
+
+    @property
+    def binds(self) -> bool:
+        """Whether no quorum may miss it. Empty nodes wait for the last copy; those with old data do not."""
+        return self.survives and (self._losses < self.quorum or all(self.lost_by.values()))
+
+
+@define(eq=False)
+class Register:
+    """A string, a hash's field, or one increment of a counter. It is used in one datacenter."""
+
+    name: str
+    datacenter: str
+    writes: list[Write] = field(factory=lambda: [Write(None, 0, 0)])
+
+    def allowed(self, read: float, *, is_settled: bool = False) -> list[Write]:
+        """The writes whose value a read may return that was sent at that time."""
+        before = [one for one in self.writes if one.known < read]
+        floor = max([one.sent for one in before if (one.survives if is_settled else one.binds)], default=0)
+        return [one for one in self.writes if one.ended >= floor and not one.is_gone]
+
+    @property
+    def is_in_doubt(self) -> bool:
+        """Whether quorums may miss its last acknowledged write."""
+        known = [one for one in self.writes if one.known < inf and not one.is_gone]
+        return bool(known) and not known[-1].binds
+
+
+@frozen
+class Copy:
+    """What a backup has of the writes."""
+
+    taken: float
+    writes: Mapping[Write, int]
+    """Those that its node had not lost, with their `copies` at that time."""
+
+
+@define(eq=False)
+class History:
+    """All registers, and the racks that have them."""
+
+    racks_of: Callable[[str], tuple[frozenset[str], int]]
+    """Returns the racks that may have the keys of a datacenter, and the smallest quorum among them."""
+    registers: list[Register] = field(factory=list)
+    _clock: Iterator[int] = field(factory=lambda: count(1))
+
+    def tick(self) -> int:
+        """A time that is later than all before."""
+        return next(self._clock)
+
+    def add(self, name: str, datacenter: str) -> Register:
+        """A register that is absent so far."""
+        self.registers.append(register := Register(name, datacenter))
+        return register
+
+    def begin(self, register: Register, value: object) -> Write:
+        """Note a write that is about to be sent."""
+        register.writes.append(write := Write(value, self.tick()))
+        return write
+
+    def confirm(self, register: Register, write: Write) -> None:
+        """Note that a quorum has a write."""
+        if write.known == inf:
+            write.known = self.tick()
+            write.ended = min(write.ended, write.known)
+            write.racks, write.quorum = self.racks_of(register.datacenter)
+            write.copies = write.quorum
+
+    def settle(self, register: Register, found: Write) -> None:
+        """Note that all replicas have this write as the last one."""
+        now, (racks, quorum) = self.tick(), self.racks_of(register.datacenter)
+        for write in register.writes:
+            write.ended = min(write.ended, now)
+            if write is found or (write.known < inf and write.ended < found.sent):
+                write.known = min(write.known, now)
+                write.racks, write.copies, write.quorum = racks, len(racks), quorum
+                write.lost_by, write.is_given_up, write.is_gone = {}, False, False
+            elif write.ended >= found.sent and write.sent:
+                write.is_gone = write.is_given_up = True
+
+    def copy(self, node: str, *, is_behind: bool = False) -> Copy:
+        """What a node has now. If it `is_behind`, it may lack the writes since the cluster has settled."""
+        kept = [one for one in self._writes(node) if one.survives and node not in one.lost_by]
+        return Copy(self.tick(), {one: one.copies for one in kept if not is_behind or _is_everywhere(one)})
+
+    def restore(self, node: str, copy: Copy | None) -> None:
+        """Note that a node has only what a copy has, or nothing."""
+        for write in self._writes(node):
+            if copy is not None and write in copy.writes:
+                write.lost_by.pop(node, None)
+                write.copies = min(write.copies, copy.writes[write])
+            else:
+                write.lost_by[node] = copy is None
+            write.is_gone &= copy is None or copy.taken < write.sent
+
+    def take_back(self, copies: list[Copy]) -> None:
+        """Note that the cluster begins anew from these copies, so that what they have counts again."""
+        for copy in copies:
+            for write in copy.writes:
+                write.is_given_up = False
+
+    def give_up_lost(self) -> None:
+        """Note that nodes run without the writes of which no copy is certain."""
+        for write in self._writes():
+            write.is_given_up |= write.known < inf and not write.survives
+
+    def give_up_all(self) -> None:
+        """Excuse the loss of all writes so far."""
+        for write in self._writes():
+            write.is_given_up = True
+
+    def _writes(self, node: str = "") -> Iterator[Write]:
+        for register in self.registers:
+            if not node or register.datacenter == datacenter_of(node):
+                yield from register.writes
+
+
+def _is_everywhere(write: Write) -> bool:
+    return write.copies == len(write.racks)

@@ -1,0 +1,120 @@
+"""The step `settle`: all faults end, and the cluster must then recover without an operator."""
+
+from __future__ import annotations
+
+from math import inf
+
+from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
+from trio_dynomite.testing.stories import steps
+from trio_dynomite.testing.stories.limits import MEETING_S
+from trio_dynomite.testing.stories.stage import Stage
+from trio_dynomite.testing.stories.story import BrokenPromiseError, OperatorNeededError
+
+RECOVERY_S = 40.0
+_LOOK_S = 0.25
+_RESTART_S = 3.0
+_FOUNDING_S = 5.0
+"""A new cluster with seeds gets its id within this time."""
+_MISTAKES = ("command.failed", "digest.drifted", "peer.protocol_error", "broke the peer protocol")
+"""Log texts that no fault may cause."""
+_INCIDENTS = frozenset(
+    {"requests_fail", "disk_lost_data", "server_lost_data", "writes_unsaved", "range_lost", "seeds_unmet"}
+)
+"""Problems that tell of the past, or of a list of seeds that is out of date."""
+
+
+def settle(stage: Stage) -> None:
+    """End all faults, start all members with the present file, and read all keys once they are at rest."""
+    load_gap_s = stage.load_gap_s
+    _end_faults(stage)
+    _start_members(stage)
+    stage.set_load(inf)
+    end_s = stage.cluster.now_s + RECOVERY_S
+    while reason := _why_not_recovered(stage):
+        if stage.cluster.now_s > end_s:
+            raise OperatorNeededError(reason) if _may_wait(stage) else BrokenPromiseError("stuck", reason)
+        stage.wait(_LOOK_S)
+    _note_settled(stage)
+    stage.set_load(load_gap_s)
+
+
+def _end_faults(stage: Stage) -> None:
+    steps.heal(stage)
+    if stage.paused:
+        steps.resume(stage)
+    if stage.full:
+        steps.free(stage)
+    for name in sorted(stage.drained):
+        steps.undrain(stage, name)
+    for name in stage.cluster.running:
+        if name in stage.storages and name not in stage.members:
+            steps.stop(stage, name)
+
+
+def _start_members(stage: Stage) -> None:
+    """The nodes with data come first, as the manual asks."""
+    strangers = stage.strangers
+    if strangers.seeds is not None and not strangers.can_meet(stage.members) and not stage.is_cold:
+        hosts = [strangers.hosts.get(name, name) for name in stage.members if name not in strangers.names]
+        steps.set_(stage, "cluster.seeds", ",".join([*strangers.seeds, *hosts[:1]]))
+    stage.start([name for name in stage.stopped if name not in strangers.names])
+    for name in [name for name in stage.members if name in stage.outdated]:
+        stage.wait(_RESTART_S)
+        steps.stop(stage, name)
+        stage.cluster.start(name)
+    if stage.stopped:
+        stage.wait(MEETING_S)
+        stage.start(stage.stopped)
+
+
+def _why_not_recovered(stage: Stage) -> str:
+    cluster = stage.cluster
+    staying = [name for name in stage.members if name not in stage.leaving]
+    if reason := cluster.why_unsettled(" ".join(staying)):
+        return reason
+    status = cluster.status(staying[0])
+    if reason := _why_other_members(stage, status) or cluster.why_unsettled(" ".join(stage.members)):
+        return reason
+    if problems := [one["text"] for one in status["problems"] if one["kind"] not in _INCIDENTS]:
+        return f"status shows {problems}"
+    if differences := cluster.differences(" ".join(stage.members)):
+        return differences[0]
+    errors = stage.send_all([one for name in stage.members for one in stage.reads(name)[:: len(staying)]])
+    return next(filter(None, errors), "")
+
+
+def _why_other_members(stage: Stage, status: dict[str, list[dict[str, object]]]) -> str:
+    """Stop the nodes that have left, and compare the others with those that the cluster knows."""
+    owners = {node["name"] for node in status["nodes"] if node["owned_ratio"]}
+    for name in [name for name in stage.members if name in stage.leaving and name not in owners]:
+        stage.cluster.stop(name)
+        stage.members.remove(name)
+    known = {node["name"]: node["host"] for node in status["nodes"]}
+    members = {name: stage.strangers.hosts.get(name, name) for name in stage.members}
+    return "" if known == members else f"the members are {members}, but status lists {known}"
+
+
+def _may_wait(stage: Stage) -> bool:
+    """Whether slots may have moved between the copies that are left, so that none has them."""
+    for datacenter in set(map(datacenter_of, stage.members)):
+        racks = {rack_of(name) for name in stage.settled_members if datacenter_of(name) == datacenter}
+        if racks <= set(map(rack_of, stage.lost)) and stage.changes > stage.settled_changes:
+            return True
+    return False
+
+
+def _note_settled(stage: Stage) -> None:
+    if mistakes := [line for line in stage.cluster.log if any([text in line for text in _MISTAKES])]:
+        raise BrokenPromiseError("logged", mistakes[0])
+    stage.settled_members, stage.settled_changes = list(stage.members), stage.changes
+    for names in (stage.leaving, stage.wiped, stage.lost, stage.strangers.names):
+        names.clear()
+    firsts = {datacenter_of(name): name for name in reversed(stage.members)}.values()
+    was_cold, stage.is_cold = stage.is_cold, False
+    if was_cold:
+        stage.wait(_FOUNDING_S if stage.story.seeds else 0.0)
+        stage.send_all([one for name in firsts for one in stage.writes(name, "constant")])
+        stage.wait(_LOOK_S)
+    stage.clients.is_settled = True
+    steps.read(stage, *firsts)
+    stage.clients.is_settled = False
