@@ -28,6 +28,7 @@ NURSERIES = [
     "node.process:NodeProcess.run",
     "node.services:unless_set",
     "node.storage_session:StorageSession.run",
+    "testing.sim_admin:run.pass_time",
 ]
 """Every place that starts tasks; one line a nursery."""
 

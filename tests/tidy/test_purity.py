@@ -115,8 +115,9 @@ def simulator() -> list[Module]:
 def test_simulator_uses_only_virtual_time() -> None:
     for module in simulator():
         others = {name[1:].partition(".")[0] for name in module.imports() if name.startswith("!")}
-        files = {"os", "tempfile"} if module.name == "testing.slow_disk" else set()  # for a real RocksDB
-        assert others & IMPURE <= {"random", *files}, module.name
+        # A real RocksDB, and the real admin endpoints on a clock that follows virtual time.
+        needed = {"testing.slow_disk": {"os", "tempfile"}, "testing.sim_admin": {"trio"}}.get(module.name, ())
+        assert others & IMPURE <= {"random", *needed}, module.name
 
 
 def unseeded(module: Module) -> set[str]:

@@ -17,10 +17,9 @@ _FOUNDING_S = 5.0
 """A new cluster with seeds gets its id within this time."""
 _MISTAKES = ("command.failed", "digest.drifted", "peer.protocol_error", "broke the peer protocol")
 """Log texts that no fault may cause."""
-_INCIDENTS = frozenset(
-    {"requests_fail", "disk_lost_data", "server_lost_data", "writes_unsaved", "range_lost", "seeds_unmet"}
-)
-"""Problems that tell of the past, or of a list of seeds that is out of date."""
+_INCIDENTS = ("requests_fail", "disk_lost_data", "server_lost_data", "writes_unsaved", "range_lost")
+_HARMLESS = (*_INCIDENTS, "seeds_unmet", "seeds_lack_others", "seeds_silent")
+"""Problems that tell of the past, or of a list of seeds that could be better."""
 
 
 def settle(stage: Stage) -> None:
@@ -75,7 +74,7 @@ def _why_not_recovered(stage: Stage) -> str:
     status = cluster.status(staying[0])
     if reason := _why_other_members(stage, status) or cluster.why_unsettled(" ".join(stage.members)):
         return reason
-    if problems := [one["text"] for one in status["problems"] if one["kind"] not in _INCIDENTS]:
+    if problems := [one["text"] for one in status["problems"] if one["kind"] not in _HARMLESS]:
         return f"status shows {problems}"
     if differences := cluster.differences(" ".join(stage.members)):
         return differences[0]

@@ -14,7 +14,7 @@ from typing import Any
 from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
 from trio_dynomite.testing.stories.clients import TAGS
 from trio_dynomite.testing.stories.stage import Backup, Stage
-from trio_dynomite.testing.stories.story import BrokenPromiseError, require
+from trio_dynomite.testing.stories.story import BrokenPromiseError, OperatorNeededError, require
 
 ONE = "DC_ONE"
 _OPERATOR_S = 3.0
@@ -409,7 +409,12 @@ def accept_loss(stage: Stage, name: str) -> None:
     stage.cluster.configure({"storage.accept_loss": False}, on=name)
 
 
-CLIENTS = (wait, write, try_write, read, try_read, load, delete_beside, flood)
+def end(stage: Stage) -> None:
+    """End the story without `settle`, because the cluster cannot recover by itself from here."""
+    raise OperatorNeededError("the story says so")
+
+
+CLIENTS = (wait, end, write, try_write, read, try_read, load, delete_beside, flood)
 """The steps that are neither faults nor an operator's actions."""
 FAULTS = (kill, unplug, pause, resume, isolate, cut, slow, heal, reset, clock, fill, free, wipe, lose)
 ACTIONS = (
