@@ -7,7 +7,7 @@ import pytest
 from attrs import define
 
 from tests.caching import OnReply, Search, Words
-from tests.sim.spanning import ONE, QUORUM
+from tests.sim.old.spanning import ONE, QUORUM
 from trio_dynomite.model import Level
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout

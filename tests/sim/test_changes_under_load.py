@@ -10,8 +10,8 @@ import pytest
 from attrs import define, evolve, field
 from msgspec.structs import replace
 
-from tests.sim.joining import a_node, nobody_yet, wait_serving
-from tests.sim.test_moves import ask, until
+from tests.sim.old.joining import a_node, nobody_yet, wait_serving
+from tests.sim.old.moves import ask, until
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.simulation import Simulation

@@ -13,10 +13,10 @@ from typing import Any
 import pytest
 from attrs import define, evolve, field, frozen
 
-from tests.sim.joining import wait_serving
+from tests.sim.old.equal_slots import SOON
+from tests.sim.old.joining import wait_serving
+from tests.sim.old.status import problems
 from tests.sim.planting import SEEDS_MAX
-from tests.sim.test_equal_slots import SOON
-from tests.sim.test_status import problems
 from trio_dynomite.cluster.peers.lost_ranges import LostRanges
 from trio_dynomite.cluster.peers.returns import Returns
 from trio_dynomite.cluster.peers.setbacks import Setbacks

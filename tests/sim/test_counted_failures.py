@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from tests.sim.spanning import started
+from tests.sim.old.spanning import started
 from trio_dynomite.model import Level
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout

@@ -3,8 +3,8 @@
 import pytest
 from attrs import evolve
 
-from tests.sim.test_equal_slots import SOON
-from tests.sim.test_missing_data import ABSENT, OK, SECOND, VALUE, A, B, edit, restart
+from tests.sim.old.equal_slots import SOON
+from tests.sim.old.missing_data import ABSENT, OK, SECOND, VALUE, A, B, edit, restart
 from trio_dynomite.cluster.peers import replica
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.model import Level

@@ -7,7 +7,7 @@ import trio
 from attrs import evolve
 from trio.testing import MockClock
 
-from tests.sim.joining import a_node, nobody_yet, wait_serving
+from tests.sim.old.joining import a_node, nobody_yet, wait_serving
 from trio_dynomite.admin.draining import drain, hurry_repair, is_drained, left_behind, to_repair
 from trio_dynomite.cluster.peers.delivery import HINTS_A_FRAME
 from trio_dynomite.model import Level, NodeState

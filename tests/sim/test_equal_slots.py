@@ -4,8 +4,8 @@ from functools import partial
 
 import pytest
 
-from tests.sim import test_moves as moves
-from tests.sim.test_missing_data import ABSENT, KEYS, OK, SECOND, THIRD, VALUE, A, fill, restart, values
+from tests.sim.old import moves
+from tests.sim.old.missing_data import ABSENT, KEYS, OK, SECOND, THIRD, VALUE, A, fill, restart, values
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.model import Level
 from trio_dynomite.storage.contract import SLOTS_OPEN

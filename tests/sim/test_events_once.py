@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.sim.spanning import QUORUM, Cluster, started
+from tests.sim.old.spanning import QUORUM, Cluster, started
 from trio_dynomite.storage.expiry import FIELDS_A_SLICE
 from trio_dynomite.testing.simulation import Simulation
 

@@ -3,7 +3,7 @@
 import pytest
 from attrs import evolve
 
-from tests.sim.joining import wait_serving
+from tests.sim.old.joining import wait_serving
 from trio_dynomite.cluster.peers.page_slots import PageSlots
 from trio_dynomite.config.settings import Timeouts
 from trio_dynomite.model import Level

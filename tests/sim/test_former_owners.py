@@ -4,8 +4,8 @@ from functools import partial
 
 import pytest
 
-from tests.sim.test_equal_slots import SOON
-from tests.sim.test_missing_data import (
+from tests.sim.old.equal_slots import SOON
+from tests.sim.old.missing_data import (
     ABSENT,
     KEYS,
     OK,

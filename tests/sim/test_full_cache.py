@@ -5,7 +5,7 @@ from random import Random
 import pytest
 from attrs import evolve
 
-from tests.sim.spanning import Cluster
+from tests.sim.old.spanning import Cluster
 from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
 from trio_dynomite.config.settings import Limits, Repair
 from trio_dynomite.coordinator.limits.garbage import EarlyCollection

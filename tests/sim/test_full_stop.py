@@ -8,10 +8,10 @@ from random import Random
 import pytest
 from attrs import evolve
 
-from tests.sim import spanning
-from tests.sim.joining import a_node, nobody_yet, wait_serving
-from tests.sim.test_missing_data import ABSENT, VALUE, accept_loss, fill, reason, start_damaged, values
-from tests.sim.test_pending_tokens import processes
+from tests.sim.old import spanning
+from tests.sim.old.joining import a_node, nobody_yet, wait_serving
+from tests.sim.old.missing_data import ABSENT, VALUE, accept_loss, fill, reason, start_damaged, values
+from tests.sim.old.pending_tokens import processes
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import Proposal

@@ -6,7 +6,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.sim.joining import Writer, diverged
+from tests.sim.old.joining import Writer, diverged
 from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.commands.long_replies import LONG
 from trio_dynomite.coordinator.loans.journal import Journal

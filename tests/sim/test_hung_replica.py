@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.sim.spanning import started
+from tests.sim.old.spanning import started
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation

@@ -3,9 +3,9 @@
 import pytest
 from attrs import evolve
 
-from tests.sim.joining import a_node, nobody_yet
-from tests.sim.test_full_stop import members, on_disks, start
-from tests.sim.test_missing_data import VALUE, fill, values
+from tests.sim.old.full_stop import members, on_disks, start
+from tests.sim.old.joining import a_node, nobody_yet
+from tests.sim.old.missing_data import VALUE, fill, values
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.data.record import written
 from trio_dynomite.data.stamp import cutoff_at, expiry_at

@@ -11,8 +11,8 @@ from operator import setitem
 import pytest
 from attrs import define, field
 
-from tests.sim.joining import a_node, nobody_yet
-from tests.sim.test_start_storms import FIRST, MEMORY, Cluster, Story
+from tests.sim.old.joining import a_node, nobody_yet
+from tests.sim.old.start_storms import FIRST, MEMORY, Cluster, Story
 from trio_dynomite.admin.availability import Levels, availability_of
 from trio_dynomite.model import Level
 from trio_dynomite.server.report.report import report_of

@@ -5,7 +5,7 @@ import itertools
 import pytest
 from attrs import evolve
 
-from tests.sim.joining import Writer, a_node, diverged, nobody_yet, wait_serving
+from tests.sim.old.joining import Writer, a_node, diverged, nobody_yet, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.contents import parsed

@@ -6,7 +6,7 @@ from math import inf
 
 import pytest
 
-from tests.sim.spanning import QUORUM, Client, Cluster, started
+from tests.sim.old.spanning import QUORUM, Client, Cluster, started
 from trio_dynomite.cluster.peers.broadcast import Reply
 from trio_dynomite.coordinator.loans import borrower, copies, ledger, recalls
 from trio_dynomite.coordinator.loans.messages import Post

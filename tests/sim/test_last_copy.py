@@ -5,7 +5,7 @@ from functools import partial
 import pytest
 from attrs import evolve
 
-from tests.sim.joining import a_node, nobody_yet, wait_serving
+from tests.sim.old.joining import a_node, nobody_yet, wait_serving
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.connection import Connection

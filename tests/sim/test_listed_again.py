@@ -3,8 +3,8 @@
 import pytest
 from attrs import evolve
 
-from tests.sim.test_equal_slots import SOON
-from tests.sim.test_missing_data import (
+from tests.sim.old.equal_slots import SOON
+from tests.sim.old.missing_data import (
     ABSENT,
     KEYS,
     NEW,

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from tests.sim.spanning import QUORUM, started
+from tests.sim.old.spanning import QUORUM, started
 from trio_dynomite.testing.simulation import Simulation
 
 UNDECLARED = "EVAL return(redis.call('SET',ARGV[1],1)) 0 {}"

@@ -4,7 +4,7 @@ from hashlib import sha1
 
 import pytest
 
-from tests.sim.spanning import Cluster, started
+from tests.sim.old.spanning import Cluster, started
 
 SOURCE = "for _, key in ipairs(KEYS) do redis.call('INCR', key) end return 7"
 SHA = sha1(SOURCE.encode()).hexdigest()

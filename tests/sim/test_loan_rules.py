@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from attrs import define, evolve
 
-from tests.sim.spanning import QUORUM, Cluster, started
+from tests.sim.old.spanning import QUORUM, Cluster, started
 from trio_dynomite.config import Settings
 from trio_dynomite.data.databases import hidden_prefix, journal_of
 from trio_dynomite.data.record import STAMP, Record, with_body, written

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from tests.sim.spanning import ONE, QUORUM, Client, Cluster, started
+from tests.sim.old.spanning import ONE, QUORUM, Client, Cluster, started
 from trio_dynomite.data.databases import is_hidden, journal_of
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.frames import Ability

@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from tests.keyspace import memory_keyspace
-from tests.sim.test_long_restores import in_order, sent, value
+from tests.sim.old.long_restores import in_order, sent, value
 from trio_dynomite.cluster.peers import long_frames
 from trio_dynomite.commands.dump.dump import decode, payload_of, put_loaded
 from trio_dynomite.config.settings import Repair, Timeouts

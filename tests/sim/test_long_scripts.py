@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.sim.spanning import ONE, QUORUM, Cluster, started
+from tests.sim.old.spanning import ONE, QUORUM, Cluster, started
 from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.commands.table import ROWS
 from trio_dynomite.coordinator.loans.messages import Post

@@ -9,7 +9,7 @@ import random
 import pytest
 from attrs import define, evolve, field
 
-from tests.sim.joining import delete_beside, read_together, wait_serving
+from tests.sim.old.joining import delete_beside, read_together, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Repair

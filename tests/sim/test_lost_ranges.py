@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.sim.test_equal_slots import SOON
-from tests.sim.test_missing_data import ABSENT, KEYS, VALUE, A, collect_tombstones, fill, restart, values
-from tests.sim.test_status import problems
+from tests.sim.old.equal_slots import SOON
+from tests.sim.old.missing_data import ABSENT, KEYS, VALUE, A, collect_tombstones, fill, restart, values
+from tests.sim.old.status import problems
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 from attrs import evolve
 
-from tests.sim.joining import a_node, delete_beside, nobody_yet, read_together, wait_serving
+from tests.sim.old.joining import a_node, delete_beside, nobody_yet, read_together, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.admin.states import enter
 from trio_dynomite.config.nodes import NodeSettings

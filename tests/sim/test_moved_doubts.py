@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from tests.sim.joining import a_node, nobody_yet, wait_serving
-from tests.sim.test_doubts import Cluster
+from tests.sim.old.doubts import Cluster
+from tests.sim.old.joining import a_node, nobody_yet, wait_serving
 from trio_dynomite.coordinator.moves import learning
 from trio_dynomite.coordinator.replication.verdicts import Verdicts
 from trio_dynomite.data.effect import PUT

@@ -9,7 +9,7 @@ import pytest
 from attrs import evolve
 from msgspec.structs import replace
 
-from tests.sim.test_status import document, problems
+from tests.sim.old.status import document, problems
 from trio_dynomite.cluster.peers.members import FIRST_S
 from trio_dynomite.cluster.peers.own_state import OwnState
 from trio_dynomite.cluster.peers.sync import Sync

@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.sim import spanning
-from tests.sim.joining import a_node, wait_serving
-from tests.sim.test_full_stop import KEYS, OK, make_tombstones, on_disks, start
+from tests.sim.old import spanning
+from tests.sim.old.full_stop import KEYS, OK, make_tombstones, on_disks, start
+from tests.sim.old.joining import a_node, wait_serving
 from trio_dynomite.model import Level
 from trio_dynomite.testing.simulation import Simulation
 

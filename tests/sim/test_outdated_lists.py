@@ -5,7 +5,7 @@ from random import Random
 import pytest
 from attrs import evolve
 
-from tests.sim.test_missing_data import (
+from tests.sim.old.missing_data import (
     KEYS,
     SECOND,
     THIRD,

@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from tests.sim.test_shared_data import NAMES, A, B, C, restart, say
-from tests.sim.test_status import document
+from tests.sim.old.shared_data import NAMES, A, B, C, restart, say
+from tests.sim.old.status import document
 from trio_dynomite.cli.migration.converting import converted
 from trio_dynomite.config import Settings, load
 from trio_dynomite.config.observing import Notifications

@@ -5,7 +5,7 @@ import random
 import pytest
 from attrs import evolve
 
-from tests.sim.joining import Writer, a_node, diverged, nobody_yet, wait_serving
+from tests.sim.old.joining import Writer, a_node, diverged, nobody_yet, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.settings import Cluster
 from trio_dynomite.coordinator.moves.pending import Pending

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.sim.spanning import ONE, QUORUM, Client, Cluster, started
+from tests.sim.old.spanning import ONE, QUORUM, Client, Cluster, started
 from trio_dynomite.model import Level
 from trio_dynomite.testing.simulation import Simulation
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from attrs import define, evolve, field
 
-from tests.sim.joining import a_node, nobody_yet, wait_serving
+from tests.sim.old.joining import a_node, nobody_yet, wait_serving
 from trio_dynomite.cluster.peers.clocks import Offset
 from trio_dynomite.config import Settings
 from trio_dynomite.config.settings import Timeouts

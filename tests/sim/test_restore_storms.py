@@ -9,10 +9,10 @@ from functools import partial
 
 import pytest
 
-from tests.sim.joining import read_together
+from tests.sim.old.joining import read_together
+from tests.sim.old.missing_data import ABSENT, reason
+from tests.sim.old.moves import FOUND, KEYS, A, B, add, ask, cluster, settle, until
 from tests.sim.planting import SEEDS_MAX
-from tests.sim.test_missing_data import ABSENT, reason
-from tests.sim.test_moves import FOUND, KEYS, A, B, add, ask, cluster, settle, until
 from trio_dynomite.cluster.peers import sync
 from trio_dynomite.model import Level
 from trio_dynomite.testing.simulation import Simulation

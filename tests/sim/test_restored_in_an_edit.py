@@ -3,7 +3,7 @@
 import pytest
 from attrs import evolve
 
-from tests.sim.test_missing_data import KEYS, OK, SECOND, THIRD, VALUE, A, edit, fill, start, stop_all, values
+from tests.sim.old.missing_data import KEYS, OK, SECOND, THIRD, VALUE, A, edit, fill, start, stop_all, values
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout

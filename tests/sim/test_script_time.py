@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from tests.sim.spanning import QUORUM, Cluster, started
+from tests.sim.old.spanning import QUORUM, Cluster, started
 
 STEPS = 30
 NOW_MS = "local time = redis.call('TIME') local now = time[1] * 1000 + math.floor(time[2] / 1000) "

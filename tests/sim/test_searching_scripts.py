@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.sim.spanning import QUORUM, Client, Cluster, started
+from tests.sim.old.spanning import QUORUM, Client, Cluster, started
 from trio_dynomite.coordinator.loans import borrower, copies
 
 SUMS = {

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from tests.sim.joining import wait_serving
+from tests.sim.old.joining import wait_serving
 from trio_dynomite.access.passwords import hashed
 from trio_dynomite.config.settings import Access, UserSettings
 from trio_dynomite.model import Level

@@ -11,8 +11,8 @@ import pytest
 import trio
 from attrs import evolve
 
-from tests.sim import spanning
-from tests.sim.test_doubts import TRANSFER, WITHDRAWN, Cluster, started
+from tests.sim.old import spanning
+from tests.sim.old.doubts import TRANSFER, WITHDRAWN, Cluster, started
 from trio_dynomite.config.settings import Storage
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.node.store_factory import make_snapshotter

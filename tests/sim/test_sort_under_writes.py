@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from tests.sim.spanning import ONE, QUORUM, started
+from tests.sim.old.spanning import ONE, QUORUM, started
 from trio_dynomite.model import Level
 from trio_dynomite.testing.simulation import Simulation
 

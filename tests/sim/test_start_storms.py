@@ -14,7 +14,7 @@ from itertools import permutations
 import pytest
 from attrs import define, evolve, field
 
-from tests.sim.joining import a_node, are_serving, nobody_yet
+from tests.sim.old.joining import a_node, are_serving, nobody_yet
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.requests.lanes import Lanes

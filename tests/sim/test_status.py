@@ -10,9 +10,9 @@ from attrs import evolve
 from msgspec import json
 from msgspec.structs import replace
 
-from tests.sim.test_doubts import send_item
-from tests.sim.test_full_storage import NAMES, A, B, C, become, started
-from tests.sim.test_shared_data import edit, restart, say, with_file
+from tests.sim.old.doubts import send_item
+from tests.sim.old.full_storage import NAMES, A, B, C, become, started
+from tests.sim.old.shared_data import edit, restart, say, with_file
 from trio_dynomite.admin.availability import Levels, availability_of
 from trio_dynomite.admin.observer import Observer
 from trio_dynomite.admin.problems import Settings, find_problems

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.sim.test_doubts import ONE, Cluster, started
+from tests.sim.old.doubts import ONE, Cluster, started
 from trio_dynomite.cluster.peers.broadcast import Reply
 from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.coordinator.replication.doubts import Doubts

@@ -3,7 +3,7 @@
 import pytest
 from attrs import evolve
 
-from tests.sim.spanning import ONE, QUORUM, Cluster, Command, started
+from tests.sim.old.spanning import ONE, QUORUM, Cluster, Command, started
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 

@@ -4,8 +4,8 @@ from itertools import product
 
 import pytest
 
-from tests.sim.joining import read_together
-from tests.sim.test_missing_data import (
+from tests.sim.old.joining import read_together
+from tests.sim.old.missing_data import (
     KEYS,
     NEW,
     OK,
@@ -23,7 +23,7 @@ from tests.sim.test_missing_data import (
     values,
     with_disks,
 )
-from tests.sim.test_status import document
+from tests.sim.old.status import document
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.sim.spanning import ONE, QUORUM, started
+from tests.sim.old.spanning import ONE, QUORUM, started
 from trio_dynomite.model import Level
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
