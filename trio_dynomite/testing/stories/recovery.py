@@ -18,8 +18,8 @@ _FOUNDING_S = 5.0
 _MISTAKES = ("command.failed", "digest.drifted", "peer.protocol_error", "broke the peer protocol")
 """Log texts that no fault may cause."""
 _INCIDENTS = ("requests_fail", "disk_lost_data", "server_lost_data", "writes_unsaved", "range_lost")
-_HARMLESS = (*_INCIDENTS, "seeds_unmet", "seeds_lack_others", "seeds_silent")
-"""Problems that tell of the past, or of a list of seeds that could be better."""
+_HARMLESS = (*_INCIDENTS, "seeds_unmet", "seeds_lack_others", "seeds_silent", "loss_accepted")
+"""Problems that tell of the past, or of a file that could be better."""
 
 
 def settle(stage: Stage) -> None:
