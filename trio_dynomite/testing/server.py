@@ -278,6 +278,7 @@ class SimServer:
             self.restart(None)
         self._is_replaced = False
         self._slot_of = partitioner.slot
+        self._index()
         driver = SimListingDriver(partitioner.slot)
         store = listed_store_class(has_core=has_core)(
             partitioner.slot,
@@ -314,7 +315,11 @@ class SimServer:
         self.held = {key: tuple(pair) for key, pair in held.items()}
         self.calendar.clear()
         self._keys.clear()
-        for key in held:
+        if self._run_number:
+            self._index()
+
+    def _index(self) -> None:
+        for key in self.held:
             self._keys.setdefault(self._slot_of(key), {})[key] = None
 
     def send(self, data: bytes, on_reply: Callable[[Any], None]) -> None:

@@ -20,6 +20,8 @@ TAGS = tuple([f"{{{number}}}" for number in (701, 695, 325, 1459, 1676, 481, 0, 
 DIVIDING_TOKENS = (1375429731, 1383429731, 1387429731)
 """With murmur and 64 slots, the first six tags share a slot, which these tokens divide."""
 _LISTING = "return redis.call('KEYS', ARGV[1])"
+_CANNOT_LIST = "list keys"
+"""Scripts say so with a storage server, and with four racks or more."""
 _INCREMENTS_MAX = 60
 """Each increment sets a bit of its own."""
 _DELETES = 0.25
@@ -56,8 +58,6 @@ class Clients:
     is_promised: Callable[[], bool]
     """Whether a write that is acknowledged now must stay."""
     items: list[Item] = field(factory=list)
-    scripts_can_list: bool = True
-    """They cannot with a storage server."""
     is_settled: bool = False
     """Whether all nodes are back, and have equal data."""
     judged: int = 0
@@ -146,7 +146,7 @@ class Clients:
 
     def list_keys(self, node: str, on_end: OnEnd, level: str = QUORUM) -> None:
         """Send a request for all keys, or a script that lists those of one hash tag."""
-        tag = self.rng.choice(TAGS) if self.scripts_can_list and self.rng.random() < 0.5 else ""
+        tag = self.rng.choice(TAGS) if self.rng.random() < 0.5 else ""
         script = [self.rng.choice(["EVAL", "EVAL_RO"]), _LISTING, *self.rng.choice([["0"], ["1", tag]])]
         sent, kinds = self.history.tick(), ("constant", "string") if level == QUORUM else ("constant",)
 
@@ -209,11 +209,14 @@ class Clients:
             last = replies[-1]
             parts = last if isinstance(last, list) else [last]
             error = next((part for part in parts if isinstance(part, ErrorReply)), "")
-            if _result_of(error) is Result.WRONG:
-                raise BrokenPromiseError("error", f"{node} answers {commands} with {error}")
-            replied(last, error)
             self.cluster.after(0, client.close)
-            on_end(error)
+            if _CANNOT_LIST in error:
+                on_end("")
+            elif _result_of(error) is Result.WRONG:
+                raise BrokenPromiseError("error", f"{node} answers {commands} with {error}")
+            else:
+                replied(last, error)
+                on_end(error)
 
         client.send(*commands, then=then)
 

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from contextlib import suppress
 from math import inf
 
 from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
 from trio_dynomite.testing.stories import steps
 from trio_dynomite.testing.stories.limits import MEETING_S
 from trio_dynomite.testing.stories.stage import Stage
-from trio_dynomite.testing.stories.story import BrokenPromiseError, OperatorNeededError
+from trio_dynomite.testing.stories.story import BrokenPromiseError, ImpossibleStepError, OperatorNeededError
 
 RECOVERY_S = 40.0
 _LOOK_S = 0.25
@@ -28,11 +30,15 @@ def settle(stage: Stage) -> None:
     _end_faults(stage)
     _start_members(stage)
     stage.set_load(inf)
-    end_s = stage.cluster.now_s + RECOVERY_S
+    end_s, rebalance_s = stage.cluster.now_s + RECOVERY_S, stage.cluster.now_s + _RESTART_S
     while reason := _why_not_recovered(stage):
         if stage.cluster.now_s > end_s:
             raise OperatorNeededError(reason) if _may_wait(stage) else BrokenPromiseError("stuck", reason)
         stage.wait(_LOOK_S)
+        if stage.cluster.now_s > rebalance_s and _has_small_new_rack(stage):
+            rebalance_s += _RESTART_S
+            with suppress(ImpossibleStepError):
+                steps.rebalance(stage)
     _note_settled(stage)
     stage.set_load(load_gap_s)
 
@@ -64,6 +70,12 @@ def _start_members(stage: Stage) -> None:
     if stage.stopped:
         stage.wait(MEETING_S)
         stage.start(stage.stopped)
+
+
+def _has_small_new_rack(stage: Stage) -> bool:
+    """Such a rack waits for more nodes, or for `rebalance`."""
+    sizes, old = Counter(map(rack_of, stage.members)), set(map(rack_of, stage.settled_members))
+    return any([sizes[rack] < max([sizes[one] for one in old]) for rack in sizes.keys() - old])
 
 
 def _why_not_recovered(stage: Stage) -> str:

@@ -102,7 +102,6 @@ class Stage:
         """Give a stopped node empty storage of this kind."""
         self.storages[name] = storage
         self.cluster.wipe(name, storage=storage)
-        self.clients.scripts_can_list &= not storage.endswith("redis")
 
     def racks_of(self, datacenter: str) -> tuple[frozenset[str], int]:
         """As `History.racks_of`."""
