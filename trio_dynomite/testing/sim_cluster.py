@@ -216,9 +216,10 @@ class SimCluster:
         for machine in self._running(nodes):
             machine.node.pause()
 
-    def resume(self, nodes: str = "") -> None:
-        """Let these processes go on, or all."""
+    def resume(self, nodes: str = "", *, unnoticed_s: float = 0.0) -> None:
+        """Let these processes go on, or all. A virtual machine's clocks may have missed `unnoticed_s`."""
         for node in self._nodes(nodes):
+            node.behind_s += unnoticed_s
             node.resume()
 
     def wipe(self, nodes: str, *, storage: Storage | None = None) -> None:
@@ -248,6 +249,15 @@ class SimCluster:
     def set_clock(self, node: str, ahead_s: float) -> None:
         """Let the wall clock of a machine be ahead, or behind if negative."""
         self._node(node).skew_ms = round(1000 * ahead_s)
+
+    def redirect(self, host: str, node: str) -> None:
+        """Let a host lead to a node that does not announce it, as an alias or a stale name does."""
+        self._simulation.hosts[host] = node
+
+    def lose_seeds(self, nodes: str) -> None:
+        """Let the registry from which these nodes read their seeds list none."""
+        for node in self._nodes(nodes):
+            node.is_list_empty = True
 
     def isolate(self, nodes: str) -> None:
         """Cut these nodes off from all others until `heal`. Clients still reach them."""

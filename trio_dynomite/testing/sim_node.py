@@ -199,6 +199,8 @@ class SimNode:
         if self.disk is not None:
             raw.keeper = self.disk.attach(self.engine, simulation.note(self.name))
         self.engine.roster.on_down, self.engine.roster.on_called = self._on_down, self._on_called
+        log = simulation.note(self.name)
+        self.engine.roster.identity.on_taken = lambda reason: log("node.name_taken", reason=reason)
         self._sleeping = set()
         members = self.engine.roster.members
         members.seeds.silent = self.silent = set()
