@@ -36,12 +36,18 @@ class SimClient:
     _level: str | None
     pushed: list[Any] = field(factory=list, init=False)
     """The messages that the node has pushed after `HELLO 3`."""
+    on_message: Callable[[Any, bool], object] = field(default=lambda message, is_push: None, init=False)
+    """Called with each reply and each pushed message, in their order."""
     _connection: Connection | None = field(default=None, init=False)
 
     def __attrs_post_init__(self) -> None:
         if self._node.is_serving:
             level = None if self._level is None else Level[self._level]
-            self._connection = Connection.open(self._node, level, lambda one: self.pushed.append(_text(one)))
+            self._connection = Connection.open(self._node, level, self._push)
+
+    def _push(self, message: Any) -> None:
+        self.pushed.append(_text(message))
+        self.on_message(self.pushed[-1], True)
 
     @property
     def is_open(self) -> bool:
@@ -54,6 +60,7 @@ class SimClient:
 
         def replied(reply: Any) -> None:
             replies.append(_text(reply))
+            self.on_message(replies[-1], False)
             if then is not None and len(replies) == len(commands):
                 then(replies)
 

@@ -23,7 +23,7 @@ from attrs import evolve
 
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.nodes import NodeSettings
-from trio_dynomite.config.settings import Settings
+from trio_dynomite.config.settings import Settings, UserSettings
 from trio_dynomite.membership.seeds import ListedSeeds
 from trio_dynomite.model import Level
 from trio_dynomite.testing import sim_admin
@@ -97,12 +97,14 @@ class SimCluster:
         """Let time pass."""
         self._simulation.run_for(seconds)
 
-    def wait_until(self, is_reached: Callable[[], object], within_s: float = 30.0) -> None:
+    def wait_until(
+        self, is_reached: Callable[[], object], within_s: float = 30.0, *, every_s: float = _LOOK_S
+    ) -> None:
         """Let time pass until something is true, or fail."""
         end_s = self.now_s + within_s
         while not is_reached():
             assert self.now_s < end_s, "\n".join([f"not reached in {within_s} s:", *self.log[-30:]])
-            self.wait(_LOOK_S)
+            self.wait(every_s)
 
     def wait_settled(self, nodes: str = "", within_s: float = 30.0) -> None:
         """Let time pass until these nodes, or all that run, have nothing left to do with each other."""
@@ -172,6 +174,11 @@ class SimCluster:
                 if setting == "cluster.seeds":
                     node.seeds = (value or "").split()
                 node.settings = _changed(node.settings, place, key, value)
+
+    def reload(self, nodes: str = "") -> None:
+        """SIGHUP: let these nodes, or all that run, read their files again."""
+        for machine in self._running(nodes):
+            machine.node.reload()
 
     def start(self, nodes: str = "") -> None:
         """Start these nodes, or all that are stopped."""
@@ -245,6 +252,11 @@ class SimCluster:
         server = self._node(node).server
         assert server is not None, f"{node} has no storage server"
         server.pause(seconds)
+
+    def set_script_speed(self, nodes: str, look_s: float) -> None:
+        """Let 2000 instructions of Lua take so long on running nodes. By default, they end a script."""
+        for machine in self._running(nodes):
+            machine.node.set_script_speed(look_s)
 
     def set_clock(self, node: str, ahead_s: float) -> None:
         """Let the wall clock of a machine be ahead, or behind if negative."""
@@ -337,6 +349,12 @@ class SimCluster:
         lines = self.ask(node, f"INFO {section}").splitlines()
         return dict([line.split(":", 1) for line in lines if ":" in line])
 
+    def total(self, field: str) -> int:
+        """The sum of a field of `INFO stats` over the nodes that accept clients."""
+        return sum(
+            [int(self.info(name, "stats")[field]) for name in self.nodes if self.accepts_clients(name)]
+        )
+
     @property
     def log(self) -> list[str]:
         """The logs of all nodes. Each line has the time, the node, the event and its fields."""
@@ -395,6 +413,8 @@ def _changed(file: Settings, place: str, key: str, value: Any) -> Settings:
         value = None if value is None else ListedSeeds(())  # the simulator asks them itself
     elif place == "consistency" and key in ("read", "write"):
         value = Level[value]
+    elif (place, key) == ("access", "users"):  # {"shop": "on >secret"}
+        value = tuple([UserSettings(name=name, rules=tuple(value[name].encode().split())) for name in value])
     return evolve(file, **{place: evolve(getattr(file, place), **{key: value})})
 
 

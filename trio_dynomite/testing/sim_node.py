@@ -21,6 +21,8 @@ from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.raw import RawNode, assemble
+from trio_dynomite.server.answers.config.reload import put_in_force
+from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.server.server import Server
 from trio_dynomite.server.session import Session
 from trio_dynomite.storage.gate import Gate, Kept
@@ -132,6 +134,8 @@ class SimNode:
     has_core: bool = True
     """Whether it uses the native core, where that is compiled."""
     raw: RawNode = field(init=False)
+    _read: Settings = field(init=False)
+    """The settings as it has read them last."""
     engine: Engine = field(init=False)
     front: Server = field(init=False)
     """Serves clients with a connection."""
@@ -178,7 +182,7 @@ class SimNode:
             log=simulation.note(self.name),
             make_store=self._store_maker(),
         )
-        self.engine, self.front = raw.engine, raw.server
+        self.engine, self.front, self._read = raw.engine, raw.server, self.settings
         # The settings name no engine here, so they cannot tell whose data outlives a crash.
         self.engine.roster.identity.durable_nodes = self.settings.durable_nodes | self._listed_with_storage()
         self.engine.read_mono_s = lambda: self._now()[1]
@@ -317,6 +321,27 @@ class SimNode:
 
         self._busy += 1
         self.simulation.timeline.after(seconds, go_on)
+
+    def set_script_speed(self, look_s: float) -> None:
+        """Let this time pass for the other nodes whenever Lua looks at its clock, until the run ends."""
+        timeline = self.simulation.timeline
+
+        def look() -> float:
+            self.keep_busy(look_s + 1e-3)
+            self.simulation.run_for(look_s)
+            return timeline.now_s
+
+        clock = ScriptClock(self.engine.roster, look, lambda: self._now()[1])
+        self.front.scripts.clock = clock.read if look_s else lambda: 0.0
+
+    def reload(self) -> None:
+        """Put in force what has changed in its settings, as after SIGHUP."""
+        before, self._read = self._read, self.settings
+
+        def act() -> None:
+            put_in_force(self.front, before, self._read)
+
+        self.turn(act)
 
     def _catch_up(self) -> None:
         """Handle the events that have waited in one turn, as a real node does."""
