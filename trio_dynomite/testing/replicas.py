@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from copy import deepcopy
 
+from trio_dynomite.data.effect import Flat
 from trio_dynomite.model import NodeState
 from trio_dynomite.testing.contents import record_on
 from trio_dynomite.testing.sim_node import SimNode
@@ -27,6 +29,26 @@ def differences(nodes: Nodes) -> Iterator[str]:
         known = {name: plain(record_on(nodes[name].engine)(key)) for name in names}
         if any([record != known[names[0]] for record in known.values()]):
             yield f"replicas differ at {key!r}: {known}"
+
+
+def remember(node: SimNode, keys: list[bytes]) -> Callable[[], None]:
+    """Return what takes a node's records of these keys back to their present state."""
+    store, replica, effects = node.engine.store, node.engine.replica, Flat()
+
+    def stored() -> list[bytes]:
+        return [key for key in keys if key in store.records[store.slot_of(key)]]
+
+    def take_back() -> None:
+        for key in stored():
+            store.forget(store.slot_of(key), key)
+        replica.merge_records(effects)
+
+    def run(act: Callable[[], None]) -> None:
+        node.turn(lambda: act() if store.when_here(keys, act) else None)
+        node.simulation.run_for(0.05)
+
+    run(lambda: effects.extend(deepcopy(replica.records_of(stored()))))
+    return lambda: run(take_back)
 
 
 def why_unsettled(nodes: Nodes) -> str:

@@ -14,7 +14,8 @@ names, with spaces between them. All times are virtual seconds, and a seed repea
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from itertools import permutations
 from types import MappingProxyType
 from typing import Any, Self
@@ -29,7 +30,7 @@ from trio_dynomite.model import Level
 from trio_dynomite.testing import sim_admin
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.machine import Machine, Storage
-from trio_dynomite.testing.replicas import Nodes, differences, stored_keys, why_unsettled
+from trio_dynomite.testing.replicas import Nodes, differences, remember, stored_keys, why_unsettled
 from trio_dynomite.testing.sim_client import REPLY_S, Command, SimClient
 from trio_dynomite.testing.sim_node import PEER_PORT, SimNode
 from trio_dynomite.testing.simulation import Simulation
@@ -246,6 +247,21 @@ class SimCluster:
         """Let RocksDB or the storage server refuse writes after so many more; `inf` makes room again."""
         for name in nodes.split():
             self._machines[name].space.writes_left = after_writes
+
+    def crowd_storage(self, nodes: str, fullness: float = 0.95) -> None:
+        """Let a storage server use this part of its `maxmemory`, or RocksDB's disk fall below
+        `storage.reserve`. Both still store what peers send. 0 makes room again."""
+        for name in nodes.split():
+            self._machines[name].space.is_low = fullness > 0
+            if (server := self._node(name).server) is not None:
+                server.max_memory = int(server.used_memory / fullness) if fullness else 0
+
+    @contextmanager
+    def losing_writes(self, node: str, keys: Iterable[str]) -> Iterator[None]:
+        """After the block, a running node has these keys as before it. No node notices that."""
+        take_back = remember(self._node(node), [key.encode() for key in keys])
+        yield
+        take_back()
 
     def pause_storage(self, node: str, seconds: float) -> None:
         """Let the storage server of a node hang."""

@@ -102,6 +102,8 @@ class SlowDisk(SimDisk):
     def work(self, now_s: float) -> None:
         """As in `SimDisk`. The store may have opened its database again, without the limit."""
         super().work(now_s)
+        if self._rocks is not None:
+            self._rocks.reserve = 2 * _ROOM if self.space.is_low else 0
         if self._rocks is not None and not isinstance(self._rocks.disk.database, _Limited):
             self._rocks.disk.database = _Limited(self._rocks.disk.database, self.space)
 

@@ -10,6 +10,8 @@ class Space:
     """Counts the writes that still fit."""
 
     writes_left: float = inf
+    is_low: bool = False
+    """Whether less than `storage.reserve` is free on a disk."""
 
     @property
     def is_full(self) -> bool:
