@@ -230,13 +230,15 @@ class SimCluster:
             node.behind_s += unnoticed_s
             node.resume()
 
-    def wipe(self, nodes: str, *, storage: Storage | None = None) -> None:
+    def wipe(self, nodes: str, *, storage: Storage | None = None, keeps_members: bool = False) -> None:
         """Delete the data and the directories of stopped nodes. They may get another kind of storage."""
         for name in nodes.split():
             machine = self._machines[name]
             assert not machine.node.is_up, f"{name} still runs"
             machine.storage = storage or machine.storage
+            members = machine.node.remembered
             machine.wipe()
+            machine.node.remembered = members if keeps_members else b""
 
     def lose_data(self, nodes: str) -> None:
         """Damage the snapshots of stopped nodes, or empty storage servers. Their directories stay."""
@@ -257,11 +259,14 @@ class SimCluster:
                 server.max_memory = int(server.used_memory / fullness) if fullness else 0
 
     @contextmanager
-    def losing_writes(self, node: str, keys: Iterable[str]) -> Iterator[None]:
-        """After the block, a running node has these keys as before it. No node notices that."""
-        take_back = remember(self._node(node), [key.encode() for key in keys])
+    def losing_writes(self, nodes: str, keys: Iterable[str]) -> Iterator[None]:
+        """After the block, these running nodes have these keys as before it. No node notices that."""
+        names = [key.encode() for key in keys]
+        remembered = [remember(node, names) for node in self._nodes(nodes)]
         yield
-        take_back()
+        self.wait(0.1)  # until they have acknowledged the writes
+        for take_back in remembered:
+            take_back()
 
     def pause_storage(self, node: str, seconds: float) -> None:
         """Let the storage server of a node hang."""
@@ -353,6 +358,11 @@ class SimCluster:
     def replicas(self, node: str, key: str) -> list[str]:
         """A key's replicas in the node's datacenter, in the order in which they become primary."""
         return list(self._node(node).engine.table.of_key(key.encode()).local_names)
+
+    def key_of(self, node: str, prefix: str = "k") -> str:
+        """A key of which this node is the primary while all nodes serve."""
+        keys = (f"{prefix}{number}" for number in range(10_000))
+        return next(key for key in keys if self.replicas(node, key)[0] == self._node(node).alias)
 
     def metric(self, node: str, sample: str) -> float:
         """The value of a metric, without its prefix: `metric("a1", 'failed_total{error="TIMEOUT"}')`."""

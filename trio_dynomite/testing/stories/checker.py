@@ -70,6 +70,16 @@ class Outcome:
             self.failure = failure
         self.played.append(step)
 
+    def then(self, steps: str) -> Outcome:
+        """Go on after `end`, and fail as `check` does. No `settle` follows unless the steps have one."""
+        for step in Story(steps).steps:
+            if self.failure is None:
+                self.play(step)
+        if self.failure is not None:
+            self.failure.add_note("\n".join([*self.stage.cluster.log[-60:], f"after {self.played}"]))
+            raise self.failure
+        return self
+
 
 def begin(story: Story) -> Outcome:
     """Set up the cluster of a story, and start it unless the story does."""
@@ -92,8 +102,4 @@ def play(story: Story) -> Outcome:
 def check(story: Story | str, **setup: Any) -> Outcome:
     """Fail unless a story keeps all promises: `check("write; kill a1", storage="memory")`."""
     story = Story(story, **setup) if isinstance(story, str) else story
-    outcome = play(story)
-    if outcome.failure is not None:
-        outcome.failure.add_note("\n".join([*outcome.stage.cluster.log[-60:], f"after {outcome.played}"]))
-        raise outcome.failure
-    return outcome
+    return play(story).then("")

@@ -93,9 +93,12 @@ class Clients:
         own = [item for item in self.items if item.datacenter == datacenter_of(node)]
         return [item for item in own if not kinds or item.kind in kinds]
 
-    def write(self, node: str, item: Item, on_end: OnEnd, level: str = QUORUM) -> None:
+    def write(
+        self, node: str, item: Item, on_end: OnEnd, level: str = QUORUM, *, deletes: bool = False
+    ) -> None:
         """Send a write of an item."""
-        value = None if item.kind != "constant" and self.rng.random() < _DELETES else str(next(self._values))
+        deletes = deletes or (item.kind != "constant" and self.rng.random() < _DELETES)
+        value = None if deletes else str(next(self._values))
         registers, commands = item.registers, item.commands("SET", value) if value else item.commands("DEL")
         if item.kind == "counter":
             if len(registers) == _INCREMENTS_MAX:

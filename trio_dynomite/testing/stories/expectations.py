@@ -32,6 +32,20 @@ def expect_ready(stage: Stage, *names: str) -> None:
         _expect(not any(errors), f"{name} is ready, but answers {set(errors)}")
 
 
+def expect_keys(stage: Stage, name: str, share: str, level: str = ONE) -> None:
+    """A node becomes ready, and reads `all`, `some` or `none` of the constant keys, whatever was promised."""
+    stage.cluster.wait_until(lambda: not stage.cluster.why_not_ready(name), _READY_S)
+    reads = [f"EXISTS {item.places[0]}" for item in stage.clients.items_at(name, "constant")]
+    found = set(stage.cluster.ask_each(name, reads, level))
+    _expect(found == {"all": {1}, "some": {0, 1}, "none": {0}}[share], f"{name} answers EXISTS with {found}")
+
+
+def expect_info(stage: Stage, name: str, field: str, value: str = "") -> None:
+    """A field of `INFO` has this value: `expect-info a1 tombstones_collected 16`."""
+    found = stage.cluster.info(name)[field]
+    _expect(found == value, f"{name} has {field}:{found}")
+
+
 def expect_waiting(stage: Stage, name: str, *words: str) -> None:
     """A node is not ready, and its reason has these words: `expect-waiting a1 do not answer (b1)`."""
     reason = stage.cluster.why_not_ready(*among([name], stage.cluster.running, "running"))
@@ -94,5 +108,5 @@ def expect_true_status(stage: Stage, name: str) -> None:
 
 EXPECTATIONS = (
     *(expect_ready, expect_waiting, expect_refused, expect_problem, expect_no_problem),
-    *(expect_log, expect_no_log, expect_members, expect_true_status),
+    *(expect_log, expect_no_log, expect_members, expect_true_status, expect_keys, expect_info),
 )

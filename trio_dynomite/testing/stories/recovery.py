@@ -17,7 +17,13 @@ _LOOK_S = 0.25
 _RESTART_S = 3.0
 _FOUNDING_S = 5.0
 """A new cluster with seeds gets its id within this time."""
-_MISTAKES = ("command.failed", "digest.drifted", "peer.protocol_error", "broke the peer protocol")
+_MISTAKES = (
+    "command.failed",
+    "digest.drifted",
+    "peer.protocol_error",
+    "broke the peer protocol",
+    "name_taken",
+)
 """Log texts that no fault may cause."""
 _INCIDENTS = ("requests_fail", "disk_lost_data", "server_lost_data", "writes_unsaved", "range_lost")
 _HARMLESS = (*_INCIDENTS, "seeds_unmet", "seeds_lack_others", "seeds_silent", "loss_accepted")

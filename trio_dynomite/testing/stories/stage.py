@@ -101,7 +101,7 @@ class Stage:
     def give_storage(self, name: str, storage: Storage) -> None:
         """Give a stopped node empty storage of this kind."""
         self.storages[name] = storage
-        self.cluster.wipe(name, storage=storage)
+        self.cluster.wipe(name, storage=storage, keeps_members=True)
 
     def racks_of(self, datacenter: str) -> tuple[frozenset[str], int]:
         """As `History.racks_of`."""

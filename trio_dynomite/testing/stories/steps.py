@@ -8,6 +8,7 @@ from __future__ import annotations
 from ast import literal_eval
 from collections.abc import Collection, Iterable
 from contextlib import suppress
+from functools import partial
 from math import inf
 from typing import Any
 
@@ -50,11 +51,19 @@ def wait(stage: Stage, seconds: str) -> None:
 # Clients
 
 
-def write(stage: Stage, name: str = "") -> None:
-    """Write all keys but the constant ones through a node, at `DC_QUORUM`. That must succeed."""
+def write(stage: Stage, name: str = "", *kinds: str) -> None:
+    """Write all keys but the constant ones, or these kinds, at `DC_QUORUM`. That must succeed."""
     name = among(name.split(), stage.serving, "serving")[0]
-    if errors := set(stage.send_all(stage.writes(name))) - {""}:
+    if errors := set(stage.send_all(stage.writes(name, *kinds))) - {""}:
         raise BrokenPromiseError("refused", f"writes through {name}: {sorted(errors)}")
+
+
+def delete(stage: Stage, name: str) -> None:
+    """Delete the 16 constant keys through a node, at `DC_QUORUM`. That must succeed."""
+    items = stage.clients.items_at(*among([name], stage.serving, "serving"), "constant")
+    deletions = [partial(stage.clients.write, name, item, deletes=True) for item in items]
+    if errors := set(stage.send_all(deletions)) - {""}:
+        raise BrokenPromiseError("refused", f"deletions through {name}: {sorted(errors)}")
 
 
 def try_write(stage: Stage, name: str) -> None:
@@ -180,10 +189,11 @@ def wipe(stage: Stage, *names: str) -> None:
         stage.lose(name, None, is_wiped=True)
 
 
-def change_storage(stage: Stage, name: str, storage: Any) -> None:
-    """As `wipe`, and give the node another kind of storage."""
-    wipe(stage, name)
-    stage.give_storage(name, storage)
+def change_storage(stage: Stage, name: str, storage: Any, how: str = "") -> None:
+    """As `wipe`, and give the node another kind of storage. With `in-place`, its directory stays."""
+    if how != "in-place":
+        wipe(stage, name)
+    stage.give_storage(_stopped(stage, [name])[0], storage)
 
 
 def lose(stage: Stage, *names: str) -> None:
@@ -244,8 +254,9 @@ def undrain(stage: Stage, name: str) -> None:
 
 
 def backup(stage: Stage, label: str, *names: str) -> None:
-    """Back up running nodes under a label: `backup monday a1`."""
-    able = [name for name in stage.serving if stage.storages[name] not in ("memory", "rocksdb")]
+    """Back up running nodes under a label, or stopped ones that are named: `backup monday a1`."""
+    there = [*stage.serving, *(stage.stopped if names and not stage.story.has_limits else ())]
+    able = [name for name in there if stage.storages[name] not in ("memory", "rocksdb")]
     for name in among(names, able, "able to back up"):
         copy = stage.snapshots[name] = stage.history.copy(name)
         made = Backup(stage.cluster.back_up(name), copy, stage.settled_changes, stage.storages[name])
@@ -414,7 +425,7 @@ def end(stage: Stage) -> None:
     raise OperatorNeededError("the story says so")
 
 
-CLIENTS = (wait, end, write, try_write, read, try_read, load, delete_beside, flood)
+CLIENTS = (wait, end, write, delete, try_write, read, try_read, load, delete_beside, flood)
 """The steps that are neither faults nor an operator's actions."""
 FAULTS = (kill, unplug, pause, resume, isolate, cut, slow, heal, reset, clock, fill, free, wipe, lose)
 ACTIONS = (
