@@ -15,6 +15,7 @@ import redis
 
 from tests.integration import forking
 from tests.servers import binary_of, listens
+from trio_dynomite.cli.migration.server import facts_in
 from trio_dynomite.commands.dump.dump import decode
 from trio_dynomite.testing.local import HOST, LocalCluster, wait_until
 
@@ -54,6 +55,24 @@ def serving(kind: str, folder: Path, port: int, *options: str) -> Iterator[Any]:
             server.kill()
 
 
+def run(server: Any, lines: str) -> Any:
+    """Run commands that are separated by semicolons. Returns the last reply."""
+    return [server.execute_command(*line.split()) for line in lines.split(";")][-1]
+
+
+def facts(server: Any) -> dict[str, str]:
+    """The fields of INFO."""
+    return facts_in(server.execute_command("INFO"))
+
+
+def accepts_writes(server: Any) -> bool:
+    """Whether a server increments the key `writes`."""
+    try:
+        return bool(run(server, "INCR writes"))
+    except redis.ResponseError:
+        return False
+
+
 def following(port: int, cluster: LocalCluster, *flags: str) -> AbstractContextManager[forking.Command]:
     """A running `import --follow`."""
     addresses = f"{HOST}:{port}", f"{HOST}:{cluster['node1'].port}"
@@ -73,14 +92,17 @@ def stop(running: forking.Command) -> tuple[int, Any]:
     return running.process.wait(), outcome_of(running)
 
 
-def contents(port: int, databases: int) -> Contents:
-    """Everything that a server or a cluster has, independent of its encoding."""
+def contents(port: int, databases: int, at_ms: float = 0) -> Contents:
+    """Everything that a server or a cluster has, or still has at a later time, whatever its encoding."""
     found = {}
     for database in range(databases):
         with plain(port, database) as client:
             for key in client.execute_command("KEYS", "*"):
-                if (payload := client.dump(key)) is not None and (value := value_of(payload)) != ("hash", []):
-                    found[database, key] = value, _expiry(client, key)
+                expires_ms, payload = _expiry(client, key), client.dump(key)
+                if payload is None or 0 < expires_ms <= at_ms:
+                    continue
+                if (value := value_of(payload, at_ms)) != ("hash", []):
+                    found[database, key] = value, expires_ms
     return found
 
 
@@ -91,14 +113,14 @@ def _expiry(client: Any, key: bytes) -> int:
     return 0 if left_ms < 0 else int(int(seconds) * 1000 + int(micros) // 1000 + left_ms)
 
 
-def value_of(payload: bytes) -> Any:
+def value_of(payload: bytes, at_ms: float = 0) -> Any:
     """The value in a payload, without the times that replicas of Redis do not share either."""
     kind, value = decode(payload)
     if kind == "stream":
         groups = {name: (group.last_id, dict(group.pending)) for name, group in value.groups.items()}
         return kind, dict(value.entries), value.last_id, groups
     if kind == "hash":  # servers dump expired fields until they have deleted them
-        value = [one for one in value if not 0 < one[2] <= time.time() * 1000]
+        value = [one for one in value if not 0 < one[2] <= (at_ms or time.time() * 1000)]
     return kind, value if kind in ("string", "list") else sorted(value)
 
 

@@ -6,7 +6,6 @@ FOLLOW_SERVERS chooses the servers, as for `test_follow.py`.
 import os
 import signal
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -16,9 +15,20 @@ import pytest
 import redis
 
 from tests.clusters import PatientCluster
-from tests.integration.moving import HIDDEN, HOSTED, contents, following, outcome_of, plain, serving, stop
+from tests.integration.moving import (
+    HIDDEN,
+    HOSTED,
+    accepts_writes,
+    contents,
+    facts,
+    following,
+    outcome_of,
+    plain,
+    run,
+    serving,
+    stop,
+)
 from tests.servers import REDIS, VALKEY, HoldPorts, binary_of
-from trio_dynomite.cli.migration.server import facts_in
 from trio_dynomite.testing.local import HOST, LocalCluster, wait_until
 
 pytestmark = pytest.mark.integration
@@ -39,24 +49,8 @@ def cluster(shared_cluster: LocalCluster) -> LocalCluster:
     return shared_cluster
 
 
-def run(server: Any, lines: str) -> Any:
-    """Run commands that are separated by semicolons. Returns the last reply."""
-    return [server.execute_command(*line.split()) for line in lines.split(";")][-1]
-
-
-def facts(server: Any) -> dict[str, str]:
-    return facts_in(server.execute_command("INFO"))
-
-
-def accepts_writes(server: Any) -> bool:
-    try:
-        return bool(run(server, "INCR writes"))
-    except redis.ResponseError:
-        return False
-
-
 @KINDS
-def test_a_primary_does_not_rely_on_the_import(
+def test_a_followed_primary_does_not_rely_on_the_import(
     kind: str, cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
     (port,) = hold_ports(1)
@@ -108,31 +102,7 @@ def test_sentinel_and_failover_know_only_the_real_replica(
         assert stop(running)[0] == 0
 
 
-@KINDS
-def test_slots_of_a_primary_with_a_replica_can_be_moved(
-    kind: str, cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
-) -> None:
-    """Valkey waits until its replicas have confirmed CLUSTER SETSLOT."""
-    first, second = hold_ports(2)
-    with (
-        serving(kind, tmp_path / "primary", first, "--cluster-enabled", "yes") as primary,
-        serving(kind, tmp_path / "replica", second, "--cluster-enabled", "yes") as replica,
-    ):
-        run(primary, f"CLUSTER ADDSLOTSRANGE 0 16383; CLUSTER MEET {HOST} {second}")
-        own = run(primary, "CLUSTER MYID").decode()
-        wait_until(lambda: own.encode() in run(replica, "CLUSTER NODES"), "they have met")
-        run(replica, f"CLUSTER REPLICATE {own}")
-        wait_until(lambda: b"slave" in run(primary, "CLUSTER NODES"), "it knows its replica")
-        wait_until(lambda: accepts_writes(primary) and run(primary, "WAIT 1 100"), "the replica is in step")
-        with following(first, cluster) as running:
-            outcome_of(running)
-            assert (
-                run(primary, f"CLUSTER SETSLOT 5 NODE {own}" + " TIMEOUT 60000" * (kind == VALKEY)) == b"OK"
-            )
-            assert stop(running)[0] == 0
-
-
-def test_commands_merge_with_the_writes_of_the_cluster(
+def test_commands_and_deletions_of_the_source_keep_the_elements_that_only_the_cluster_has(
     cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
     (port,) = hold_ports(1)
@@ -142,13 +112,16 @@ def test_commands_merge_with_the_writes_of_the_cluster(
         plain(port, 1) as other,
     ):
         run(source, "RPUSH jobs a b c d; ZADD due 5 old 9 later; SADD open x; SADD tmp y; SET session 1")
+        run(source, "SADD pool a b; SADD refilled a; RPUSH batch a a; ZADD ranks 1 a")
         run(other, "SET flushed 1")
         with following(port, cluster) as running:
             outcome_of(running)
             run(moved, "LPUSH jobs first; RPUSH jobs last; ZADD due 1 new; SADD done z; SADD tmp z")
+            run(moved, "SADD pool own; SADD refilled own; RPUSH batch own; ZADD ranks 2 own")
             run(moved, "SELECT 1; SET own 1; SELECT 0")
             run(source, "RPOPLPUSH jobs working; LPOP jobs; LTRIM jobs 1 -1; ZREMRANGEBYSCORE due 0 5")
             run(source, "ZPOPMIN due; SMOVE open done x; RENAME tmp final; SUNIONSTORE all done final")
+            run(source, "SPOP pool 100; MULTI; SPOP refilled 100; SADD refilled b; EXEC; DEL batch ranks")
             run(other, "FLUSHDB")
             code, last = stop(running)
     assert (code, last["overwrites"]) == (0, [])
@@ -160,6 +133,10 @@ def test_commands_merge_with_the_writes_of_the_cluster(
         (0, b"final"): [b"y", b"z"],
         (0, b"all"): [b"x", b"y", b"z"],
         (0, b"session"): b"1",
+        (0, b"pool"): [b"own"],
+        (0, b"refilled"): [b"b", b"own"],
+        (0, b"batch"): [b"own"],
+        (0, b"ranks"): [(b"own", 2.0)],
         (1, b"own"): b"1",
     }
 
@@ -180,13 +157,14 @@ CONFLICTS = {
         "XADD {0} 2 f b; XREADGROUP GROUP group one STREAMS {0} >",
     ),
     "delayed": ("SET {} a", "SET {} b", "SET {} c"),
+    "retyped": ("RPUSH {} a", "RPUSH {} b", "SET {} text"),
     "revived": ("SET {} 1", "DEL {}", "SET {} 2 KEEPTTL"),
 }
 """For each key, what the source has, what the cluster writes, and what the source does then."""
 
 
 @pytest.mark.parametrize("options", [(), HOSTED], ids=["replica", "events"])
-def test_keys_that_lose_writes_of_the_cluster_are_named(
+def test_a_key_is_named_only_if_it_loses_a_write_of_either_side(
     options: tuple[str, ...], cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
     (port,) = hold_ports(1)
@@ -203,35 +181,22 @@ def test_keys_that_lose_writes_of_the_cluster_are_named(
         with following(port, cluster) as running:
             outcome_of(running)
             write(moved, 1)
+            run(source, "SET renewed old PX 1100")
+            wait_until(lambda: run(moved, "EXISTS renewed") or not run(source, "EXISTS renewed"), "the copy")
+            run(moved, "SET renewed new EX 3600")
             run(moved, "INCR untouched; SELECT 1; SET flushed b; SELECT 0")
             running.process.send_signal(signal.SIGSTOP)
             write(source, 2)
             write(source, 2, "unshared:")
-            time.sleep(1.1)  # so that the changes are late
+            run(source, "SET clock 1 PX 1100")
+            wait_until(lambda: not run(source, "EXISTS renewed clock"), "the changes are late")
             running.process.send_signal(signal.SIGCONT)
             run(source, "RPUSH absent b; SELECT 1; FLUSHDB")
             code, last = stop(running)
-        assert run(moved, "GET untouched") == b"2"
+        assert run(moved, "MGET untouched renewed") == [b"2", b"new"]
     lost, kept = ({one["key"] for one in last[name]} for name in ("overwrites", "conflicts"))
     assert (code, lost | kept) == (1, {*CONFLICTS, "absent", "flushed"})
     assert not lost if options else kept == {"absent"}
-
-
-@pytest.mark.parametrize("options", [(), HOSTED], ids=["replica", "events"])
-def test_a_key_that_the_cluster_has_renewed_outlives_its_expiry_at_the_source(
-    options: tuple[str, ...], cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
-) -> None:
-    (port,) = hold_ports(1)
-    with serving(REDIS, tmp_path, port, *options) as source, following(port, cluster) as running:
-        outcome_of(running)
-        run(source, "SET session old PX 2000")
-        wait_until(
-            lambda: cluster["node1"].command("EXISTS", "session") or not run(source, "EXISTS session"), "copy"
-        )
-        cluster["node1"].command("SET", "session", "new", "EX", 3600)
-        wait_until(lambda: not run(source, "EXISTS session"), "it has expired")
-        assert stop(running)[0] == 0
-    assert cluster["node1"].command("GET", "session") == b"new"
 
 
 @pytest.mark.parametrize("hidden", [HIDDEN, HIDDEN[:-3]], ids=["without CONFIG", "with CONFIG"])
@@ -246,7 +211,7 @@ def test_a_source_without_enough_events_is_refused_and_left_as_it_is(
     assert "set notify-keyspace-events to EA" in done.stderr
 
 
-def test_without_replication_the_end_finds_changes_that_have_no_event(
+def test_changes_without_an_event_are_found_by_a_scan(
     cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
     (port,) = hold_ports(1)

@@ -24,6 +24,7 @@ from attrs import define, evolve, field
 from trio_dynomite.cli.migration.changes import SLOT_OF, Change, Deadlines, changes_of
 from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
 from trio_dynomite.cli.migration.ledger import Ledger
+from trio_dynomite.cli.migration.nursery import finishing
 from trio_dynomite.cli.migration.rdb_file import RdbFile
 from trio_dynomite.cli.migration.recorded import Words, translated
 from trio_dynomite.cli.migration.removals import by_value
@@ -169,7 +170,6 @@ class Follower:
                 shared.deadlines.note_entry(item)
             yield item
         self._database = snapshot.selected
-        shared.ledger.record.note_offset(self.replica.history, self.replica.applied)
 
     def has_reached(self, offset: int) -> bool:
         """Whether the cluster has all changes up to an offset."""
@@ -189,7 +189,8 @@ class Follower:
             self._unread += data
             async with self.shared.lock:
                 try:
-                    end = await self._carry_out()
+                    async with finishing():
+                        end = await self._carry_out()
                 finally:  # after an error, the ledger is ahead of the cluster
                     for name, count in Counter([change.keys[0] for change, _ in self._batch]).items():
                         self.shared.ledger.doubt_last(name, [False] * count)
@@ -211,7 +212,6 @@ class Follower:
             self.shared.changes += 1
             if words[0] not in _EXPIRATIONS and words[0] not in _MESSAGES:
                 self.shared.writes += 1
-                self.shared.ledger.record.note_offset(self.replica.history, base + at)
             for change in await self._changes_of(words, base + at):
                 await self._apply(change)
         await self._send()
@@ -348,7 +348,7 @@ class Follower:
         else:
             key, others = split(name)[1], [split(other)[1] for other in change.keys if other != name]
             check = partial(replacer.check, database, key, new=shared.ledger.get(name), own=[before[name]])
-            check(await replacer.read(database, key))  # in case that the reply gets lost
+            check((await replacer.read_all(database, [key]))[key])  # in case that the reply gets lost
             words = [b"RENAME", *change.words[1:]] if change.words[0] == b"RENAMENX" else change.words
             (reply,) = await shared.target.attempt(database, [swap([key, *others], words)])
             if has_run := not isinstance(reply, ClientError):

@@ -38,6 +38,8 @@ class Ledger:
 
     record: Record = field(factory=lambda: Record.at(None))
     """Gets the digest of each value that goes to the file, and outlasts the command."""
+    diverged: set[bytes] = field(factory=set)
+    """The keys that lack changes of the source. The record does not vouch for them."""
     _file: sqlite3.Connection = field(factory=lambda: sqlite3.connect(""))
     _memory: Replay = field(factory=lambda: Replay(0))
     _commands: dict[bytes, list[Words]] = field(factory=dict)
@@ -64,11 +66,6 @@ class Ledger:
             self.record.put(*split(name), UNKNOWN)
         self.record.save()
 
-    def lasting(self) -> int:
-        """The number of keys without an expiry time."""
-        self._store_all()
-        return int(self._file.execute("SELECT count(*) FROM entries WHERE expires_ms = 0").fetchone()[0])
-
     def get(self, name: bytes) -> Entry | None:
         """The value of a key after all commands. It may have expired."""
         return self._memory.entry(name) if name in self._commands else self._stored(name)
@@ -85,7 +82,8 @@ class Ledger:
             self._memory.keyspace.delete(name)
         self._outcomes.pop(name, None)
         self._before.pop(name, None)
-        self.record.put(*split(name), None if entry is None else whole_digest(entry))
+        digest = None if entry is None else whole_digest(entry)
+        self.record.put(*split(name), UNKNOWN if name in self.diverged else digest)
         if entry is None:
             self._file.execute("DELETE FROM entries WHERE db = ? AND key = ?", split(name))
         else:

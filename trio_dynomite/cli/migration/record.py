@@ -9,28 +9,32 @@ from __future__ import annotations
 import json
 import os
 import sqlite3
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import define, field
 
 from trio_dynomite.cli.migration.comparison import Digest
+from trio_dynomite.cli.migration.server import now_ms
 from trio_dynomite.cli.migration.target import Target
 
-Lineage: TypeAlias = Sequence[Sequence[str]]
-"""For each server of a source: its run id (for a replica, its replication id), then its replication ids."""
 UNKNOWN: Digest = (b"", 0)
-"""Stands for a value that the import may not have written completely. It equals no other digest."""
+"""Stands for a value that the import may not have written, or not completely. It equals no other digest."""
 _PAGE = 1000
 _BUSY_S = 30.0
+_SOON_MS = 60_000
 _TABLES = """
 PRAGMA synchronous = OFF;
 CREATE TABLE IF NOT EXISTS copied (db, key, digest, expires_ms, source, PRIMARY KEY (db, key)) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS sources (id INTEGER PRIMARY KEY, lineage);
+CREATE TABLE IF NOT EXISTS sources (id INTEGER PRIMARY KEY, runs);
 CREATE TABLE IF NOT EXISTS nodes (run_id PRIMARY KEY, flushes);
-CREATE TABLE IF NOT EXISTS offsets (history PRIMARY KEY, offset);
 """
+_PUT = """
+INSERT INTO copied VALUES (?, ?, ?, ?, ?) ON CONFLICT (db, key) DO UPDATE
+SET digest = excluded.digest, expires_ms = excluded.expires_ms, source = coalesce(excluded.source, source)
+"""
+"""A key from a file keeps the running source that it had."""
 
 
 def path_of(cluster_id: str) -> Path:
@@ -39,22 +43,19 @@ def path_of(cluster_id: str) -> Path:
     return Path(state) / "trio-dynomite" / f"import-{cluster_id}.db"
 
 
-def continues(before: Lineage, now: Lineage) -> bool:
-    """Whether each server still runs, or has handed its data to a successor."""
-    ids = {one for server in now for one in server}
-    return bool(before) and all(not ids.isdisjoint(server) for server in before)
-
-
 @define(eq=False)
 class Record:
     """The digests by database and key. Its methods raise sqlite3.Error."""
 
     _file: sqlite3.Connection
-    _source: int | None = None
-    """The running source that is copied now."""
+    folder: Path | None = None
+    """Where the file is, unless it is a temporary one."""
+    runs: set[str] = field(factory=set)
+    """The `Running.runs` of the present source when all its keys were last copied."""
+    source: int | None = None
+    """The number of the running source that is copied now."""
     _unsaved: dict[tuple[int, bytes], Digest | None] = field(factory=dict)
     """Transactions are short, since several sources may be imported at once."""
-    _offsets: dict[str, int] = field(factory=dict)
 
     @classmethod
     def at(cls, path: Path | None) -> Record:
@@ -68,7 +69,7 @@ class Record:
         except sqlite3.Error:
             file.close()
             raise
-        return cls(file)
+        return cls(file, path.parent if path else None)
 
     def close(self) -> None:
         """Save and close."""
@@ -86,20 +87,14 @@ class Record:
         return row
 
     def is_of_another_source(self, database: int, key: bytes) -> bool:
-        """Whether a key was copied from a server that the present source does not continue."""
+        """Whether the file has a key from another server, or from this one before it lost its data."""
         query = "SELECT 1 FROM copied WHERE db = ? AND key = ? AND source != ?"
-        return self._file.execute(query, (database, key, self._source)).fetchone() is not None
+        return self._file.execute(query, (database, key, self.source)).fetchone() is not None
 
-    def note_offset(self, history: str, offset: int) -> None:
-        """Note up to where the cluster may have the writes of a replication id. 0 forgets them."""
-        self._offsets[history] = offset
-
-    def is_ahead_of(self, facts: Mapping[str, str]) -> bool:
-        """Whether the cluster has writes that a server lacked when it restarted or became a primary."""
-        self.save()
-        query = "SELECT 1 FROM offsets WHERE history = ? AND offset >= ?"
-        start = facts.get("master_replid2"), max(1, int(facts.get("second_repl_offset", 0)))
-        return self._file.execute(query, start).fetchone() is not None
+    @property
+    def is_empty(self) -> bool:
+        """Whether the file has no key of any source."""
+        return self._file.execute("SELECT 1 FROM copied").fetchone() is None
 
     def put(self, database: int, key: bytes, digest: Digest | None) -> None:
         """Note that the cluster has got a value of the source, or with None, its deletion."""
@@ -109,25 +104,37 @@ class Record:
 
     def save(self) -> None:
         """Write all notes to the file."""
-        rows = [(*place, *digest, self._source) for place, digest in self._unsaved.items() if digest]
+        rows = [(*place, *digest, self.source) for place, digest in self._unsaved.items() if digest]
         gone = [place for place, digest in self._unsaved.items() if digest is None]
         with self._file:
-            self._file.executemany("REPLACE INTO copied VALUES (?, ?, ?, ?, ?)", rows)
+            self._file.executemany(_PUT, rows)
             self._file.executemany("DELETE FROM copied WHERE db = ? AND key = ?", gone)
-            self._file.executemany("REPLACE INTO offsets VALUES (?, ?)", self._offsets.items())
         self._unsaved.clear()
-        self._offsets.clear()
 
-    def note_source(self, lineage: Lineage, *, is_same: bool = False) -> None:
-        """Note the source that is copied. It inherits the keys of the earlier source that it continues.
+    def sources(self) -> list[tuple[int, set[str]]]:
+        """The number and the `runs` of each earlier source, from the latest on."""
+        rows = self._file.execute("SELECT id, runs FROM sources ORDER BY id DESC")
+        return [(number, set(json.loads(runs))) for number, runs in rows]
 
-        With `is_same`, it inherits those of the present one, with which it has just been compared."""
+    def note_runs(self, runs: Iterable[str]) -> None:
+        """Set `runs`. If there is no present source, add one."""
         self.save()
-        known = self._file.execute("SELECT id, lineage FROM sources ORDER BY id DESC").fetchall()
-        earlier = next((id_ for id_, text in known if continues(json.loads(text), lineage)), None)
+        self.runs = set(runs)
         with self._file:
-            row = self._source if is_same else earlier, json.dumps(lineage)
-            self._source = self._file.execute("REPLACE INTO sources VALUES (?, ?)", row).lastrowid
+            row = self.source, json.dumps([*self.runs])
+            self.source = self._file.execute("REPLACE INTO sources VALUES (?, ?)", row).lastrowid
+
+    def sample(self) -> dict[int, list[bytes]]:
+        """Random keys of the present source that do not expire soon, by database."""
+        self.save()
+        query = (
+            "SELECT db, key FROM copied WHERE source = ? AND expires_ms NOT BETWEEN 1 AND ?"
+            " ORDER BY random() LIMIT ?"
+        )
+        found: dict[int, list[bytes]] = {}
+        for database, key in self._file.execute(query, (self.source, now_ms() + _SOON_MS, _PAGE)):
+            found.setdefault(database, []).append(key)
+        return found
 
     def keys(self, database: int, *, of_any_source: bool = False) -> Iterator[list[bytes]]:
         """The keys that came from the present source, in pieces. Keys may be `put` in between."""
@@ -135,7 +142,7 @@ class Record:
         query = "SELECT key FROM copied WHERE db = ? AND key >= ? AND (? OR source = ?) ORDER BY key LIMIT ?"
         first = b""
         while rows := self._file.execute(
-            query, (database, first, of_any_source, self._source, _PAGE)
+            query, (database, first, of_any_source, self.source, _PAGE)
         ).fetchall():
             yield [key for (key,) in rows]
             first = rows[-1][0] + b"\0"

@@ -65,7 +65,7 @@ def by_value(words: Words, ask: Ask) -> list[Words] | None:
             members = read(_RANGES[name], key, first, last)
         case _:
             return None
-    return in_parts(b"ZREM", key, members)
+    return _in_parts(b"ZREM", key, members)
 
 
 def without(deleted: Entry, held: Entry) -> list[Words] | None:
@@ -76,18 +76,18 @@ def without(deleted: Entry, held: Entry) -> list[Words] | None:
     (kind, theirs), (held_kind, ours) = decode(deleted.payload), decode(held.payload)
     match kind if kind == held_kind else None:
         case "set":
-            return in_parts(b"SREM", held.key, sorted(set(theirs) & set(ours)))
+            return _in_parts(b"SREM", held.key, sorted(set(theirs) & set(ours)))
         case "list":
             shared: Counter[bytes] = Counter(theirs) & Counter(ours)
             return [[b"LREM", held.key, b"%d" % count, element] for element, count in shared.items()]
         case "zset":
             scores = dict(theirs)
             if all(scores.get(member, score) == score for member, score in ours):
-                return in_parts(b"ZREM", held.key, [member for member, _ in ours if member in scores])
+                return _in_parts(b"ZREM", held.key, [member for member, _ in ours if member in scores])
     return None
 
 
-def in_parts(name: bytes, key: bytes, members: list[bytes]) -> list[Words]:
+def _in_parts(name: bytes, key: bytes, members: list[bytes]) -> list[Words]:
     """A command for many elements, as several of moderate size."""
     return [[name, key, *members[at : at + _MEMBERS]] for at in range(0, len(members), _MEMBERS)]
 

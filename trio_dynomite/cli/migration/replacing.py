@@ -6,8 +6,8 @@ of an earlier import.
 A value that the import cannot have left there (`ledger.py`) was written by another client. A script returns
 the value that it replaces, so that no write can come in between.
 
-A comparison never destroys a value that exists only in the cluster. What it does not copy, the source still
-has.
+A comparison has no commands to merge. If only the source has changed a key, the key follows it, whether the
+source has gone on or back. If both sides have changed it, it keeps the cluster's value and is named.
 """
 
 from __future__ import annotations
@@ -19,14 +19,15 @@ from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.cli.migration.additions import additions
 from trio_dynomite.cli.migration.changes import DRIFT_MS
 from trio_dynomite.cli.migration.comparison import Digest, is_alike, matches, whole_digest
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.large import LARGE_BYTES
 from trio_dynomite.cli.migration.ledger import Ledger
+from trio_dynomite.cli.migration.nursery import finishing
 from trio_dynomite.cli.migration.outcome import SHOWN, ReportedKey, named
 from trio_dynomite.cli.migration.removals import without
+from trio_dynomite.cli.migration.saved_keys import RESCUED, SavedKeys
 from trio_dynomite.cli.migration.target import Target
 from trio_dynomite.client.errors import ClientError
 from trio_dynomite.commands.dump.export import Request
@@ -45,14 +46,7 @@ _SWAP_SAME = _SWAP.replace("#ARGV > 0", "redis.sha1hex(held[1] or '') == ARGV[1]
 _SWAPPED_BYTES = 1 << 20
 """From this size on, a value is written in pieces after the check, since the script would block a node."""
 _WRITTEN = "{} although another client had written it in the cluster"
-_BOTH = (
-    "both sides have changed it, so it keeps the cluster's value. The source's changes are missing, and are"
-    " still at the source; --replace takes the source's value"
-)
-_OLDER = (
-    "the source may have gone back in a restart or a failover, so it keeps the cluster's value. Any later"
-    " changes are missing, and are still at the source; --replace takes the source's value"
-)
+_BOTH = "both sides have changed it, so it stays as the cluster has it, without the source's {}"
 _UNREADABLE = "{} although the cluster does not show whether another client had written it"
 
 
@@ -75,12 +69,22 @@ class Replacer:
     """Whether all keys are being read, at the start or after a gap."""
     kept: set[bytes] = field(factory=set)
     """The keys that were left alone then, since the source had not changed them after an earlier import."""
-    may_be_older: bool = False
-    """Whether the keys that are being read may be older than their last copies."""
+    has_restarted: bool = False
+    """Whether the source had restarted or failed over when they were last read."""
+    rescues: list[SavedKeys] = field(factory=list)
+    """For each reading of all keys, the replaced values that the source may have lost."""
     has_commands: bool = True
     """Whether the source sends its commands. Otherwise, each of its changes is found by a comparison."""
     conflicts: dict[tuple[int, bytes], str] = field(factory=dict)
     """The keys that have kept the cluster's value although the source's has changed, with the reason."""
+
+    def begin_comparison(self, runs: Iterable[str]) -> None:
+        """Prepare to be given all keys of a source, which has these `Running.runs`."""
+        record = self.ledger.record
+        self.is_resuming, self.has_restarted = True, record.runs != set(runs)
+        self.rescues.append(SavedKeys(RESCUED, record.folder))
+        self.ledger.save()
+        self.ledger.begin_scan()
 
     async def note_present_keys(self) -> None:
         """Note the keys that the cluster has before the copy."""
@@ -91,11 +95,6 @@ class Replacer:
                     self.present[name_of(database, key)] = (
                         whole_digest(held) if isinstance(held, Entry) else None
                     )
-
-    def unrecorded(self, database: int) -> list[bytes]:
-        """The keys that the cluster had before, and that no import is known to have written."""
-        places = map(split, self.present)
-        return [key for at, key in places if at == database and self.ledger.record.get(at, key) is None]
 
     def _earlier(self, name: bytes) -> Digest | None:
         """What an earlier import has copied, for a key that this one has not written yet."""
@@ -116,21 +115,21 @@ class Replacer:
 
     async def replace(self, database: int, values: Mapping[bytes, Entry | None]) -> int:
         """Give keys the source's values; None deletes. Returns how many the source had changed."""
+        async with finishing():
+            return await self._replace(database, values)
+
+    async def _replace(self, database: int, values: Mapping[bytes, Entry | None]) -> int:
         changed, new = {}, []
         for key, entry in values.items():
             name = name_of(database, key)
             last, earlier = self.ledger.get(name), self._earlier(name)
-            if (
-                earlier
-                and self.is_resuming
-                and matches(earlier, entry, self.target.now_ms, self.tolerance_ms)
-            ):
-                if entry is not None:
+            if earlier:
+                is_same = self.is_resuming and matches(earlier, entry, self.target.now_ms, self.tolerance_ms)
+            else:
+                is_same = self._is_unchanged(name, last, entry)
+            if is_same:  # whatever others have written can stay
+                if earlier and entry:
                     self.kept.add(name)
-                self._note(database, key, entry)
-            elif not earlier and self._is_unchanged(
-                name, last, entry
-            ):  # whatever others have written can stay
                 self._note(database, key, entry)
             elif entry and last is None and not earlier and len(entry.payload) < LARGE_BYTES:
                 new.append(entry)
@@ -164,22 +163,14 @@ class Replacer:
         rest: list[bytes] = []
         guards: dict[bytes, str] = {}
         again: dict[bytes, Entry | None] = {}
+        replaced: list[Entry] = []
         for key, held in (await self.read_all(database, list(values))).items():
             name, entry = name_of(database, key), values[key]
-            if entry is None and (
-                held is None
-                or self._is_renewed(name, held)
-                or (not self._may_be_older(name) and await self._subtract(held))
-            ):
-                self._note(database, key, None)
-                continue
-            if why := self._why_kept(name, held, entry):
-                if not await self._merge(held, entry):
-                    self._name(self.conflicts, database, key, why)
-                if self.is_resuming:
-                    self.kept.add(name)
+            if await self._stays(name, held, entry):
                 self._note(database, key, entry)
                 continue
+            if isinstance(held, Entry) and self._may_be_lost(name) and not self._is_among(held, [entry]):
+                replaced.append(held)
             self.check(database, key, held, entry)
             command = ("DEL", key) if entry is None else (*_restore(entry), "REPLACE")
             if entry and len(entry.payload) >= (LARGE_BYTES if held is None else _SWAPPED_BYTES):
@@ -189,6 +180,8 @@ class Replacer:
                 swaps[key] = ("EVAL", _SWAP_SAME, 1, key, guards[key], *command)
             else:
                 swaps[key] = swap([key], command)
+        if replaced:
+            self.rescues[-1].add(replaced)
         for key, reply in zip(swaps, await self.target.execute(database, list(swaps.values())), strict=True):
             if isinstance(reply, ClientError):  # too large for one command, or scripts are forbidden
                 rest.append(key)
@@ -212,38 +205,32 @@ class Replacer:
             return False
         return self.is_resuming or not self.has_commands or name in self.present
 
-    def _may_be_older(self, name: bytes) -> bool:
-        """Whether the source's value may be older than the last copy."""
-        if self._earlier(name) and self.ledger.record.is_of_another_source(*split(name)):
+    def _may_be_lost(self, name: bytes) -> bool:
+        """Whether the source may have lost a key's last copy. A `present` key can be compared much later."""
+        if not (self.is_resuming or name in self.present) or not self._is_compared(name):
+            return False
+        return self.has_restarted or self.ledger.record.is_of_another_source(*split(name))
+
+    async def _stays(self, name: bytes, held: Entry | ClientError | None, new: Entry | None) -> bool:
+        """Whether the cluster's value must not be replaced. Names the key if it then lacks a change."""
+        if new is None and (held is None or self._is_renewed(name, held)):
             return True
-        return self.may_be_older
-
-    def _why_kept(self, name: bytes, held: Entry | ClientError | None, new: Entry | None) -> str:
-        """Why the cluster's value must not be replaced; "" if it may."""
-        if not self._is_compared(name) or split(name)[0] not in self.target.databases:
-            return ""
-        if isinstance(held, ClientError) or not self._is_own(name, held, [new]):
-            return _BOTH
-        return _OLDER if held and self._may_be_older(name) and not self._is_among(held, [new]) else ""
-
-    async def _merge(self, held: Entry | ClientError | None, new: Entry | None) -> bool:
-        """Add the source's new elements to the cluster's value. Returns whether that was all its change."""
-        if new is None or isinstance(held, ClientError) or self.ledger.is_in_doubt(new.name):
+        if not self._is_compared(name):
+            return new is None and isinstance(held, Entry) and await self._subtract(held)
+        database, key = split(name)
+        if database not in self.target.databases:
             return False
-        last = self.ledger.get(new.name)
-        try:
-            commands = additions(last, new) if last else None
-        except CommandError:
+        if not isinstance(held, ClientError) and self._is_own(name, held, [new]):
             return False
-        if commands is None:
-            return False
-        self.ledger.doubt_since(new.name, last)  # if this is cancelled, nothing is added twice
-        replies = await self.target.attempt(new.database, commands) if commands else []
-        return not any(isinstance(reply, ClientError) for reply in replies)
+        self._name(self.conflicts, database, key, _BOTH.format("changes" if new else "deletion"))
+        self.ledger.diverged.add(name)
+        if self.is_resuming:
+            self.kept.add(name)
+        return True
 
-    async def _subtract(self, held: Entry | ClientError) -> bool:
+    async def _subtract(self, held: Entry) -> bool:
         """Remove only the source's elements from a key that others have written. Returns whether it could."""
-        if isinstance(held, ClientError) or self.ledger.is_in_doubt(held.name):
+        if self.ledger.is_in_doubt(held.name):
             return False
         last = self.ledger.get(held.name)
         try:
@@ -261,10 +248,6 @@ class Replacer:
         if last is None or not 0 < last.expires_ms <= soon_ms or isinstance(held, ClientError):
             return False
         return not self._is_among(held, self.ledger.possible(name))
-
-    async def read(self, database: int, key: bytes) -> Entry | ClientError | None:
-        """The value that the cluster has."""
-        return (await self.read_all(database, [key]))[key]
 
     async def read_all(self, database: int, keys: Sequence[bytes]) -> dict[bytes, Entry | ClientError | None]:
         """The values that the cluster has."""

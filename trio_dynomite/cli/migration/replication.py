@@ -31,7 +31,8 @@ class Replication:
     nursery: trio.Nursery
     """It outlasts a gap, so that the other shards keep their streams."""
     _followers: dict[Follower, trio.Nursery] = field(factory=dict)
-    _running: set[Follower] = field(factory=set)
+    _running: dict[Follower, bool] = field(factory=dict)
+    """The followers that were started, and whether each still applies changes."""
 
     @property
     def behind(self) -> tuple[int, float]:
@@ -50,7 +51,7 @@ class Replication:
         for one in list(self._followers):
             if not self._is_intact(one):
                 self._followers.pop(one).cancel_scope.cancel()
-                self._running.discard(one)
+                self._running.pop(one, None)
         return [one.replica.server for one in self._followers]
 
     def _is_intact(self, follower: Follower) -> bool:
@@ -67,6 +68,7 @@ class Replication:
             replica = Replica(server, self.shared.replacer.warn)
             follower = Follower(replica, self.shared)
             self._followers[follower] = await self.nursery.start(self._receive, replica)
+            await self.shared.source.check_runs([server])
             with mapped(Path(replica.snapshot.name)) as data:
                 await trio.to_thread.run_sync(verify, data)  # or changes would pile up in the source's memory
                 await copy.run(in_pieces(follower.noting(RdbFile(data))))
@@ -81,8 +83,12 @@ class Replication:
         """Begin to apply the changes of the new followers."""
         for follower, nursery in self._followers.items():
             if follower not in self._running:
-                self._running.add(follower)
-                nursery.start_soon(self._until_gap, follower.replica, follower.run)
+                self._running[follower] = True
+                nursery.start_soon(self._apply, follower)
+
+    async def _apply(self, follower: Follower) -> None:
+        await self._until_gap(follower.replica, follower.run)
+        self._running[follower] = False
 
     async def _until_gap(self, replica: Replica, work: Callable[[], Awaitable[None]]) -> None:
         """Do some work for one server. A gap there, or the loss of a shard, does not end that of others."""
@@ -110,9 +116,9 @@ class Replication:
                 raise follower.replica.gap
 
     async def _apply_received(self) -> None:
-        ends = [follower.replica.received for follower in self._followers]
+        ends = {follower: follower.replica.received for follower in self._followers}
         with trio.move_on_after(_REST_S):
-            while not all(map(Follower.has_reached, self._followers, ends)):
+            while any(self._running.get(one, True) and not one.has_reached(end) for one, end in ends.items()):
                 await trio.sleep(_LOOK_S)
 
     async def catch_up(self) -> None:

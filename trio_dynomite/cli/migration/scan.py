@@ -6,7 +6,7 @@ copied or not.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -65,6 +65,8 @@ class Running:
     servers: list[Server] = field(factory=list)
     """The servers that together have all keys: the primaries of a Redis Cluster, or the only one."""
     is_cluster: bool = False
+    runs: dict[Server, str] = field(factory=dict)
+    """The `Server.run` of each of them when it was found."""
     _ids: set[str] = field(factory=set)
     _replicas: list[Server] = field(factory=list)
     """If no primary of a Redis Cluster answers, these know the next ones."""
@@ -89,7 +91,7 @@ class Running:
                 await server.inspect()
             places = [words[1].partition("@")[0] for words in await _nodes(first) if "slave" in words[2]]
             self._ids, self._replicas = set(primaries), [self._at(_address(one, first)) for one in places]
-        self.servers = servers
+        self.servers, self.runs = servers, {server: server.run for server in servers}
 
     async def _views(self) -> list[tuple[Server, dict[str, Address]]]:
         """The primaries according to each primary that answers soon, or else to each such replica."""
@@ -131,18 +133,12 @@ class Running:
         """The number of keys."""
         return sum([size.keys for size in self.databases.values()])
 
-    @property
-    def lineage(self) -> list[list[str]]:
-        """For each server, the ids by which it or its successor can be recognised.
-
-        The run of a replica proves nothing about its data, which a sync can replace with older data."""
-
-        def ids(facts: Mapping[str, str]) -> list[str]:
-            first = "master_replid" if facts.get("role") == "slave" else "run_id"
-            found = [facts.get(name, "") for name in (first, "master_replid", "master_replid2")]
-            return [one for one in found if one.strip("0")]
-
-        return [ids(server.facts) for server in self.servers]
+    async def check_runs(self, servers: Sequence[Server]) -> None:
+        """Raise GapError if what was just read from these servers may be older than what was read before."""
+        for server in servers:
+            server.facts = facts_in(await server.call("INFO"))
+            if server.run != self.runs[server]:
+                raise GapError(f"{server.name} has restarted or failed over")
 
     async def check_primaries(self) -> None:
         """Check that a Redis Cluster has got no other primaries, whose keys would be missed."""

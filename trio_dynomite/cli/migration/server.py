@@ -260,6 +260,13 @@ class Server:
             found += [str(reply) if is_error(reply) else "" for reply in replies[:-1]]
         return found
 
+    async def has(self, database: int, keys: Sequence[bytes]) -> list[bool]:
+        """Whether it has each of the keys, except those of other shards. Raises MigrationError."""
+        if database and database not in self.databases:  # it may not be possible to select it
+            return [False] * len(keys)
+        replies = await self.read(*[("PTTL", key) for key in keys], database=database)
+        return [reply != _GONE for reply in replies if not is_error(reply)]
+
     def requests_for(self, keys: Sequence[bytes]) -> list[Request]:
         """The requests that read keys. Servers before Redis 7 only return the time to live."""
         expiry = "PEXPIRETIME" if self.version >= WITH_EXPIRETIME else "PTTL"
@@ -276,6 +283,14 @@ class Server:
             elif error is None and payload is not None and left_ms != _GONE:
                 found.append(Entry(database, key, payload, base_ms + left_ms if left_ms >= 0 else 0))
         return found
+
+    @property
+    def run(self) -> str:
+        """What changes whenever the server may lose writes: in a restart, and when it gets another primary.
+
+        A primary's own replication id would also change with its first replica."""
+        history = "master_replid" if self.facts.get("role") == "slave" else "master_replid2"
+        return f"{self.facts.get('run_id')}:{self.facts.get(history)}"
 
     @property
     def is_dynomite(self) -> bool:

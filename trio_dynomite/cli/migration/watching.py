@@ -17,7 +17,7 @@ from trio_dynomite.cli.migration.copying import Copy
 from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
 from trio_dynomite.cli.migration.events import Subscriber
 from trio_dynomite.cli.migration.following import Following
-from trio_dynomite.cli.migration.server import PATIENCE_S, SILENT_S, GapError, Server, facts_in, is_error
+from trio_dynomite.cli.migration.server import PATIENCE_S, SILENT_S, Server, facts_in, is_error
 from trio_dynomite.errors import MigrationError
 
 _AT_ONCE = 100
@@ -33,7 +33,7 @@ class Watcher:
     shared: Following
     _subscribers: list[Subscriber] = field(factory=list)
     _marks: dict[Server, dict[str, str]] = field(factory=dict)
-    """The fields of each server's INFO at the last look."""
+    """The fields of each server's INFO commandstats at the last look."""
     _looked_s: float = -inf
     _copied_s: float = -inf
     """The cluster has all changes whose events were sent before this time."""
@@ -81,6 +81,7 @@ class Watcher:
         for server in source.servers:
             await server.inspect()
         async for items in source.scan():
+            await source.check_runs(source.servers)
             yield [item for item in items if ledger.see(item.database, item.key)]
 
     async def run(self) -> None:
@@ -118,20 +119,12 @@ class Watcher:
 
     async def _look(self) -> None:
         """Find the commands that cause no events, by the servers' statistics."""
-        shared, self._looked_s = self.shared, trio.current_time()
-        for server in self.shared.source.servers:
-            replies = await server.read(
-                *[("INFO", part) for part in ("server", "replication", "commandstats")]
-            )
-            now = facts_in(b"".join([reply for reply in replies if not is_error(reply)]))
+        source, self._looked_s = self.shared.source, trio.current_time()
+        await source.check_runs(source.servers)
+        for server in source.servers:
+            (reply,) = await server.read(("INFO", "commandstats"))
+            now = {} if is_error(reply) else facts_in(reply)
             before, self._marks[server] = self._marks.get(server, now), now
-            if now.get("run_id") != before.get("run_id") or (
-                now.get("master_replid") != before.get("master_replid")
-                and shared.ledger.record.is_ahead_of(now)
-            ):
-                raise GapError(f"{server.name} has restarted or failed over")
-            if "master_replid" in now:
-                shared.ledger.record.note_offset(now["master_replid"], int(now["master_repl_offset"]))
             self._must_scan |= any(now.get(name) != before.get(name) for name in _OF_DATABASES)
             if any(now.get(name) != before.get(name) for name in _OF_FUNCTIONS):
                 await self.shared.copy_libraries()
@@ -157,10 +150,10 @@ class Watcher:
                 await self._copy(subscriber.server, database, [key for _, key in places])
 
     async def _copy(self, server: Server, database: int, keys: Sequence[bytes]) -> None:
+        source = self.shared.source
         for at in range(0, len(keys), _AT_ONCE):
-            values = await self.shared.source.read_now(server, database, keys[at : at + _AT_ONCE])
-            if None in values.values():
-                await self._look()
+            values = await source.read_now(server, database, keys[at : at + _AT_ONCE])
+            await source.check_runs(source.servers if None in values.values() else [server])
             await self._write(database, values)
 
     async def _write(self, database: int, items: dict[bytes, Entry | Unreadable | None]) -> None:

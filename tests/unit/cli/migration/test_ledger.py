@@ -103,13 +103,3 @@ def test_the_record_outlasts_the_ledger_and_vouches_for_no_unconfirmed_change(tm
         assert known is not None
         assert [matches(known, entry, 0, 0) for entry in (latest, earlier, None)] == [True, False, False]
         assert (record.get(0, b"unsure"), record.get(0, b"gone")) == (UNKNOWN, None)
-
-
-def test_only_a_source_that_continues_another_inherits_its_keys() -> None:
-    with closing(Record.at(None)) as record:
-        record.note_source([["run1", "history1"], ["run2", "history2"]])
-        record.put(0, b"key", UNKNOWN)
-        record.note_source([["run1", "history1"], ["run3", "history3"]])
-        assert list(record.keys(0)) == []
-        record.note_source([["run4", "history4", "history1"], ["run2", "history5"]])
-        assert list(record.keys(0)) == [[b"key"]]

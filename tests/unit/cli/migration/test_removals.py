@@ -5,7 +5,6 @@ from itertools import product
 
 import pytest
 
-from trio_dynomite.cli.migration.additions import additions
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.removals import by_value, without
 from trio_dynomite.cli.migration.replay import Replay
@@ -88,28 +87,3 @@ def test_a_deletion_removes_the_elements_that_the_source_had(
     for words in commands or []:
         replay.run(words)
     assert (None if commands is None else values(replay)) == (left and values(after(left)))
-
-
-@pytest.mark.parametrize(
-    ("before", "change", "own", "merged"),
-    [
-        ("RPUSH k a", "RPUSH k b c", "RPUSH k own", "RPUSH k a own b c"),
-        ("RPUSH k a", "LPUSH k b c", "LPUSH k own", "RPUSH k c b own a"),
-        ("SADD k a", "SADD k b", "SREM k a", "SADD k b"),
-        ("RPUSH k a b", "LPOP k", "RPUSH k own", None),
-        ("SADD k a b", "SREM k a", "SADD k own", None),
-        ("RPUSH k a", "PEXPIREAT k 5000", "RPUSH k own", None),
-        ("SET k 1", "INCR k", "INCR k", None),
-    ],
-)
-def test_only_a_collection_that_has_grown_is_merged(
-    before: str, change: str, own: str, merged: str | None
-) -> None:
-    replay = after(f"{before}; {own}")
-    last, new = after(before).entry(b"k"), after(f"{before}; {change}").entry(b"k")
-    assert last is not None
-    assert new is not None
-    commands = additions(last, new)
-    for words in commands or []:
-        replay.run(words)
-    assert (None if commands is None else values(replay)) == (merged and values(after(merged)))
