@@ -68,20 +68,25 @@ def disturb(rng: Random, running: Command, servers: list[Any], work: Callable[[]
     running.process.send_signal(signal.SIGSTOP)
     for line in SLIDING[2:]:
         send(servers, line.format(ms=HOUR_MS).split())
-    for _ in range(5):
+    began_s = time.monotonic()
+    for step in range(1, 6):
         work()
-        time.sleep(SOON_MS / 5000)
+        time.sleep(max(0, began_s + step * SOON_MS / 5000 - time.monotonic()))
     rng.choice(servers).execute_command("CLIENT", "KILL", "TYPE", "replica")
     rng.choice(servers).execute_command("CLIENT", "KILL", "TYPE", "pubsub")
     running.process.send_signal(signal.SIGCONT)
     work()
-    time.sleep(SOON_MS / 1000)  # so that nothing expires during the comparison
+
+
+def soon_ms() -> float:
+    """A time by which all short times to live have ended. What expires until then is not compared."""
+    return time.time() * 1000 + 2 * SOON_MS
 
 
 @MODES
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("kind", SERVERS or [VALKEY])
-def test_a_server_is_followed(
+def test_a_server_under_random_writes_is_followed_through_delays_and_disconnections(
     kind: str, seed: int, mode: tuple[str, ...], cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
     rng, (port,) = Random(seed), hold_ports(1)
@@ -104,7 +109,8 @@ def test_a_server_is_followed(
             disturb(rng, running, [first], work)
             code, last = stop(running)
             assert code == 0, last
-        there, here = contents(port, 2), contents(cluster["node1"].port, 2)
+        at_ms = soon_ms()
+        there, here = contents(port, 2, at_ms), contents(cluster["node1"].port, 2, at_ms)
         # Before Redis 7, replicas get times to live instead of expiry times.
         tolerance_ms = 0 if first.execute_command("COMMAND", "INFO", "PEXPIRETIME")[0] else 1500
     here = {key: value for key, value in here.items() if key in there or key not in former}
@@ -171,16 +177,18 @@ def test_a_redis_cluster_is_followed_while_it_is_resharded(
             disturb(rng, running, servers, work)
             code, last = stop(running)
             assert code == 0, last
-        there = contents(ports[0], 1) | contents(ports[1], 1)
+        at_ms = soon_ms()
+        there = contents(ports[0], 1, at_ms) | contents(ports[1], 1, at_ms)
         tolerance_ms = 0 if servers[0].execute_command("COMMAND", "INFO", "PEXPIRETIME")[0] else 1500
     assert len(there) > 10
-    assert differences(there, contents(cluster["node1"].port, 1), tolerance_ms) == {}
+    assert differences(there, contents(cluster["node1"].port, 1, at_ms), tolerance_ms) == {}
 
 
 def test_a_broken_snapshot_is_repeated_and_a_refused_change_is_reported(
-    make_cluster: Any, tmp_path: Path, hold_ports: HoldPorts
+    cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
-    cluster, (port,) = make_cluster({"dc1": [1]}, {"cluster": {"databases": 2}}), hold_ports(1)
+    (port,) = hold_ports(1)
+    cluster["node1"].command("FLUSHALL")
     with serving(REDIS, tmp_path, port, "--rdb-key-save-delay", "2000000") as server:
         server.set("first", 1)
         with following(port, cluster) as running:

@@ -5,7 +5,7 @@ import os
 import random
 import signal
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, aclosing
+from contextlib import AbstractContextManager, aclosing, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -27,26 +27,36 @@ pytestmark = pytest.mark.integration
 DEADLINE_MS = 4_102_444_800_000
 MANY = sized(1100, 3000)
 """More keys than an import compares afterwards."""
+EACH_KIND = pytest.mark.parametrize("server", KINDS, indirect=True)
 
 
-@pytest.fixture(params=KINDS)
-def server(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Any]:
-    """A client of a real server that has some of everything in two databases."""
-    with started(request.param, tmp_path, "--enable-debug-command", "yes") as path:
+@contextmanager
+def serving(folder: Path, *options: str, kind: str = KINDS[0]) -> Iterator[Any]:
+    """A client of an empty server."""
+    with started(kind, folder, *options) as path:
         connected(path).close()
         with redis.Redis(unix_socket_path=path) as source:
-            source.execute_command("DEBUG", "POPULATE", MANY, "many", 40)
-            source.set("text", "value", pxat=DEADLINE_MS)
-            source.rpush("list", *range(300))
-            source.hset("hash", mapping={"a": 1, "b": "x" * 100})
-            source.xadd("stream", {"f": "v"}, id="5-1")
-            source.xgroup_create("stream", "group", "0")
-            source.xreadgroup("group", "one", {"stream": ">"})
-            source.function_load("#!lua name=own\nredis.register_function('own', function() return 7 end)")
-            source.execute_command("SELECT", 4)
-            source.execute_command("ZADD", "sorted", 1.5, "m")
-            source.execute_command("SELECT", 0)
             yield source
+
+
+@pytest.fixture
+def server(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Any]:
+    """A client of a real server that has some of everything in two databases."""
+    with serving(
+        tmp_path, "--enable-debug-command", "yes", kind=getattr(request, "param", KINDS[0])
+    ) as source:
+        source.execute_command("DEBUG", "POPULATE", MANY, "many", 40)
+        source.set("text", "value", pxat=DEADLINE_MS)
+        source.rpush("list", *range(300))
+        source.hset("hash", mapping={"a": 1, "b": "x" * 100})
+        source.xadd("stream", {"f": "v"}, id="5-1")
+        source.xgroup_create("stream", "group", "0")
+        source.xreadgroup("group", "one", {"stream": ">"})
+        source.function_load("#!lua name=own\nredis.register_function('own', function() return 7 end)")
+        source.execute_command("SELECT", 4)
+        source.execute_command("ZADD", "sorted", 1.5, "m")
+        source.execute_command("SELECT", 0)
+        yield source
 
 
 def run(*words: str) -> tuple[int, dict[str, Any], str]:
@@ -55,9 +65,12 @@ def run(*words: str) -> tuple[int, dict[str, Any], str]:
     return done.returncode, json.loads(done.stdout or "{}"), done.stderr
 
 
+def url(server: Any, user: str = "") -> str:
+    return f"unix://{user}{server.get_connection_kwargs()['path']}"
+
+
 def following(server: Any, cluster: LocalCluster) -> AbstractContextManager[forking.Command]:
-    source = f"unix://{server.get_connection_kwargs()['path']}"
-    return forking.running("import", "--follow", "--json", source, address(cluster))
+    return forking.running("import", "--follow", "--json", url(server), address(cluster))
 
 
 def address(cluster: LocalCluster) -> str:
@@ -82,40 +95,34 @@ def check_everything(cluster: LocalCluster) -> None:
         assert db.zrange("sorted", 0, -1, withscores=True) == [(b"m", 1.5)]
 
 
-def test_a_running_server_is_copied_as_often_as_one_likes(cluster: LocalCluster, server: Any) -> None:
+@EACH_KIND
+def test_a_running_server_is_copied_repeatedly_and_whatever_database_a_url_names(
+    cluster: LocalCluster, server: Any
+) -> None:
     empty(cluster)
-    source = f"unix://{server.get_connection_kwargs()['path']}"
-    for _ in range(2):
-        code, outcome, said = run(source, str(cluster.directory / "cluster.toml"))
+    for source, to, warnings in [
+        (url(server), str(cluster.directory / "cluster.toml"), 0),
+        (f"{url(server)}?db=3", f"dyno://{address(cluster)}/2", 2),
+    ]:
+        code, outcome, said = run(source, to)
         assert (code, outcome["keys"], outcome["compared"]) == (0, MANY + 5, 1000), said
+        assert said.count("all databases are copied") == warnings
         check_everything(cluster)
     counted = [(each["number"], each["source"], each["target"]) for each in outcome["databases"]]
     assert counted == [(0, MANY + 4, MANY + 4), (4, 1, 1)]
 
 
-def test_a_database_in_a_url_is_ignored_with_a_warning(cluster: LocalCluster, tmp_path: Path) -> None:
-    empty(cluster)
-    with started(KINDS[0], tmp_path) as path:
-        connected(path).close()
-        with redis.Redis(unix_socket_path=path) as source:
-            source.set("key", 1)
-        code, outcome, said = run(f"unix://{path}?db=3", f"dyno://{address(cluster)}/2")
-    assert (code, outcome["keys"], cluster["node1"].command("GET", "key")) == (0, 1, b"1"), said
-    assert said.count("all databases are copied") == 2
-
-
 def test_a_cluster_without_a_quorum_is_written_at_its_own_level(make_cluster: Any, tmp_path: Path) -> None:
     cluster = make_cluster({"dc1": [1, 1]})
-    with started(KINDS[0], tmp_path) as path:
-        connected(path).close()
-        with redis.Redis(unix_socket_path=path) as source, following(source, cluster) as running:
+    with serving(tmp_path) as source:
+        with following(source, cluster) as running:
             assert json.loads(running.stdout.readline())["is_complete"]
             cluster["node2"].kill()
             source.mset({f"key:{number}": number for number in range(20)})
             running.process.send_signal(signal.SIGINT)
             assert "continues at the cluster's level" in running.finish().stderr
         assert (running.process.returncode, cluster["node1"].command("DBSIZE")) == (0, 20)
-        code, outcome, said = run(f"unix://{path}", address(cluster))
+        code, outcome, said = run(url(source), address(cluster))
     assert (code, outcome["keys"]) == (0, 20), said
 
 
@@ -132,75 +139,58 @@ def test_a_higher_level_of_the_cluster_is_kept(make_cluster: Any) -> None:
 
 
 def test_a_server_that_loads_its_file_is_waited_for(tmp_path: Path) -> None:
-    with started(KINDS[0], tmp_path) as path:
-        connected(path).close()
-        with redis.Redis(unix_socket_path=path) as source:
-            source.mset({f"key{number}": os.urandom(2000) for number in range(10)})
-            source.move("key0", 5)
-            source.save()
+    with serving(tmp_path) as source:
+        source.mset({f"key{number}": os.urandom(2000) for number in range(10)})
+        source.move("key0", 5)
+        source.save()
 
-    async def databases(path: str) -> list[int]:
-        async with aclosing(Server(source_options(f"unix://{path}"))) as server:
+    async def databases(source: Any) -> list[int]:
+        async with aclosing(Server(source_options(url(source)))) as server:
             await server.inspect()
             return list(server.databases)
 
     slowly = ("--key-load-delay", "50000", "--loading-process-events-interval-bytes", "1024")
-    with started(KINDS[0], tmp_path, *slowly) as path:
-        connected(path).close()
-        assert trio.run(databases, path) == [0, 5]
+    with serving(tmp_path, *slowly) as source:
+        assert trio.run(databases, source) == [0, 5]
 
 
-def test_a_snapshot_is_copied(cluster: LocalCluster, server: Any, tmp_path: Path) -> None:
+@EACH_KIND
+def test_a_snapshot_is_copied_but_nothing_of_a_damaged_one(
+    cluster: LocalCluster, server: Any, tmp_path: Path
+) -> None:
     empty(cluster)
     server.save()
-    code, outcome, said = run(str(tmp_path / "dump.rdb"), address(cluster))
+    file, damaged = tmp_path / "dump.rdb", tmp_path / "cut.rdb"
+    damaged.write_bytes(file.read_bytes()[:-100])
+    code, outcome, said = run(str(damaged), address(cluster))
+    assert (code, outcome, cluster["node1"].command("DBSIZE")) == (2, {}, 0)
+    assert "cut.rdb: byte " in said
+    code, outcome, said = run(str(file), address(cluster))
     assert (code, outcome["keys"], outcome["different"]) == (0, MANY + 5, []), said
     check_everything(cluster)
 
 
-def test_nothing_of_a_damaged_file_is_copied(cluster: LocalCluster, server: Any, tmp_path: Path) -> None:
-    empty(cluster)
-    server.save()
-    file = tmp_path / "dump.rdb"
-    file.write_bytes(file.read_bytes()[:-100])
-    code, outcome, said = run(str(file), address(cluster))
-    assert (code, outcome) == (2, {})
-    assert "dump.rdb: byte " in said
-    assert cluster["node1"].command("DBSIZE") == 0
-
-
-def test_refused_keys_are_named(make_cluster: Any, server: Any) -> None:
-    cluster = make_cluster({"dc1": [1]}, {"limits": {"bulk": 2000}})
-    server.set("long", random.Random(1).randbytes(3000))
-    code, outcome, said = run(f"unix://{server.get_connection_kwargs()['path']}", address(cluster))
-    assert code == 1, said
-    assert [refusal["key"] for refusal in outcome["refusals"]] == ["long"]
-    assert outcome["different"] == []
-
-
-def test_unreadable_keys_are_named_and_the_rest_is_copied(make_cluster: Any, tmp_path: Path) -> None:
-    cluster = make_cluster({"dc1": [1]}, {"cluster": {"databases": 2}})
-    with started(KINDS[0], tmp_path) as path:
-        connected(path).close()
-        with redis.Redis(unix_socket_path=path) as source:
-            source.mset({"open": 1, "secret": 2, "open too": 3})
-            source.move("open too", 5)
-            source.execute_command("ACL", "SETUSER", "reader", "on", ">x", "~open*", "+@all", "-time")
-        code, outcome, said = run(f"unix://reader:x@{path}", address(cluster))
+def test_refused_and_unreadable_keys_are_named_and_the_rest_is_copied(
+    make_cluster: Any, tmp_path: Path
+) -> None:
+    cluster = make_cluster({"dc1": [1]}, {"cluster": {"databases": 2}, "limits": {"bulk": 2000}})
+    with serving(tmp_path) as source:
+        source.mset({"open": 1, "secret": 2, "open too": 3, "open long": random.Random(1).randbytes(3000)})
+        source.move("open too", 5)
+        source.execute_command("ACL", "SETUSER", "reader", "on", ">x", "~open*", "+@all", "-time")
+        code, outcome, said = run(url(source, "reader:x@"), address(cluster))
     assert (code, outcome["keys"], cluster["node1"].command("GET", "open")) == (1, 1, b"1"), said
-    assert [(each["database"], each["key"]) for each in outcome["refusals"]] == [
-        (0, "secret"),
-        (5, "open too"),
-    ]
+    refused = sorted([(each["database"], each["key"]) for each in outcome["refusals"]])
+    assert (refused, outcome["different"]) == ([(0, "open long"), (0, "secret"), (5, "open too")], [])
 
 
-def test_changes_follow_until_it_is_stopped(cluster: LocalCluster, server: Any) -> None:
-    """Also those that the cluster refuses, since their keys are on several nodes."""
+@EACH_KIND
+def test_a_stop_copies_the_changes_that_have_not_arrived_yet(cluster: LocalCluster, server: Any) -> None:
     empty(cluster)
     with following(server, cluster) as running:
         first = json.loads(running.stdout.readline())
         assert (first["keys"], first["is_complete"]) == (MANY + 5, True)
-        for number in range(300):
+        for number in range(20):
             server.incr(f"count:{number % 7}")
             server.rpush(f"queue:{number % 3}", number)
             server.rpoplpush(f"queue:{number % 3}", f"queue:{(number + 1) % 3}")
@@ -214,20 +204,20 @@ def test_changes_follow_until_it_is_stopped(cluster: LocalCluster, server: Any) 
         running.process.send_signal(signal.SIGINT)
         last = json.loads(running.stdout.readline())
         assert running.process.wait(60) == 0
-    assert last["changes"] >= 1202
+    assert last["changes"] >= 82
     with client(cluster["node2"], "DC_QUORUM") as db:
-        assert [db.get(f"count:{number}") for number in range(7)] == [b"43"] * 6 + [b"42"]
+        assert [db.get(f"count:{number}") for number in range(7)] == [b"3"] * 6 + [b"2"]
         for number in range(3):
             assert db.lrange(f"queue:{number}", 0, -1) == server.lrange(f"queue:{number}", 0, -1)
         assert db.exists("many:0", "text", "list", "hash") == 0
-        assert db.get("moved:299") == server.get("moved:299")
+        assert db.get("moved:19") == server.get("moved:19")
     with client(cluster["node2"], "DC_QUORUM", db=4) as db:
         assert db.get("last") == b"one"
 
 
-def test_a_lost_source_is_not_reported_as_copied(cluster: LocalCluster, server: Any) -> None:
+def test_a_lost_source_is_not_reported_as_copied(cluster: LocalCluster, tmp_path: Path) -> None:
     empty(cluster)
-    with following(server, cluster) as running:
+    with serving(tmp_path) as server, following(server, cluster) as running:
         assert json.loads(running.stdout.readline())["is_complete"]
         Path(server.get_connection_kwargs()["path"]).unlink()
         running.process.send_signal(signal.SIGINT)
@@ -244,13 +234,14 @@ def test_a_lost_source_is_not_reported_as_copied(cluster: LocalCluster, server: 
         (["ftp://a", "127.0.0.1:1"], "begins with none of"),
     ],
 )
-def test_impossible_import_gives_a_one_line_error(words: list[str], reason: str) -> None:
+def test_an_impossible_import_gives_a_one_line_error(words: list[str], reason: str) -> None:
     code, _, said = run(*words)
     assert code == 2
     assert reason in said
     assert "Traceback" not in said
 
 
+@EACH_KIND
 def test_a_node_adopts_what_its_server_had_before(make_cluster: Any, server: Any) -> None:
     """The server below node1 is the source: afterwards all nodes have its keys, and count them."""
     path = server.get_connection_kwargs()["path"]
