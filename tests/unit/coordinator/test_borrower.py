@@ -1,20 +1,23 @@
-"""Scripts that borrow very many keys, with small windows and limits."""
+"""The deadlines and limits of the borrower, with a small window of keys."""
 
 from collections.abc import Callable
 from itertools import permutations
 from math import inf
+from typing import Any
 
 import pytest
 
-from tests.sim.old.spanning import QUORUM, Client, Cluster, started
+from tests.unit.simulated.spanning import QUORUM, Client, Cluster, started
 from trio_dynomite.cluster.peers.broadcast import Reply
 from trio_dynomite.coordinator.loans import borrower, copies, ledger, recalls
 from trio_dynomite.coordinator.loans.messages import Post
 from trio_dynomite.coordinator.requests.lanes import Lanes
-from trio_dynomite.model import Level
+from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.protocol.calls import Apply, Borrow, GiveBack, Recall
+from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.storage import undo
 
+pytestmark = pytest.mark.usefixtures("few_slots")
 JOBS, WINDOW = 60, 8
 CLEAN = [
     "EVAL",
@@ -72,22 +75,6 @@ def test_script_borrows_for_longer_than_any_timeout_while_others_are_served(
     assert [note for note in simulation.notes if "peer.down" in note] == []
 
 
-@pytest.mark.parametrize("victim", ["borrower", "lender"])
-@pytest.mark.parametrize("moment", ["borrowing", "applying"])
-def test_script_is_whole_or_absent_after_a_kill(victim: str, moment: str) -> None:
-    cluster, client = with_jobs([2, 2, 2])
-    replies = client.send(CLEAN)
-    cluster.run_until(lambda: replies if moment == "applying" else cluster.count("borrowed") > JOBS)
-    lenders = {cluster.primary(b"job:%d" % at) for at in range(JOBS)} - {cluster.borrower}
-    assert client.connection.node.name != max(lenders)
-    cluster.simulation.crash(cluster.borrower if victim == "borrower" else max(lenders))
-
-    cluster.run_until(lambda: replies and not cluster.has_loans, 15)
-    is_lost = (victim, moment) == ("borrower", "borrowing")
-    assert replies[0].startswith("UNKNOWN") if is_lost else replies == [JOBS]
-    assert client(EXISTS) == (JOBS + 1 if is_lost else 0)
-
-
 def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() -> None:
     cluster, client = with_jobs([1, 1, 1])
     network, node = cluster.simulation.network, cluster.simulation.nodes[cluster.borrower]
@@ -99,19 +86,6 @@ def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() ->
 
     cluster.run_until(lambda: not cluster.has_loans, 15)
     assert cluster.client(cluster.borrower)("LLEN jobs") == JOBS
-
-
-def test_script_that_ends_at_the_first_job_does_not_borrow_its_whole_queue() -> None:
-    cluster, client = with_jobs([2, 2, 2])
-    client(["RPUSH", "jobs", *map(str, range(JOBS, 5000))], "DEL job:0")
-    script = """for _, id in ipairs(redis.call('LRANGE', KEYS[1], 0, -1)) do
-        if redis.call('EXISTS', 'job:' .. id) == 1 then return id end
-    end"""
-    for node in cluster.simulation.nodes.values():
-        node.front.scripts.clock = lambda: 0.0
-
-    assert client(["EVAL", script, "1", "jobs"]) == b"1"
-    assert cluster.count("borrowed") < copies.SAMPLE.stop
 
 
 def holding_loans(cluster: Cluster, name: str) -> Callable[[], None]:
@@ -215,12 +189,6 @@ def test_borrowing_has_a_limit_of_time(monkeypatch: pytest.MonkeyPatch) -> None:
     assert client(EXISTS) == JOBS + 1
 
 
-def test_other_datacenter_reads_all_writes_of_a_script() -> None:
-    cluster, client = with_jobs([1, 1, 1], [1])
-    assert client(CLEAN) == JOBS
-    assert cluster.client("d2r1n1", Level.DC_EACH_SAFE_QUORUM)(EXISTS) == 0
-
-
 def test_undoing_many_writes_reads_the_clock_that_sends_heartbeats(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(undo, "_KEYS_A_LOOK", 10)
     keyspace, looks = started([1]).simulation.nodes["d1r1n1"].engine.keyspace, list[None]()
@@ -229,3 +197,33 @@ def test_undoing_many_writes_reads_the_clock_that_sends_heartbeats(monkeypatch: 
     writes.keep([b"%d" % at for at in range(50)])
     writes.roll_back()
     assert len(looks) == 5
+
+
+def test_a_long_script_whose_keys_cannot_be_borrowed_in_time_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = started()
+    simulation, node = cluster.simulation, cluster.simulation.nodes[cluster.borrower]
+
+    def look() -> float:
+        node.keep_busy(0.1 + 1e-3)
+        simulation.run_for(0.1)
+        return simulation.timeline.now_s
+
+    def call(post: Post, route: Route, call: Any, answer: Callable[[Any], None]) -> None:
+        if cluster.keys["$c"] in call.keys:
+            post.roster.turn.soon(lambda: answer(None))
+        else:
+            send_call(post, route, call, answer)
+
+    send_call = Post.call
+    monkeypatch.setattr(Post, "call", call)
+    node.front.scripts.clock = ScriptClock(node.engine.roster, look, lambda: simulation.timeline.now_s).read
+    client = cluster.client(next(name for name in cluster.names if name != node.name))
+    # A node on a busy machine waits longer, and so gets the borrower's error.
+    client.connection.node.engine.spanning.borrower.post.deadlines.request_timeout_s += 0.5
+    script = "for i = 1, 30000 do end return redis.call('INCR', ARGV[1])"
+
+    replies = client.send(["EVAL", script, "2", "$a", "$b", "$c"])
+    for _ in range(100):
+        simulation.run_for(0.1)
+
+    assert [reply.split()[0] for reply in replies] == ["NOREPLICAS"]

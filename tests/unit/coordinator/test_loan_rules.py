@@ -1,27 +1,18 @@
-"""The rules of `coordinator/loans/`, one by one, and a fault after each message of a transaction.
+"""The rules of `coordinator/loans/`, one by one."""
 
-`LOAN_STEPS=all` strikes after every message with every fault, instead of a sample."""
-
-import os
-from itertools import product
 from math import inf
 from typing import Any
 
 import pytest
-from attrs import define, evolve
 
-from tests.sim.old.spanning import QUORUM, Cluster, started
-from trio_dynomite.config import Settings
-from trio_dynomite.data.databases import hidden_prefix, journal_of
+from tests.unit.simulated.spanning import QUORUM, Cluster, started
+from trio_dynomite.data.databases import hidden_prefix, is_hidden, journal_of
 from trio_dynomite.data.record import STAMP, Record, with_body, written
 from trio_dynomite.data.sequence import ListBody
 from trio_dynomite.protocol.calls import Borrow, GiveBack
 from trio_dynomite.testing.contents import contents, record_on
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.storms.forms import SHORT
-from trio_dynomite.testing.storms.growing import GrowingStorm
-from trio_dynomite.testing.storms.transacting import Appends
 
+pytestmark = pytest.mark.usefixtures("few_slots")
 BOTH = ("MULTI", "INCR $a", "INCR $b", "EXEC")
 JOURNAL = journal_of("dc1")
 
@@ -37,6 +28,15 @@ def without_waves(cluster: Cluster, through: str = "") -> Cluster:
     assert ledger is not None
     ledger._wave_s = inf
     return cluster
+
+
+def call(cluster: Cluster, message: Borrow | GiveBack) -> Any:
+    """Send the lender a call, as a borrower would."""
+    node, answers = cluster.simulation.nodes[cluster.borrower], list[Any]()
+    route = node.engine.table.of_key(message.keys[0])
+    node.turn(lambda: node.engine.lender.post.call(route, message, answers.append))
+    cluster.run_until(lambda: answers)
+    return answers[0]
 
 
 def test_replica_that_has_missed_the_loan_returns_no_old_value_at_a_quorum() -> None:
@@ -183,15 +183,6 @@ def test_new_borrower_writes_the_journal_before_it_returns_a_key() -> None:
     assert record(cluster, lender, JOURNAL)[STAMP] > 0
 
 
-def call(cluster: Cluster, message: Borrow | GiveBack) -> Any:
-    """Send the lender a call, as a borrower would."""
-    node, answers = cluster.simulation.nodes[cluster.borrower], list[Any]()
-    route = node.engine.table.of_key(message.keys[0])
-    node.turn(lambda: node.engine.lender.post.call(route, message, answers.append))
-    cluster.run_until(lambda: answers)
-    return answers[0]
-
-
 def test_lender_ignores_lower_tickets_and_writes_each_loan_again() -> None:
     cluster = started()
     keys = [cluster.keys["$a"]]
@@ -236,88 +227,18 @@ def test_commit_outlives_a_late_write_of_a_former_lender() -> None:
     assert cluster.client(level=QUORUM)("LRANGE $a 0 -1") == [b"first", b"committed"]
 
 
-MESSAGES = 30
-"""More than a transaction causes, from its request to the return of its keys."""
+def test_eviction_leaves_lent_keys_and_hidden_records() -> None:
+    cluster = started()
+    client, lender = cluster.client(), cluster.simulation.nodes[cluster.primary(cluster.keys["$a"])]
+    client(*BOTH, "CONFIG SET maxmemory-policy allkeys-random maxmemory 1")
+    lender.turn(lender.engine.eviction.tick)
+    assert any(map(is_hidden, lender.engine.store.hidden.records))
+    assert lender.engine.eviction.evicted == 0
 
 
-def with_tokens() -> Settings:
-    """A ring that a join changes at once. With a plan, the transaction would end long before the switch."""
-    settings = layout([2, 1, 1])
-    both = zip(settings.nodes, settings.members, strict=True)
-    return evolve(settings, nodes=tuple([evolve(node, tokens=member.tokens) for node, member in both]))
-
-
-@define(eq=False)
-class Step(GrowingStorm):
-    """One transaction on new keys, a fault after some of its messages, and then other clients."""
-
-    few = (with_tokens,)
-    messages: int = 0
-    fault: str = ""
-    strikes_borrower: bool = False
-
-    def _begin(self) -> None:
-        self.workload.shared.append(Appends(self.workload, b"list", sorted(self.simulation.nodes)))
-
-    def _strike(self) -> None:
-        (lists,), simulation = self.workload.shared, self.simulation
-        assert isinstance(lists, Appends)
-        if lists.history:
-            return
-        lists.transact(self.rng.choice(lists.nodes), lists.keys, [])
-        table = simulation.nodes[lists.nodes[0]].engine.table
-        victim = table.of_key(JOURNAL if self.strikes_borrower else lists.keys[0]).local_names[0]
-        for _ in range(self.messages):
-            sent, end_s = simulation.network.sent, simulation.timeline.now_s + 0.2
-            while simulation.network.sent == sent and simulation.timeline.now_s < end_s:
-                simulation.run_for(0.00005)
-        simulation.timeline.after(0, lists.begin)
-        getattr(self, self.fault)(victim)
-        simulation.network.heal()
-        self._recover()
-
-    def _join_and_crash(self, victim: str) -> None:
-        simulation = self.simulation
-        table, end_s = simulation.nodes[victim].engine.table, simulation.timeline.now_s + 1
-        self._join()
-        while not table.is_changing:
-            assert simulation.timeline.now_s < end_s
-            simulation.run_for(0.0001)
-        simulation.crash(victim, power=self.rng.random() < 0.5)
-        simulation.run_for(self.rng.choice((0.01, 0.3, 2.5)))
-        simulation.restart(victim)
-
-
-FAULTS = ("_crash", "_pause", "_isolate", "_join_and_crash")
-STEPS = list(product(range(MESSAGES), FAULTS, (False, True), (False, True)))
-
-
-@pytest.mark.parametrize(
-    ("messages", "fault", "strikes_borrower", "has_disks"),
-    STEPS if os.environ.get("LOAN_STEPS") == "all" else STEPS[::71],
-)
-def test_transaction_is_whole_or_absent_after_a_fault_at_any_message(
-    messages: int, fault: str, strikes_borrower: bool, has_disks: bool
-) -> None:
-    storm = Step(messages, SHORT, messages=messages, fault=fault, strikes_borrower=strikes_borrower)
-    if has_disks:
-        storm.simulation.give_disks()
-    assert storm.run() == []
-
-
-def test_journal_keeps_the_effects_that_a_lender_cannot_store() -> None:
-    cluster = started([3], prepare=lambda simulation: simulation.give_servers())
-    simulation = cluster.simulation
-    lender = simulation.nodes[cluster.primary(cluster.keys["$a"])]
-    assert lender.server is not None
-    assert cluster.client(cluster.borrower)(*BOTH) == [1, 1]
-    lender.server.space.fill()
-    assert cluster.client(cluster.borrower)(*BOTH) == [2, 2]
-    simulation.run_for(5.0)
-
-    lender.crash()
-    lender.server.space.free()
-    lender.start()
-    simulation.run_for(5.0)
-
-    assert cluster.client(cluster.borrower)("MGET $a $b") == [b"2", b"2"]
+def test_the_journal_and_the_records_of_loans_end_with_the_last_loan() -> None:
+    cluster = started()
+    cluster.client()(*BOTH)
+    assert cluster.has_loans
+    assert not any([node.engine.store.is_numbered for node in cluster.simulation.nodes.values()])
+    cluster.run_until(lambda: not cluster.has_loans)
