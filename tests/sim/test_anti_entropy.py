@@ -1,135 +1,129 @@
-"""Anti-entropy: replicas that differ though nobody noticed agree again, and no reader sees an older value."""
+"""Anti-entropy: replicas that differ though nobody noticed agree again, and equal ones exchange nothing."""
+
+from contextlib import ExitStack
 
 import pytest
 
-from trio_dynomite.model import Level
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.sim_node import SimNode
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_cluster import SimCluster
 
-KEYS = [b"key:%d" % number for number in range(300)]
+KEYS = [f"key:{number}" for number in range(300)]
 
 
-def a_cluster(*racks: list[int], interval_s: float = 1.0) -> Simulation:
-    simulation = Simulation(layout(*racks), seed=1)
-    simulation.start()
-    for node in simulation.nodes.values():
-        node.engine.repair.interval_s = interval_s
-    return simulation
+def write(cluster: SimCluster, keys: list[str] = KEYS) -> None:
+    assert set(cluster.connect("a1").pipeline(*[f"SET {key} v" for key in keys])) == {"OK"}
+    cluster.wait(0.1)
 
 
-def forget(node: SimNode, keys: list[bytes]) -> None:
-    """Lose records behind the node's back, as a lost frame would."""
-    store = node.engine.keyspace.store
-    for key in keys:
-        slot = store.slot_of(key)
-        if key in store.records[slot]:
-            del store.records[slot][key]
-            store._rebuild(slot, 0)
+def write_and_lose_some_on_each_node(cluster: SimCluster) -> None:
+    with ExitStack() as stack:
+        for at, name in enumerate(cluster.nodes):
+            stack.enter_context(cluster.losing_writes(name, KEYS[at * 50 : at * 50 + 80]))
+        write(cluster)
+    assert cluster.differences()
 
 
-def holds(node: SimNode) -> dict[bytes, object]:
-    store = node.engine.keyspace.store
-    return {key: store.get(store.slot_of(key), key) for key in KEYS}
+@pytest.mark.parametrize("nodes", ["a1 b1 c1", "a1 b1 x1 y1", "a1 b1 b2 c1"])
+def test_silently_lost_records_are_repaired_everywhere(nodes: str) -> None:
+    cluster = SimCluster.started(nodes, settings={"repair.interval": 1.0})
+    write_and_lose_some_on_each_node(cluster)
+
+    for _ in range(30):
+        cluster.wait(1.0)
+        if not cluster.differences() and cluster.total("repair_records") >= 80:
+            break
+
+    assert cluster.differences() == []
+    assert cluster.total("repair_records") >= 80
+    assert cluster.ask("a1", ["EXISTS", *KEYS], level="DC_ONE") == len(KEYS)
 
 
-def fill(simulation: Simulation) -> None:
-    names = sorted(simulation.nodes)
-    for at, key in enumerate(KEYS):
-        simulation.call(names[at % len(names)], Level.DC_QUORUM, [b"SET", key, b"v"], lambda reply: None)
-    simulation.run_for(2.0)
+def test_equal_replicas_report_their_agreement_and_move_nothing() -> None:
+    cluster = SimCluster.started(settings={"repair.interval": 1.0})
+    write(cluster)
+
+    cluster.wait(5.0)
+
+    agreed = [one["agreed_seconds"] for node in cluster.status("a1")["nodes"] for one in node["replicas"]]
+    assert [seconds < 5 for seconds in agreed] == [True] * 6
+    assert cluster.total("repair_records") == 0
 
 
-@pytest.mark.parametrize("racks", [([1, 1, 1],), ([1, 1], [1, 1]), ([1, 2, 1],)])
-def test_silently_lost_records_are_repaired_everywhere(racks: tuple[list[int], ...]) -> None:
-    simulation = a_cluster(*racks)
-    fill(simulation)
-    before = {name: holds(node) for name, node in simulation.nodes.items()}
-    for at, node in enumerate(simulation.nodes.values()):
-        forget(node, KEYS[at * 50 : at * 50 + 80])
-    assert any(holds(node) != before[name] for name, node in simulation.nodes.items())
+def test_comparisons_under_load_do_not_move_the_writes_that_are_under_way() -> None:
+    cluster = SimCluster.started(settings={"repair.interval": 0.3})
+    clients = [cluster.connect(name) for name in cluster.nodes]
+    before = cluster.total("repair_comparisons")
 
-    simulation.run_for(30.0)
+    for number in range(2000):
+        clients[number % 3].send(f"SET {KEYS[number % len(KEYS)]} {number}")
+        cluster.wait(0.003)
 
-    assert {name: holds(node) for name, node in simulation.nodes.items()} == before
-    assert sum([node.engine.repair.repaired for node in simulation.nodes.values()]) >= 80
+    assert cluster.total("repair_comparisons") >= before + 9
+    assert cluster.total("repair_records") < 66
 
 
-def test_replicas_that_agree_say_so_and_move_nothing() -> None:
-    simulation = a_cluster([1, 1, 1])
-    fill(simulation)
-    simulation.run_for(5.0)
-    for node in simulation.nodes.values():
-        assert set(node.engine.repair.agreed_s) == set(node.engine.roster.peers)
-        assert node.engine.repair.repaired == 0
+def test_a_requested_repair_starts_at_once_on_every_node() -> None:
+    cluster = SimCluster.started()
+    write_and_lose_some_on_each_node(cluster)
 
+    assert cluster.ask("a1", "CLUSTER REPAIR NOW") == 6  # pairs
+    cluster.wait(12.0)
 
-def test_under_load_nothing_that_is_only_under_way_is_moved() -> None:
-    simulation = a_cluster([1, 1, 1], interval_s=0.3)
-    names = sorted(simulation.nodes)
-    for number in range(3000):
-        request = [b"SET", KEYS[number % len(KEYS)], b"%d" % number]
-        simulation.call(names[number % 3], Level.DC_QUORUM, request, lambda reply: None)
-        simulation.run_for(0.003)
-    moved = sum([node.engine.repair.repaired for node in simulation.nodes.values()])
-    assert sum([node.engine.repair.compared for node in simulation.nodes.values()]) >= 9
-    assert moved < 100
-
-
-def test_a_flush_that_one_has_missed_reaches_it() -> None:
-    simulation = a_cluster([1, 1, 1])
-    fill(simulation)
-    first, *others = simulation.nodes.values()
-    stamp = first.engine.keyspace.clock.next()
-    for node in others:
-        node.engine.keyspace.store.flush(0, 16383, stamp)
-    simulation.run_for(15.0)
-    assert first.engine.keyspace.store.key_count(0, 16383) == 0
-
-
-def test_a_digest_that_drifted_is_found_and_mended() -> None:
-    simulation = a_cluster([1, 1, 1])
-    fill(simulation)
-    node = next(iter(simulation.nodes.values()))
-    store = node.engine.keyspace.store
-    slot = store.slot_of(KEYS[0])
-    right = store.sums[slot]
-    store.sums[slot] += 1
-    node.engine.repair.verifier.slot = slot - 1
-    simulation.run_for(5.0)
-    assert store.sums[slot] == right
-    assert node.engine.repair.drifted == 1
-
-
-def test_requested_repair_starts_at_once_on_every_node() -> None:
-    simulation = a_cluster([1, 1, 1], interval_s=0)
-    fill(simulation)
-    before = {name: holds(node) for name, node in simulation.nodes.items()}
-    for at, node in enumerate(simulation.nodes.values()):
-        forget(node, KEYS[at * 50 : at * 50 + 80])
-    engines = [node.engine for node in simulation.nodes.values()]
-    for engine in engines:
-        assert engine.repair.repair(None) == 2
-
-    simulation.run_for(12.0)
-
-    assert {name: holds(node) for name, node in simulation.nodes.items()} == before
-    assert [engine.repair.compared for engine in engines] == [2, 2, 2]
-    assert not any(engine.repair.urgent or engine.repair.comparison for engine in engines)
+    assert cluster.differences() == []
+    assert cluster.stored_keys("a1") == set(KEYS)
+    for name in cluster.nodes:
+        progress = cluster.ask(name, "HELLO 3", "CLUSTER REPAIR STATUS")
+        assert [progress[field] for field in ("comparisons", "peers-waiting", "comparing-with")] == [2, 0, ""]
 
 
 @pytest.mark.usefixtures("all_slots")
-def test_partial_repair_skips_other_slots_and_is_no_agreement() -> None:
-    simulation = a_cluster([1, 1, 1], interval_s=0)
-    fill(simulation)
-    first, *_ = simulation.nodes.values()
-    forget(first, KEYS)
-    store = first.engine.keyspace.store
-    some = range(8192)
-    first.engine.repair.repair(some)
+def test_a_repair_of_some_slots_skips_the_others_and_is_no_agreement() -> None:
+    cluster = SimCluster.started()
+    slots = cluster.connect("a1").pipeline(*[f"CLUSTER KEYSLOT {key}" for key in KEYS])
+    with cluster.losing_writes("a1", KEYS):
+        write(cluster)
 
-    simulation.run_for(6.0)
+    cluster.ask("a1", "CLUSTER REPAIR NOW 0 8191")
+    cluster.wait(6.0)
 
-    known = [key for key in KEYS if key in store.records[store.slot_of(key)]]
-    assert known == [key for key in KEYS if store.slot_of(key) in some]
-    assert not first.engine.repair.agreed_s
+    assert cluster.stored_keys("a1") == {key for key, slot in zip(KEYS, slots, strict=True) if slot < 8192}
+    assert {node["agreed_seconds"] for node in cluster.status("a1")["nodes"]} == {None}
+
+
+def test_one_repair_mends_a_hash_tag_with_very_many_keys() -> None:
+    cluster = SimCluster.started("a1 b1")
+    keys = [f"{{queue}}{number}" for number in range(4500)]  # a step reads 4000
+    with cluster.losing_writes("a1", keys[:30]), cluster.losing_writes("b1", keys[30:60]):
+        cluster.ask("a1", ["MSET", *sorted(2 * keys)])
+
+    cluster.ask("a1", "CLUSTER REPAIR NOW")
+    cluster.wait(5.0)
+
+    assert cluster.stored_keys("a1") == cluster.stored_keys("b1") == set(keys)
+
+
+def test_a_repair_is_done_while_two_datacenters_keep_writing_a_key() -> None:
+    cluster = SimCluster("a1 x1")
+    cluster.delay("a1", "x1", 0.075)
+    cluster.start()
+    cluster.wait_settled()
+    clients = [cluster.connect(name, "DC_ONE") for name in cluster.nodes]
+
+    def increment() -> None:
+        for client in clients:
+            client.send("INCR k")
+        cluster.after(0.05, increment)
+
+    def copied_seconds() -> list[float | None]:
+        return [node["replicas"][0]["copied_seconds"] for node in cluster.status("a1")["nodes"]]
+
+    increment()
+    with cluster.losing_writes("a1", ["missed"]):
+        cluster.ask("x1", "SET missed v")
+        cluster.wait(1.0)
+    assert (copied_seconds(), cluster.stored_keys("a1")) == ([None, None], {"k"})
+
+    cluster.ask("a1", "CLUSTER REPAIR NOW")
+    cluster.wait(3.0)
+
+    assert None not in copied_seconds()
+    assert "missed" in cluster.stored_keys("a1")

@@ -12,6 +12,8 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.network import SimPipe
 from trio_dynomite.testing.simulation import Simulation
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 A, B = "d1r1n1", "d1r2n1"
 PAGE, VALUE = 100_000, bytes(10_000)
 

@@ -14,8 +14,11 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 KEY = b"k"
 BLIND = 1 << 16 + COUNTER_BITS
+"""65.536 seconds: truncated digests of writes at this distance are equal."""
 """65.536 seconds: truncated digests of writes at this distance are equal."""
 TYPES = {
     "string": (PUT, lambda value: value, [b"GET", KEY]),
@@ -82,7 +85,7 @@ Way = Callable[[Simulation, str], None]
 
 @pytest.mark.parametrize("way", [sync, compare, read])
 @pytest.mark.parametrize(("engine", "type_"), [("core", "string"), ("python", "list"), ("server", "hash")])
-def test_the_missed_write_is_found(way: Way, engine: str, type_: str) -> None:
+def test_a_missed_write_with_an_equal_truncated_digest_is_found(way: Way, engine: str, type_: str) -> None:
     simulation = a_cluster(engine)
     miss_a_write(simulation, type_)
     way(simulation, type_)
@@ -109,7 +112,7 @@ def test_nodes_of_older_versions_are_compared_by_truncated_digests(way: Way) -> 
 
 @pytest.mark.parametrize("type_", TYPES)
 @pytest.mark.parametrize("distance", [BLIND // 2, BLIND])
-def test_watch_sees_the_write(type_: str, distance: int) -> None:
+def test_watch_sees_a_write_with_an_equal_truncated_digest(type_: str, distance: int) -> None:
     simulation, replies = a_cluster(), list[bytes]()
     clock = a_while_ago(simulation)
     write(simulation, [STALE, *OTHERS], type_, b"old", clock)

@@ -21,6 +21,8 @@ from trio_dynomite.storage import store, tombstones, verify
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 STEP = 40
 KEYS = [b"{queue}%d" % number for number in range(10 * STEP)]
 
@@ -187,7 +189,7 @@ def test_a_former_owner_deletes_in_steps(monkeypatch: pytest.MonkeyPatch, is_col
         owner.store.set_cutoff(slot, cutoff_at(owner.turn.now_ms - 100))
 
     left = [len(KEYS)]
-    for _ in range(1500):
+    while left[-1] and len(left) < 1500:
         simulation.run_for(0.02)
         left.append(len(former.store.records[slot]))
 

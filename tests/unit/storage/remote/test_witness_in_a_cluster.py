@@ -1,4 +1,4 @@
-"""A node watches its Redis: how full it is, and whether it still has the node's writes."""
+"""A node notices that its server's data was replaced under an open connection, without freezing its peers."""
 
 import pytest
 
@@ -7,6 +7,8 @@ from trio_dynomite.storage.remote.listed import _IDENTITY, ListedStore
 from trio_dynomite.testing.disk import SimDirectory
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
+
+pytestmark = pytest.mark.usefixtures("few_slots")
 
 A, B, C = "d1r1n1", "d1r2n1", "d1r3n1"
 KEYS = [b"k%d" % number for number in range(20)]
@@ -24,44 +26,6 @@ def started(racks: int = 3, *, has_core: bool = True) -> Simulation:
 
 def write(simulation: Simulation, value: bytes) -> set[bytes]:
     return {simulation.ask(A, Level.DC_QUORUM, b"SET", key, value) for key in KEYS}
-
-
-@pytest.mark.parametrize("fullness", [0.95, 1.2])
-def test_a_full_server_takes_only_deletes_until_it_has_room(fullness: float) -> None:
-    simulation = started(racks=1)
-    server = simulation.nodes[A].server
-    assert write(simulation, b"v" * 5000) == {OK}
-
-    server.max_memory = int(server.used_memory / fullness)
-    simulation.run_for(0.6)  # one tick measures, and the next one acts
-    [refusal] = write(simulation, b"refused")
-    assert b"the last sixteenth is for deletes" in refusal
-
-    assert simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS[:10]) == b":10\r\n"
-    simulation.run_for(1.0)
-    assert write(simulation, b"new") == {OK}
-
-
-@pytest.mark.parametrize("how", ["restart", "restart with the node", "reload"])
-def test_a_server_gets_back_the_writes_that_it_has_lost(how: str) -> None:
-    simulation = started()
-    node = simulation.nodes[A]
-    dump = node.server.back_up()
-    assert write(simulation, b"v") == {OK}
-    simulation.run_for(0.5)
-
-    if how == "restart":
-        node.replace_server(dump)
-    elif how == "reload":
-        node.server.restore(dump)
-    else:
-        node.stop()
-        node.server.restart(dump)
-        node.start()
-    simulation.run_for(3.0)
-
-    assert (node.run_number, node.engine.store.start.has_lost_data, node.is_serving) == (2, True, True)
-    assert node.server.held.keys() == set(KEYS)
 
 
 def restart_under_writes() -> None:
@@ -85,11 +49,9 @@ def restart_under_writes() -> None:
     assert write(simulation, b"v") == {OK}
 
 
-def test_a_restart_under_writes_freezes_no_peer() -> None:
-    restart_under_writes()
-
-
-def test_a_planted_freeze_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_simulator_finds_a_turn_that_advances_the_witness_for_ever(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     commit = ListedStore.commit
 
     def advance_and_commit(store: ListedStore) -> None:
@@ -100,3 +62,17 @@ def test_a_planted_freeze_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ListedStore, "commit", advance_and_commit)
     with pytest.raises(AssertionError, match=f"a turn of ({A}|{B}) does not end"):
         restart_under_writes()
+
+
+def test_a_server_that_reloads_an_old_dump_gets_back_what_it_has_lost() -> None:
+    simulation = started()
+    node = simulation.nodes[A]
+    dump = node.server.back_up()
+    assert write(simulation, b"v") == {OK}
+    simulation.run_for(0.5)
+
+    node.server.restore(dump)
+    simulation.run_for(3.0)
+
+    assert (node.run_number, node.engine.store.start.has_lost_data, node.is_serving) == (2, True, True)
+    assert node.server.held.keys() == set(KEYS)

@@ -1,0 +1,49 @@
+"""Storms that reach rare paths of repair: parts of collections, torn logs of hints, and repeated effects."""
+
+import os
+
+import pytest
+
+from trio_dynomite.cluster.peers import deltas, sync_pages
+from trio_dynomite.data import cells, ranges
+from trio_dynomite.storage import patches, rewinds, sizes
+from trio_dynomite.testing.storms.forms import SHORT
+from trio_dynomite.testing.storms.kinds import STORMS
+from trio_dynomite.testing.storms.spanning import SpanningStorm
+from trio_dynomite.testing.storms.storm import LastingStorm
+
+pytestmark = pytest.mark.usefixtures("few_slots")
+
+SEEDS = int(os.environ.get("DELTA_SEEDS", "2"))
+
+
+@pytest.mark.parametrize(
+    "kind", STORMS if SEEDS > 2 else ["storm", "parted", "collecting", "served", "transacting"]
+)
+@pytest.mark.parametrize("seed", range(SEEDS))
+def test_storms_find_nothing_if_every_collection_and_slot_is_large(
+    kind: str, seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for module, limits in {
+        sizes: {"LARGE_BYTES": 0},
+        patches: {"LARGE_BYTES": 0, "_ELEMENTS_MIN": 0, "_TRAIL_BYTES": 0},
+        rewinds: {"_LONG": 0},
+        sync_pages: {"_TINY": 0, "_GROUPS_FROM": 1, "_KEYS_A_GROUP": 1},
+        deltas: {"CELLS_A_STEP": 40, "PATCHES_A_STEP": 2},
+        cells: {"PARTS_FROM": 2 + seed % 2 * 100},
+        ranges: {"PARTS_FROM": 2 + seed % 2 * 100, "_FEW": 1},
+    }.items():
+        for name, value in limits.items():
+            monkeypatch.setattr(module, name, value)
+    assert not STORMS[kind](seed, SHORT).run()
+
+
+def test_a_storm_restores_hints_from_torn_logs() -> None:
+    storm = LastingStorm(0)
+    assert storm.run() == []
+    restored = [note for note in storm.simulation.notes if "hints.restored" in note]
+    assert any("'hints': 0" not in note for note in restored)
+
+
+def test_effects_that_a_new_borrower_repeats_are_no_conflict() -> None:
+    assert SpanningStorm(48, SHORT).run() == []

@@ -1,0 +1,85 @@
+"""When a repair cannot send only what differs, and what a node keeps so that it can."""
+
+import pytest
+from attrs import evolve
+
+from trio_dynomite.model import Level
+from trio_dynomite.storage import patches
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.sim_cluster import SimCluster
+from trio_dynomite.testing.simulation import Simulation
+
+pytestmark = pytest.mark.usefixtures("few_slots")
+
+ELEMENTS = [f"{at}{'-' * 200}" for at in range(1500)]
+COPY = 1500 * 200
+
+
+@pytest.mark.parametrize("racks", [2, 3])
+def test_inverses_are_kept_from_the_start_if_writes_can_be_withdrawn(racks: int) -> None:
+    settings = layout([1] * racks)
+    simulation = Simulation(
+        evolve(settings, consistency=evolve(settings.consistency, write=Level.DC_QUORUM)), 1
+    )
+    simulation.start()
+    assert {node.engine.store.rewinds.is_on for node in simulation.nodes.values()} == {racks == 3}
+
+
+def test_inverses_are_dropped_after_a_withdrawal() -> None:
+    cluster = SimCluster.started()
+    cluster.ask("a1", ["RPUSH", "k", *ELEMENTS])
+    rewinds = cluster._node("a1").engine.store.rewinds
+    cluster.isolate("a1")
+    cluster.connect("a1").send("LPOP k")
+    cluster.wait(3.0)
+    assert rewinds.steps
+    cluster.ask("c1", "RPUSH k next")
+
+    cluster.heal()
+    cluster.wait(3.0)
+
+    assert cluster.logged("doubt.withdrawn")
+    assert not rewinds.steps
+
+
+def test_a_list_is_sent_whole_if_its_patches_are_gone(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(patches, "KEY_BYTES", 1300)
+    cluster = SimCluster.started()
+    cluster.ask("a1", ["RPUSH", "k", *ELEMENTS])
+    cluster.wait(0.3)
+    cluster.isolate("c1")
+    cluster.wait(2.0)
+    for _ in range(10):
+        cluster.ask("a1", "RPUSH k new")
+    before = cluster.bytes_sent
+
+    cluster.heal()
+    cluster.wait(3.0)
+
+    assert not cluster.differences()
+    assert cluster.bytes_sent - before > COPY
+
+
+@pytest.mark.parametrize(
+    ("fill", "write"),
+    [
+        (f"RPUSH k {' '.join(ELEMENTS)}", "RPUSH k new"),
+        (f"ZADD k 1 {' 1 '.join(ELEMENTS)}", "ZINCRBY k 1 new"),
+    ],
+    ids=["list", "zset"],
+)
+def test_a_node_of_an_older_version_gets_whole_records(fill: str, write: str) -> None:
+    cluster = SimCluster.started()
+    for name in cluster.nodes:
+        cluster._node(name).engine.own.abilities = 0
+    cluster.ask("a1", fill)
+    cluster.wait(0.3)
+    with cluster.losing_writes("c1", ["k"]):
+        cluster.ask("a1", write.replace("ZINCRBY", "ZADD"))
+    before = cluster.bytes_sent
+
+    cluster.ask("a1", write)
+    cluster.wait(0.6)
+
+    assert not cluster.differences()
+    assert cluster.bytes_sent - before > COPY
