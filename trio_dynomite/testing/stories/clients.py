@@ -62,7 +62,7 @@ class Clients:
     """Whether all nodes are back, and have equal data."""
     judged: int = 0
     """The reads that could have been wrong."""
-    _values: count[int] = field(factory=lambda: count(1))
+    _values: count[int] = field(factory=lambda: count(2))
 
     def add_items(self, datacenter: str) -> None:
         """Make the items that the clients of a datacenter use."""

@@ -86,7 +86,7 @@ class _Author:
         yield from ["load"] * (rng.random() < 0.5)
         episodes: list[Callable[[], Steps]] = [
             *[self._fault, self._lag, self._lose_data, self._change_ring] * 2,
-            *[self._full_stop, self._restore_all, self._drain, self._move, self._work],
+            *[self._full_stop, self._restore_all, self._put_back, self._drain, self._move, self._work],
         ]
         for _ in range(rng.randint(2, 5)):
             yield from rng.choice(episodes)()
@@ -208,6 +208,21 @@ class _Author:
             else:
                 for name in stage.members:
                     yield f"restore {self.rng.choice(list(stage.backups))} {name}"
+
+    def _put_back(self) -> Steps:
+        """All replicas lose data and go on. Then one gets a newer backup, which it may load again later."""
+        stage, rng = self.stage, self.rng
+        older, newer = f"{len(stage.backups) + 1}", f"{len(stage.backups) + 2}"
+        yield from (f"backup {older}", f"try-write {self._one(stage.serving)}", "settle", f"backup {newer}")
+        if newer not in stage.backups:
+            return
+        replicas = [name for name in stage.members if name[1:] == "1"]
+        are_wiped = len(replicas) < len(stage.members) and rng.random() < 0.6
+        yield from self._end(replicas if are_wiped else stage.members)
+        yield f"wipe {' '.join(replicas)}" if are_wiped else f"restore {older}"
+        name = rng.choice(replicas)
+        for steps in ([f"stop {name}", f"restore {newer} {name}"], [f"kill {name}"]):
+            yield from ("settle", f"try-write {name}", f"delete-beside {name}", "wait 4", *steps)
 
     def _drain(self) -> Steps:
         yield f"drain {(name := self._one(self.stage.serving))}"

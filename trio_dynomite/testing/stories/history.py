@@ -146,6 +146,12 @@ class History:
             for write in copy.writes:
                 write.is_given_up = False
 
+    def put_back(self, copy: Copy) -> None:
+        """As `take_back`, for one node of a cluster that has gone on. Keys that it has deleted may return."""
+        self.take_back([copy])
+        for write in self._writes():
+            write.is_given_up |= write.value is None and write.sent > copy.taken
+
     def give_up_lost(self) -> None:
         """Note that nodes run without the writes of which no copy is certain."""
         for write in self._writes():

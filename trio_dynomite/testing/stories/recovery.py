@@ -124,6 +124,13 @@ def _note_settled(stage: Stage) -> None:
     if mistakes := [line for line in stage.cluster.log if any([text in line for text in _MISTAKES])]:
         raise BrokenPromiseError("logged", mistakes[0])
     stage.settled_members, stage.settled_changes = list(stage.members), stage.changes
+    if (
+        stage.lost.keys() >= set(stage.members)
+        and len(set(Counter(map(rack_of, stage.members)).values())) == 1
+    ):
+        stage.left = max(stage.lost.values())
+    elif stage.lost and "range_lost" in stage.cluster.problems(stage.members[0]):
+        stage.left = 0
     for names in (stage.leaving, stage.wiped, stage.lost, stage.strangers.names):
         names.clear()
     firsts = {datacenter_of(name): name for name in reversed(stage.members)}.values()

@@ -57,8 +57,10 @@ class Stage:
     full: set[str] = field(factory=set)
     wiped: set[str] = field(factory=set)
     """The nodes that were new or wiped since the cluster has last settled."""
-    lost: set[str] = field(factory=set)
-    """Those that may have lost any writes since then."""
+    lost: dict[str, float] = field(factory=dict)
+    """Those that may have lost any writes since then, with the time of the data that they have left."""
+    left: float = inf
+    """If all replicas have lost data, the time of the newest that was left. Newer backups can be put back."""
     changes: int = 0
     """How often an operator has changed the ring."""
     settled_changes: int = 0
@@ -178,7 +180,7 @@ class Stage:
         """Note that a node has only what a copy has, or nothing."""
         if self.story.has_limits:
             self.history.restore(name, copy)
-            self.lost.add(name)
+            self.lost[name], self.left = 0 if copy is None else copy.taken, inf
             self.allow_torn()
         if is_wiped:
             self.strangers.names.add(name)

@@ -273,15 +273,24 @@ def restore(stage: Stage, label: str, *names: str) -> None:
     copies = [made[name].copy for name in chosen]
     if set(chosen) >= set(stage.members) and not stage.cluster.running:
         stage.history.take_back(copies)
-    else:
-        is_abandoned = any([write.is_given_up for copy in copies for write in copy.writes])
-        stage.require_within_limits(not is_abandoned, "put such backups back together")
+    elif any([write.is_given_up for copy in copies for write in copy.writes]):
+        stage.require_within_limits(_can_be_put_back(stage, made[chosen[0]]), "put all nodes back together")
+        stage.require_within_limits(len(chosen) == 1, "put all nodes back together")
+        if stage.story.has_limits:
+            stage.history.put_back(copies[0])
+            stage.backups.clear()  # deleted keys could return from them
     for name in chosen:
         stage.cluster.restore(name, made[name].data)
         stage.snapshots[name] = made[name].copy
         stage.settled_changes = min(stage.settled_changes, made[name].changes)
         stage.drained.discard(name)
         stage.lose(name, made[name].copy)
+
+
+def _can_be_put_back(stage: Stage, made: Backup) -> bool:
+    """The cases of "Copies are put back one at a time" in `docs/rare-failures.md`."""
+    newest = max([write.sent for write in made.copy.writes if write.value not in (None, "1")], default=0)
+    return newest > stage.left and made.changes == stage.changes
 
 
 def set_(stage: Stage, setting: str, value: str, *names: str) -> None:
