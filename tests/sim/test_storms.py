@@ -1,7 +1,7 @@
 """Storms over simulated clusters: random faults under load, then calm, then judgement.
 
 `SIM_SEEDS=100000 python -m pytest tests/sim` searches longer, with short storms; `SIM_LONG=1000` with long
-ones. A failure prints the line that replays it. `-s` tells how long the replicas took to agree.
+ones. A failure prints the line that replays it.
 """
 
 import os
@@ -9,7 +9,6 @@ import os
 import pytest
 from attrs import evolve
 
-from trio_dynomite.testing.__main__ import distribution
 from trio_dynomite.testing.storms.forms import LONG, SHORT, Form
 from trio_dynomite.testing.storms.kinds import STORMS
 from trio_dynomite.testing.storms.storm import Storm
@@ -38,7 +37,6 @@ def check_all(kind: str, tried: range, form: Form) -> None:
     storms = [check(kind, seed, form) for seed in tried]
     requests = sum([storm.workload.requests for storm in storms]) / len(storms)
     assert requests > (300 if form is LONG else 20), "storms without load prove nothing"
-    print(f"{kind} from {tried[0]}: alike after {distribution([storm.converged_s for storm in storms])}")
 
 
 def seeds(first: int, count: int, last: int) -> range:

@@ -3,21 +3,31 @@
 FORM is `long`, `short`, or `full` for a long storm with 16384 slots instead of 64. The first storm that
 breaks a guarantee is printed with its log. The last line says how long the replicas took to converge after
 the last fault, in simulated seconds.
+
+The kind `story` also has operators' actions and lost data. A story that fails is shortened, and printed as
+Python. Otherwise, the last lines show the errors and stalls of clients after each kind of step.
 """
 
 import sys
 from argparse import ArgumentParser, RawDescriptionHelpFormatter
 from contextlib import nullcontext
 
+from trio_dynomite.testing.stories.checker import play
+from trio_dynomite.testing.stories.generator import draw
+from trio_dynomite.testing.stories.impacts import Impact, table
+from trio_dynomite.testing.stories.shrinking import shrink
 from trio_dynomite.testing.storms.forms import LONG, SHORT, Form
 from trio_dynomite.testing.storms.kinds import STORMS
 from trio_dynomite.testing.storms.small_ring import small_ring
 from trio_dynomite.testing.storms.storm import Storm
 
+_STORY = "story"
+
 
 def main(arguments: list[str]) -> int:
     """Run some storms of a kind. Returns 1 if a guarantee was broken."""
     kinds = [f"  {name:<12} {(kind.__doc__ or name).splitlines()[0]}" for name, kind in STORMS.items()]
+    kinds.append(f"  {_STORY:<12} Faults, lost data and operators' actions, with any storage.")
     parser = ArgumentParser(
         "python -m trio_dynomite.testing",
         description=__doc__,
@@ -26,14 +36,38 @@ def main(arguments: list[str]) -> int:
     )
     parser.add_argument("seed", type=int, help="of the first storm")
     parser.add_argument("count", type=int, nargs="?", default=1)
-    parser.add_argument("kind", choices=STORMS, nargs="?", default="storm", metavar="kind", help="see below")
+    parser.add_argument(
+        "kind", choices=[*STORMS, _STORY], nargs="?", default="storm", metavar="kind", help="see below"
+    )
     parser.add_argument("form", choices=["long", "short", "full"], nargs="?", default="long")
     asked = parser.parse_args(arguments)
     if asked.count < 1:
         parser.error("count must be at least 1")
     seeds = range(asked.seed, asked.seed + asked.count)
     with nullcontext() if asked.form == "full" else small_ring():
+        if asked.kind == _STORY:
+            return tell(seeds)
         return run(seeds, STORMS[asked.kind], SHORT if asked.form == "short" else LONG)
+
+
+def tell(seeds: range) -> int:
+    """Draw and play one story for each seed. Returns 1 if a guarantee was broken."""
+    impacts: list[Impact] = []
+    for seed in seeds:
+        story, outcome = draw(seed)
+        if outcome.failure is not None:
+            sys.stdout.write(f"{_STORY} {seed} fails, and is being shortened: {outcome.failure!r}\n")
+            sys.stdout.flush()
+            outcome = play(story := shrink(story, outcome.kind))
+            lines = [*outcome.stage.cluster.log, f"{_STORY} {seed}: {outcome.failure!r}", str(story), ""]
+            sys.stdout.write("\n".join(lines))
+            return 1
+        impacts += outcome.stage.impacts
+        end = f", then it may need an operator: {outcome.waits_for}" if outcome.waits_for else ""
+        sys.stdout.write(f"{_STORY} {seed}: {len(story.steps)} steps, all guarantees kept{end}\n")
+        sys.stdout.flush()
+    sys.stdout.write("\n".join([*table(impacts), ""]))
+    return 0
 
 
 def run(seeds: range, kind: type[Storm], form: Form) -> int:

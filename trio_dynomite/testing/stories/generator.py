@@ -216,6 +216,7 @@ class _Author:
         yield from (f"backup {older}", f"try-write {self._one(stage.serving)}", "settle", f"backup {newer}")
         if newer not in stage.backups:
             return
+        yield f"try-write {self._one(stage.serving)}"
         replicas = [name for name in stage.members if name[1:] == "1"]
         are_wiped = len(replicas) < len(stage.members) and rng.random() < 0.6
         yield from self._end(replicas if are_wiped else stage.members)

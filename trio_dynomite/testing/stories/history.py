@@ -123,7 +123,8 @@ class History:
                 write.racks, write.copies, write.quorum = racks, len(racks), quorum
                 write.lost_by, write.is_given_up, write.is_gone = {}, False, False
             elif write.ended >= found.sent and write.sent:
-                write.is_gone = write.is_given_up = True
+                write.is_given_up = True
+                write.is_gone |= write.value != found.value  # which of several deletions it was is unknown
 
     def copy(self, node: str, *, is_behind: bool = False) -> Copy:
         """What a node has now. If it `is_behind`, it may lack the writes since the cluster has settled."""

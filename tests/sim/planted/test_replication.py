@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.sim.planting import find
+from tests.sim.planted.planting import find
 from trio_dynomite.cluster.peers.batch import Batch
 from trio_dynomite.cluster.peers.delivery import Delivery
 from trio_dynomite.cluster.peers.replica import Replica

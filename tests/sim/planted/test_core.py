@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from tests.sim.planting import find
+from tests.sim.planted.planting import find
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.data.stamp import cutoff_at

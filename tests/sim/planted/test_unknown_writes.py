@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from tests.sim.planting import find
+from tests.sim.planted.planting import find
 from trio_dynomite.coordinator.replication.doubts import Doubts
 from trio_dynomite.coordinator.replication.terms import Terms
 from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites

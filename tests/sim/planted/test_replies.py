@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from tests.sim.planting import find
+from tests.sim.planted.planting import find
 from trio_dynomite.coordinator.blocking import blocking
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.replication.invalidation import Invalidation

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.sim.planting import find
+from tests.sim.planted.planting import find
 from trio_dynomite.cluster.peers import initial_sync
 from trio_dynomite.cluster.peers.members import Members
 from trio_dynomite.storage.store import Store

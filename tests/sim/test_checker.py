@@ -1,0 +1,39 @@
+"""The checker of stories finds real losses, shortens their stories, and records what faults cost."""
+
+import pytest
+
+from trio_dynomite.testing.stories.checker import check, play
+from trio_dynomite.testing.stories.shrinking import shrink
+from trio_dynomite.testing.stories.story import BrokenPromiseError, ImpossibleStepError, Story
+
+
+def test_full_stop_in_memory_is_a_loss_unless_the_documented_limits_apply():
+    with pytest.raises(BrokenPromiseError, match=r"^absent: "):
+        check("kill", storage="memory")
+
+    check("kill", storage="memory", has_limits=True)
+
+
+def test_cluster_that_waits_for_an_operator_is_stuck():
+    with pytest.raises(BrokenPromiseError, match=r"^stuck: a1 is not ready"):
+        check("kill; edit a1", nodes="a1 a2")
+
+
+def test_failing_story_shrinks_to_the_step_that_loses_the_keys():
+    story = Story("write; pause a1; wait 0.1; resume; read b1; kill; start; wait 0.1", "a1 b1", "memory")
+
+    assert shrink(story, play(story).kind).steps == ("kill",)
+
+
+@pytest.mark.parametrize("steps", ["start a1", "kill d1", "explode"])
+def test_step_that_cannot_happen_is_refused(steps):
+    with pytest.raises(ImpossibleStepError):
+        check(steps)
+
+
+def test_errors_and_stalls_are_recorded_for_the_fault_that_caused_them():
+    outcome = check("load 0.05; wait 0.5; pause a1; wait 2.5; end")
+
+    calm, hang = outcome.stage.impacts[-2:]
+    assert (calm.requests > 0, calm.errors.total(), calm.stall_s < 0.1) == (True, 0, True)
+    assert (hang.step, hang.stall_s > 0.5) == ("pause a1", True)
