@@ -32,7 +32,8 @@ def test_the_commands_of_a_page_are_accepted(page: Path) -> None:
 
 
 def test_a_page_with_commands_is_followed_by_a_test(page: Path) -> None:
-    assert page in FOLLOWED or page.is_relative_to(ROOT / "examples") or not to_run(page)
+    has_own_test = page.is_relative_to(ROOT / "examples") or page.name == "contributing.md"
+    assert page in FOLLOWED or has_own_test or not to_run(page)
 
 
 def test_the_settings_of_a_page_exist(page: Path) -> None:
