@@ -4,6 +4,7 @@ import pytest
 
 from tests.tidy.pages import blocks
 from tests.tidy.source import ROOT
+from trio_dynomite.testing.stories import checker  # noqa: F401 - `few_slots` needs all modules loaded
 
 
 @pytest.mark.usefixtures("few_slots")
