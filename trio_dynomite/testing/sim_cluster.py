@@ -146,13 +146,22 @@ class SimCluster:
 
     # Operators' actions
 
-    def add(self, nodes: str, *, storage: Storage | None = None, settings: Changes = _NO_CHANGES) -> None:
+    def add(
+        self,
+        nodes: str,
+        *,
+        storage: Storage | None = None,
+        settings: Changes = _NO_CHANGES,
+        has_core: bool = True,
+    ) -> None:
         """Set up machines, with the first settings of the cluster and these. Their files list no other."""
         for name in nodes.split():
             assert name not in self._machines, f"{name} exists"
             self._tables[name] = table = _table_of(name)
             file = evolve(self._simulation.settings, nodes=(table,))
-            node = SimNode(self._simulation, name, file, alias=table.name, has_core=self._has_core)
+            node = SimNode(
+                self._simulation, name, file, alias=table.name, has_core=has_core and self._has_core
+            )
             self._simulation.nodes[name], self._simulation.hosts[name] = node, name
             self._machines[name] = Machine(node, storage or self._storage)
             self._machines[name].wipe()
