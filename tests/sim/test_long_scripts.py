@@ -1,489 +1,266 @@
-"""Peers wait for a node that runs a long script, and no longer than that."""
+"""Peers wait for a node that runs a long script, and no longer than that.
 
-import time
-from collections.abc import Callable
+The keys `almond`, `beet` and `cocoa` have different primaries: with three racks of one node a1, c1 and b1.
+The primary of `cocoa` is the borrower, which runs the requests on keys of several primaries.
+"""
+
+from itertools import product
 from typing import Any
 
 import pytest
 
-from tests.sim.old.spanning import ONE, QUORUM, Cluster, started
-from trio_dynomite.cluster.peers.replica import Replica
-from trio_dynomite.commands.table import ROWS
-from trio_dynomite.coordinator.loans.messages import Post
-from trio_dynomite.coordinator.routing.routes import Route
-from trio_dynomite.data.databases import journal_of
-from trio_dynomite.model import Level
-from trio_dynomite.server.script_clock import ScriptClock
-from trio_dynomite.testing.connection import Connection
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_client import Command
+from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
-OTHER = "d1r2n1"
+ONE = "DC_ONE"
+SIX = "a1 a2 b1 b2 c1 c2"
+BORROWER = "b1"
 LOOK_S = 0.1
-"""The virtual time between two looks of Lua at its clock, which are 2000 instructions apart."""
-FOUR_SECONDS = b"for i = 1, 80000 do end return redis.call('INCR', KEYS[1])"
+"""The time of 2000 instructions of Lua."""
+FOUR_SECONDS = ["EVAL", "for i = 1, 80000 do end return redis.call('INCR', KEYS[1])", "1", "k"]
 HALF_A_SECOND = "for i = 1, 10000 do end"
-ENDLESS = b"redis.call('INCR', KEYS[1]) while true do end"
 
 
-def start(
-    meanwhile: Callable[[Simulation], None] = lambda cluster: None,
-    racks: tuple[int, ...] = (1, 1, 1),
-    look_s: float = LOOK_S,
-) -> tuple[Simulation, str]:
-    """Return a cluster in which time passes during scripts, and the primary of `k`."""
-    cluster = Simulation(layout(racks), 1)
-    cluster.start()
-    (node,) = [node for node in cluster.nodes.values() if node.engine.table.of_key(b"k").is_primary]
-    assert node.name != OTHER
-
-    def look() -> float:
-        node.keep_busy(look_s + 1e-3)
-        cluster.run_for(look_s)
-        meanwhile(cluster)
-        return cluster.timeline.now_s
-
-    node.front.scripts.clock = ScriptClock(node.engine.roster, look, lambda: cluster.timeline.now_s).read
-    return cluster, node.name
+def with_slow_scripts(
+    nodes: str = "a1 b1 c1", key: str = "k", look_s: float = LOOK_S, **options: Any
+) -> tuple[SimCluster, str]:
+    """Return a cluster, and the primary of a key, on which scripts take time. Of three nodes, a1 has `k`."""
+    cluster = SimCluster.started(nodes, **options)
+    cluster.wait(3.0 if len(cluster.nodes) > 3 else 1.0)  # links between nodes without common slots close
+    primary = cluster.replicas("a1", key)[0]
+    cluster.set_script_speed(primary, look_s)
+    cluster.log.clear()
+    return cluster, primary
 
 
-def send(cluster: Simulation, name: str, level: Level, *requests: list[bytes]) -> list[Any]:
+def meanwhile(
+    cluster: SimCluster, node: str, *commands: Command, level: str = QUORUM, after_s: float = 0.15
+) -> list[Any]:
+    """Send a pipeline when the next script has begun. The list gets the replies."""
     replies: list[Any] = []
-    Connection.open(cluster.nodes[name], level).send(requests, [replies.append] * len(requests))
+    cluster.after(after_s, lambda: cluster.connect(node, level).send(*commands, then=replies.extend))
     return replies
 
 
-def run_for(cluster: Simulation, seconds: int) -> None:
-    for _ in range(10 * seconds):
-        cluster.run_for(0.1)
+def run(cluster: SimCluster, node: str, script: Command, level: str = QUORUM) -> Any:
+    """Return the reply to a script, a second after it has come."""
+    reply = cluster.ask(node, script, level=level)
+    cluster.wait(1.0)
+    return reply
+
+
+def lines_with(cluster: SimCluster, *words: str) -> list[str]:
+    return [line for line in cluster.log if any(word in line for word in words)]
 
 
 @pytest.mark.parametrize(
-    ("level", "is_forwarded"),
-    [(Level.DC_ONE, False), (Level.DC_QUORUM, False), *[(one, True) for one in Level]],
+    ("level", "node"),
+    [(ONE, "a1"), (QUORUM, "a1"), *product((ONE, QUORUM, "DC_SAFE_QUORUM", "DC_EACH_SAFE_QUORUM"), ["b1"])],
 )
-def test_a_long_script_and_the_writes_behind_it_are_answered(level: Level, is_forwarded: bool) -> None:
-    behind: list[list[Any]] = []
+def test_a_long_script_and_the_writes_behind_it_are_answered(level: str, node: str) -> None:
+    cluster, _ = with_slow_scripts()
+    began_s, behind = cluster.now_s, meanwhile(cluster, "b1", "INCR k", "HSET {k} f v", level=level)
 
-    def write(cluster: Simulation) -> None:
-        if not behind:
-            behind.append(send(cluster, OTHER, level, [b"INCR", b"k"], [b"HSET", b"{k}", b"f", b"v"]))
-
-    cluster, primary = start(write)
-    began_s, cluster.notes[:] = cluster.timeline.now_s, []
-
-    replies = send(cluster, OTHER if is_forwarded else primary, level, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
-    run_for(cluster, 1)
-
-    assert cluster.timeline.now_s > began_s + 4
-    assert (replies, behind) == ([1], [[2, 1]])
-    assert [note for note in cluster.notes if "peer." in note] == []
+    assert (run(cluster, node, FOUR_SECONDS, level), behind) == (1, [2, 1])
+    assert cluster.now_s > began_s + 4.9
+    assert lines_with(cluster, "peer.") == []
 
 
-@pytest.mark.parametrize("racks", [(2, 2, 2), (6,)])
-def test_requests_through_a_node_without_a_link_wait_for_a_script(racks: tuple[int, ...]) -> None:
-    behind: list[list[Any]] = []
+@pytest.mark.parametrize("nodes", [SIX, "a1 a2 a3 a4 a5 a6"])
+def test_requests_through_nodes_without_a_link_wait_for_a_script(nodes: str) -> None:
+    cluster, primary = with_slow_scripts(nodes)
+    behind = [
+        meanwhile(cluster, name, f"INCR {{k}}{name}", "GET k") for name in cluster.nodes if name != primary
+    ]
 
-    def write(cluster: Simulation) -> None:
-        if not behind:
-            behind.append(send(cluster, asleep[0], Level.DC_QUORUM, [b"INCR", b"k"], [b"GET", b"k"]))
-
-    cluster, primary = start(write, racks)
-    peers = cluster.nodes[primary].engine.roster.peers
-    while not (asleep := [name for name, peer in peers.items() if peer.is_asleep]):
-        assert cluster.timeline.now_s < 20
-        cluster.run_for(0.5)
-    cluster.run_for(0.5)
-    cluster.notes.clear()
-
-    replies = send(cluster, primary, Level.DC_QUORUM, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
-    run_for(cluster, 1)
-
-    assert (replies, behind) == ([1], [[2, b"2"]])
-    assert [note for note in cluster.notes if "peer.down" in note] == []
+    assert (run(cluster, primary, FOUR_SECONDS), behind) == (1, [[1, "1"]] * 5)
+    assert lines_with(cluster, "peer.down") == []
 
 
-def key_of(cluster: Simulation, primary: str) -> bytes:
-    table = cluster.nodes[primary].engine.table
-    return next(key for number in range(100) if table.of_key(key := b"%d" % number).is_primary)
+@pytest.mark.parametrize("far", ["a2", "b2", "c2"])
+def test_a_long_script_that_is_the_first_request_on_a_link_is_answered(far: str) -> None:
+    cluster, _ = with_slow_scripts(SIX)
+    assert far not in cluster.replicas("a1", "k")
+
+    assert run(cluster, far, FOUR_SECONDS, ONE) == 1
+    assert lines_with(cluster, "peer.down") == []
 
 
-def test_a_long_script_that_is_the_first_request_on_a_link_is_answered() -> None:
-    cluster, primary = start(racks=(2, 2, 2))
-    run_for(cluster, 2)
-    peers = cluster.nodes[primary].engine.roster.peers
-    far = next(name for name, peer in peers.items() if peer.is_asleep)
-    cluster.notes[:] = []
+def test_a_write_is_answered_at_any_point_of_a_script() -> None:
+    cluster, primary = with_slow_scripts()
+    sent = [meanwhile(cluster, "b1", "INCR k", level=ONE, after_s=LOOK_S * at) for at in range(1, 41)]
 
-    replies = send(cluster, far, Level.DC_ONE, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
-    run_for(cluster, 1)
+    run(cluster, primary, FOUR_SECONDS, ONE)
 
-    assert replies == [1]
-    assert [note for note in cluster.notes if "peer.down" in note] == []
+    assert sorted(sent, key=str) == sorted([[2 + number] for number in range(40)], key=str)
 
 
-def test_write_is_answered_at_any_point_of_a_script() -> None:
-    sent: list[list[Any]] = []
-    cluster, primary = start(lambda cluster: sent.append(send(cluster, OTHER, Level.DC_ONE, [b"INCR", b"k"])))
+@pytest.mark.parametrize("node", ["b1", "c1"], ids=["borrower", "other"])
+def test_requests_on_several_primaries_wait_for_a_script(node: str) -> None:
+    cluster, primary = with_slow_scripts()
+    behind = [
+        meanwhile(cluster, node, "MSETNX {k}1 v cocoa v"),
+        meanwhile(cluster, node, "SELECT 1", "FLUSHDB"),
+    ]
 
-    send(cluster, primary, Level.DC_ONE, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
-    run_for(cluster, 1)
+    run(cluster, primary, FOUR_SECONDS)
 
-    assert sorted(sent, key=str) == sorted([[2 + number] for number in range(len(sent))], key=str)
-
-
-@pytest.mark.parametrize("name", ["d1r2n1", "d1r3n1"])
-def test_requests_on_several_primaries_wait_for_a_script(name: str) -> None:
-    behind: list[list[Any]] = []
-
-    def write(cluster: Simulation) -> None:
-        if not behind:
-            both = [b"MSETNX", b"{k}1", b"v", key_of(cluster, OTHER), b"v"]
-            behind.append(send(cluster, name, Level.DC_QUORUM, both))
-            behind.append(send(cluster, name, Level.DC_QUORUM, [b"SELECT", b"1"], [b"FLUSHDB"]))
-
-    cluster, primary = start(write)
-    assert not cluster.nodes[primary].engine.table.of_key(journal_of("dc1")).is_primary
-
-    send(cluster, primary, Level.DC_QUORUM, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
-    run_for(cluster, 1)
-
-    assert behind == [[1], [b"OK", b"OK"]]
+    assert behind == [[1], ["OK", "OK"]]
 
 
-def test_a_transaction_through_any_node_outlasts_the_longest_script_of_a_lender() -> None:
-    cluster = started([2, 2, 2])
-    simulation, replies = cluster.simulation, list[list[Any]]()
-    run_for(simulation, 2)
-    peers = simulation.nodes[cluster.borrower].engine.roster.peers
-    node = simulation.nodes[min(name for name, peer in peers.items() if peer.is_asleep)]
-    own, other = [key_of(simulation, name).decode() for name in (node.name, cluster.borrower)]
+@pytest.mark.parametrize("lender", ["a2", "b2", "c2"])
+def test_a_transaction_through_any_node_outlasts_the_longest_script_of_a_lender(lender: str) -> None:
+    cluster, _ = with_slow_scripts(SIX)
+    cluster.set_script_speed(lender, LOOK_S)
+    own, others = cluster.key_of(lender), [name for name in cluster.nodes if name != lender]
+    behind = [
+        meanwhile(cluster, name, f"MSETNX {{{own}}}{name} v {{cocoa}}{name} v", after_s=LOOK_S)
+        for name in others
+    ]
 
-    def look() -> float:
-        node.keep_busy(LOOK_S + 1e-3)
-        simulation.run_for(LOOK_S)
-        for name in () if replies else node.engine.roster.peers:
-            replies.append(cluster.client(name, QUORUM).send(f"MSETNX {{{own}}}{name} v {{{other}}}{name} v"))
-        return simulation.timeline.now_s
+    run(cluster, lender, ["EVAL", "for i = 1, 96000 do end", "1", own], ONE)
 
-    node.front.scripts.clock = ScriptClock(node.engine.roster, look, lambda: simulation.timeline.now_s).read
-    cluster.client(node.name).send(["EVAL", "for i = 1, 96000 do end", "1", own])
-    run_for(simulation, 1)
-
-    assert replies == [[1]] * 5
+    assert behind == [[1]] * 5
 
 
-@pytest.mark.parametrize(
-    ("command", "reply"),
-    [
-        (b"BLPOP {k}high low 0.1", [b"{k}high", b"job"]),
-        (b"BLPOP {k}high low 0", [b"{k}high", b"job"]),
-        (b"XREAD BLOCK 100 STREAMS {k}log 0", [[b"{k}log", [[b"1-1", [b"f", b"v"]]]]]),
-    ],
-)
-@pytest.mark.parametrize("racks", [(1, 1, 1), (2, 2, 2)])
-def test_a_blocking_command_does_not_take_the_keys_of_a_scripts_node_for_empty(
-    racks: tuple[int, ...], command: bytes, reply: list[Any]
-) -> None:
-    behind: list[list[Any]] = []
+@pytest.mark.parametrize("nodes", ["a1 b1 c1", SIX])
+def test_a_blocking_command_does_not_take_the_keys_of_a_busy_node_for_empty(nodes: str) -> None:
+    cluster, primary = with_slow_scripts(nodes)
+    low, fars = cluster.key_of("b1"), ["a2", "b2", "c2"] if nodes == SIX else ["b1"]
+    cluster.ask(primary, "RPUSH {k}high" + " job" * 6, f"RPUSH {low} job", "XADD {k}log 1-1 f v")
+    cluster.wait(2.0)
+    expected = {
+        f"BLPOP {{k}}high {low} 0.1": ["{k}high", "job"],
+        f"BLPOP {{k}}high {low} 0": ["{k}high", "job"],
+        "XREAD BLOCK 100 STREAMS {k}log 0": [["{k}log", [["1-1", ["f", "v"]]]]],
+    }
+    behind = [meanwhile(cluster, far, command) for far in fars for command in expected]
 
-    def block(cluster: Simulation) -> None:
-        if not behind:
-            behind.append(send(cluster, far, Level.DC_QUORUM, command.replace(b"low", low).split()))
+    run(cluster, primary, FOUR_SECONDS)
 
-    cluster, primary = start(block, racks)
-    low, peers = key_of(cluster, OTHER), cluster.nodes[primary].engine.roster.peers
-    for write in (b"RPUSH {k}high job", b"RPUSH %b job" % low, b"XADD {k}log 1-1 f v"):
-        cluster.ask(primary, Level.DC_QUORUM, *write.split())
-    run_for(cluster, 2)
-    far = next((name for name, peer in peers.items() if peer.is_asleep), OTHER)
-    assert (far == OTHER) == (max(racks) == 1)
-
-    send(cluster, primary, Level.DC_QUORUM, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
-    run_for(cluster, 1)
-
-    assert behind == [[reply]]
+    assert behind == [[reply] for reply in expected.values()] * len(fars)
 
 
-def test_a_write_that_was_passed_on_does_not_start_after_its_error() -> None:
-    behind: list[list[Any]] = []
+def test_a_write_that_was_passed_on_to_a_busy_node_does_not_start_after_its_error() -> None:
+    cluster, primary = with_slow_scripts()
+    last = cluster.replicas(primary, "k")[-1]
+    cluster.cut(primary, last, is_one_way=True)
+    cluster.wait(6.0)
+    behind = meanwhile(cluster, last, "SET {k}late v")
 
-    def write(cluster: Simulation) -> None:
-        if not behind:
-            behind.append(send(cluster, last, Level.DC_QUORUM, [b"SET", b"{k}late", b"v"]))
+    run(cluster, primary, ["EVAL", "for i = 1, 60000 do end return redis.call('INCR', KEYS[1])", "1", "k"])
+    cluster.wait(1.0)
 
-    cluster, primary = start(write)
-    last = cluster.nodes[primary].engine.table.of_key(b"k").local_names[-1]
-    cluster.network.cut(primary, last)
-    run_for(cluster, 6)
-
-    send(cluster, primary, Level.DC_QUORUM, [b"EVAL", FOUR_SECONDS.replace(b"8", b"6"), b"1", b"k"])
-    run_for(cluster, 2)
-
-    assert str(behind[0][0]).startswith(("UNKNOWN", "NOREPLICAS"))
-    assert cluster.ask(primary, Level.DC_QUORUM, b"EXISTS", b"{k}late") == b":0\r\n"
+    assert behind[0].startswith(("UNKNOWN", "NOREPLICAS"))
+    assert cluster.ask(primary, "EXISTS {k}late") == 0
 
 
-def test_an_endless_script_is_stopped_at_the_limit() -> None:
-    cluster, _ = start()
-    began_s = cluster.timeline.now_s
+def test_an_endless_script_is_stopped_at_the_limit_and_undone() -> None:
+    cluster, _ = with_slow_scripts()
+    began_s = cluster.now_s
 
-    replies = send(cluster, OTHER, Level.DC_QUORUM, [b"EVAL", ENDLESS, b"1", b"k"])
-    run_for(cluster, 1)
+    reply = cluster.ask("b1", ["EVAL", "redis.call('INCR', KEYS[1]) while true do end", "1", "k"])
 
-    assert str(replies[0]).startswith("ERR Script ran for too long")
-    assert 5 < cluster.timeline.now_s - began_s < 7
-    assert cluster.ask(OTHER, Level.DC_QUORUM, b"EXISTS", b"k") == b":0\r\n"
-
-
-@pytest.mark.parametrize("level", [Level.DC_QUORUM, Level.DC_SAFE_QUORUM])
-def test_a_node_that_is_cut_off_during_a_script_is_replaced(level: Level) -> None:
-    down_s: list[float] = []
-
-    def cut_off(cluster: Simulation) -> None:
-        if cluster.timeline.now_s > 2 and not cluster.network.cuts:
-            cluster.isolate([primary])
-        if cluster.nodes[OTHER].engine.table.of_key(b"k").primary_name != primary:
-            down_s.append(cluster.timeline.now_s)
-
-    cluster, primary = start(cut_off)
-
-    replies = send(cluster, primary, level, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
-    run_for(cluster, 3)
-
-    assert down_s[0] < 2 + 1.5 * cluster.settings.timeouts.down_after
-    assert str(replies[0]).startswith("UNKNOWN")
+    assert reply.startswith("ERR Script ran for too long")
+    assert 5 < cluster.now_s - began_s < 6
+    assert cluster.ask("b1", "EXISTS k") == 0
 
 
-def borrower_with_clock() -> tuple[Cluster, list[float]]:
-    """Return a cluster, and the seconds that each look of its borrower's scripts at their clock has taken."""
-    cluster, looks = started(), list[float]()
+@pytest.mark.parametrize("level", [QUORUM, "DC_SAFE_QUORUM"])
+def test_a_node_that_is_cut_off_during_a_script_is_replaced(level: str) -> None:
+    cluster, primary = with_slow_scripts()
+    leaders: list[str] = []
+    cluster.after(1.0, lambda: cluster.isolate(primary))
+    for after_s in (0.9, 2.5):  # a node is down after one second
+        cluster.after(after_s, lambda: leaders.append(cluster.where("b1", "k")["leader"]))
 
-    def look() -> float:
-        looks.append(0.01)
-        return sum(looks)
-
-    cluster.simulation.nodes[cluster.borrower].front.scripts.clock = look
-    return cluster, looks
-
-
-def with_slow_scripts(*, has_core: bool) -> Cluster:
-    """Return a cluster in which time passes during the scripts of its borrower, the primary of `$c`."""
-
-    def prepare(simulation: Simulation) -> None:
-        for node in simulation.nodes.values():
-            node.has_core = has_core
-
-    cluster = started(prepare=prepare)
-    simulation, node = cluster.simulation, cluster.simulation.nodes[cluster.borrower]
-
-    def look() -> float:
-        node.keep_busy(LOOK_S + 1e-3)
-        simulation.run_for(LOOK_S)
-        return simulation.timeline.now_s
-
-    node.front.scripts.clock = ScriptClock(node.engine.roster, look, lambda: simulation.timeline.now_s).read
-    return cluster
+    assert run(cluster, primary, FOUR_SECONDS, level).startswith("UNKNOWN")
+    assert leaders == ["a1", "b1"]
 
 
 @pytest.mark.parametrize("has_core", [True, False])
 @pytest.mark.parametrize("is_forwarded", [True, False])
-@pytest.mark.parametrize("keys", [["1", "$c"], ["2", "$c", "$a"]])
+@pytest.mark.parametrize("keys", [["1", "cocoa"], ["2", "cocoa", "almond"]])
 def test_time_goes_on_behind_a_long_script_but_not_in_its_transaction(
     has_core: bool, is_forwarded: bool, keys: list[str]
 ) -> None:
-    cluster = with_slow_scripts(has_core=has_core)
-    client = cluster.client("" if is_forwarded else cluster.borrower)
+    cluster, _ = with_slow_scripts(key="cocoa", has_core=has_core)
+    client = cluster.connect("a1" if is_forwarded else BORROWER, ONE)
     slow = ["EVAL", HALF_A_SECOND, *keys]
     lock = ["EVAL", "return redis.call('SET', KEYS[1], 'mine', 'NX', 'PX', 300)", *keys]
 
-    for take in ("SET $c mine NX PX 300", lock):
-        client("SET $c old PX 200")
-        assert client(slow, take) == b"OK"
-        assert client("GET $c") == b"mine"
+    for take in ("SET cocoa mine NX PX 300", lock):
+        client.ask("SET cocoa old PX 200")
+        assert client.ask(slow, take) == "OK"
+        assert client.ask("GET cocoa") == "mine"
 
-    client("SET $c old PX 200")
-    assert client.all("MULTI", slow, "GET $c", "EXEC", "GET $c")[-2:] == [[None, b"old"], None]
-
-
-def slowly(cluster: Cluster, work: Callable[..., Any]) -> Callable[..., Any]:
-    """Return a function that keeps the borrower busy for half a second."""
-
-    def slow(*args: Any) -> Any:
-        cluster.simulation.nodes[cluster.borrower].keep_busy(0.501)
-        cluster.simulation.run_for(0.5)
-        time.sleep(0.011)  # the core asks for the time only after 10 ms by its own clock
-        return work(*args)
-
-    return slow
+    client.ask("SET cocoa old PX 200")
+    assert client.pipeline("MULTI", slow, "GET cocoa", "EXEC", "GET cocoa")[-2:] == [[None, "old"], None]
 
 
-@pytest.mark.parametrize("is_forwarded", [True, False])
-@pytest.mark.parametrize("slow", [["SPOP $c"], ["MULTI", "SPOP $c", "EXEC"]])
-def test_time_goes_on_behind_a_slow_write(
-    is_forwarded: bool, slow: list[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    cluster = started()
-    client, row = cluster.client("" if is_forwarded else cluster.borrower), ROWS[b"spop"]
-    assert row.handler is not None
-    monkeypatch.setattr(row, "handler", slowly(cluster, row.handler))
-
-    assert client(*slow, "SET $c mine NX PX 300") == b"OK"
-    assert client("GET $c") == b"mine"
-
-
-@pytest.mark.parametrize("level", [ONE, QUORUM])
-def test_time_goes_on_behind_a_slow_read(level: Level, monkeypatch: pytest.MonkeyPatch) -> None:
-    cluster = started([2])
-    client, row = cluster.client(level=level), ROWS[b"bitcount"]
-    assert row.handler is not None
-    monkeypatch.setattr(row, "handler", slowly(cluster, row.handler))
-    client("SET $b old PX 200")
-
-    assert client("BITCOUNT $b", "GET $b") is None
-
-
-def test_time_goes_on_behind_the_large_effects_of_a_peer(monkeypatch: pytest.MonkeyPatch) -> None:
-    cluster = started()
-    simulation, client = cluster.simulation, cluster.client()
-    node, merge = simulation.nodes[cluster.borrower], Replica.merge_effects
-
-    def merge_effects(replica: Replica, *args: Any) -> Any:
-        return (slowly(cluster, merge) if replica is node.engine.roster.replica else merge)(replica, *args)
-
-    monkeypatch.setattr(Replica, "merge_effects", merge_effects)
-    node.keep_busy(0.1)  # so it gets both frames in one turn
-    client("SADD $a 1")
-    simulation.run_for(0.05)
-
-    assert client("SET $c mine NX PX 300") == b"OK"
-    assert client("GET $c") == b"mine"
-
-
-@pytest.mark.parametrize("wait", ["BLPOP $c 0.4", "WAIT 3 400"])
+@pytest.mark.parametrize("wait", ["BLPOP cocoa 0.4", "WAIT 3 400"])
 def test_a_wait_behind_a_long_script_gets_all_its_time(wait: str) -> None:
-    cluster = with_slow_scripts(has_core=True)
-    client, timeline = cluster.client(cluster.borrower), cluster.simulation.timeline
-    began_s = timeline.now_s
+    cluster, primary = with_slow_scripts(key="cocoa")
+    began_s = cluster.now_s
 
-    client(["EVAL", HALF_A_SECOND, "1", "$c"], wait)
+    cluster.ask(primary, ["EVAL", HALF_A_SECOND, "1", "cocoa"], wait, level=ONE)
 
-    assert 0.89 < timeline.now_s - began_s < 1.2
+    assert 0.89 < cluster.now_s - began_s < 1.2
 
 
 def test_a_script_does_not_loop_on_keys_that_are_not_borrowed_yet() -> None:
-    cluster, looks = borrower_with_clock()
-    client = cluster.client()
-    client("MSET $a $b $b $c $c end")
+    cluster, _ = with_slow_scripts(key="cocoa", look_s=0.01)
+    cluster.ask("a1", "MSET almond beet beet cocoa cocoa end", level=ONE)
     walk = "local k, n = KEYS[1], 0 while k ~= 'end' do k, n = redis.call('GET', k) or k, n + 1 end return n"
+    began_s = cluster.now_s
 
-    assert client(["EVAL", walk, "1", "$a"]) == 3
-    assert sum(looks) < 0.5
+    assert cluster.ask("a1", ["EVAL", walk, "1", "almond"], level=ONE) == 3
+    assert cluster.now_s - began_s < 0.5
 
 
 def test_a_long_script_behind_a_trial_runs_to_its_end_only_once() -> None:
-    cluster, looks = borrower_with_clock()
-    first = ["EVAL", "return redis.call('INCR', ARGV[1])", "2", "$a", "$b", "$c"]
-    long = ["EVAL", "for i = 1, 400000 do end return redis.call('INCR', ARGV[1])", "2", "$a", "$b", "$c"]
+    cluster, _ = with_slow_scripts(key="cocoa", look_s=0.01)
+    source, rest = "return redis.call('INCR', ARGV[1])", ["2", "almond", "beet", "cocoa"]
+    first, long = ["EVAL", source, *rest], ["EVAL", f"for i = 1, 400000 do end {source}", *rest]
+    began_s = cluster.now_s
 
-    assert cluster.client().all(first, long) == [1, 2]
-    assert 2 <= sum(looks) < 2.5
-
-
-def test_a_long_script_whose_keys_cannot_be_borrowed_in_time_ends(monkeypatch: pytest.MonkeyPatch) -> None:
-    cluster = started()
-    simulation, node = cluster.simulation, cluster.simulation.nodes[cluster.borrower]
-
-    def look() -> float:
-        node.keep_busy(LOOK_S + 1e-3)
-        simulation.run_for(LOOK_S)
-        return simulation.timeline.now_s
-
-    def call(post: Post, route: Route, call: Any, answer: Callable[[Any], None]) -> None:
-        if cluster.keys["$c"] in call.keys:
-            post.roster.turn.soon(lambda: answer(None))
-        else:
-            send_call(post, route, call, answer)
-
-    send_call = Post.call
-    monkeypatch.setattr(Post, "call", call)
-    node.front.scripts.clock = ScriptClock(node.engine.roster, look, lambda: simulation.timeline.now_s).read
-    client = cluster.client(next(name for name in cluster.names if name != node.name))
-    # A node on a busy machine waits longer, and so gets the borrower's error.
-    client.connection.node.engine.spanning.borrower.post.deadlines.request_timeout_s += 0.5
-    script = "for i = 1, 30000 do end return redis.call('INCR', ARGV[1])"
-
-    replies = client.send(["EVAL", script, "2", "$a", "$b", "$c"])
-    run_for(simulation, 10)
-
-    assert [reply.split()[0] for reply in replies] == ["NOREPLICAS"]
+    assert cluster.connect("a1", ONE).pipeline(first, long) == [1, 2]
+    assert 2 <= cluster.now_s - began_s < 2.5
 
 
-def test_the_first_look_sends_a_heartbeat_if_the_turn_was_long() -> None:
-    cluster, primary = start()
-    roster = cluster.nodes[primary].engine.roster
-    now_s = roster.turn.mono_s + 1.5
+@pytest.mark.parametrize(
+    ("look_s", "loops", "events"),
+    [(0.75, 8000, ("gossip.died", "peer.down")), (LOOK_S, 80000, ("gossip.",))],
+    ids=["slow commands", "quick commands"],
+)
+def test_gossip_does_not_give_up_the_node_of_a_long_script(
+    look_s: float, loops: int, events: tuple[str, ...]
+) -> None:
+    cluster, primary = with_slow_scripts(SIX, look_s=look_s)
 
-    cluster.nodes[primary].turn(ScriptClock(roster, mono_s=lambda: now_s).read)
-
-    assert roster.busy_s == now_s
-
-
-def test_gossip_waits_for_a_script_of_slow_commands() -> None:
-    cluster, primary = start(racks=(2, 2, 2), look_s=0.75)
-    run_for(cluster, 1)
-    cluster.notes.clear()
-
-    replies = send(cluster, primary, Level.DC_ONE, [b"EVAL", b"for i = 1, 8000 do end return 1", b"1", b"k"])
-
-    run_for(cluster, 1)
-    assert replies == [1]
-    assert [note for note in cluster.notes if "gossip.died" in note or "peer.down" in note] == []
-
-
-def test_gossip_does_not_suspect_the_node_of_a_long_script() -> None:
-    cluster, primary = start(racks=(2, 2, 2))
-    run_for(cluster, 3)
-    cluster.notes.clear()
-
-    replies = send(cluster, primary, Level.DC_ONE, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
-
-    run_for(cluster, 1)
-    assert replies == [1]
-    assert [note for note in cluster.notes if "gossip." in note] == []
+    assert run(cluster, primary, ["EVAL", f"for i = 1, {loops} do end return 1", "1", "k"], ONE) == 1
+    assert lines_with(cluster, *events) == []
 
 
 @pytest.mark.parametrize("is_under_way", [False, True])
-@pytest.mark.parametrize(
-    "listing", [[b"KEYS", b"{k}*"], [b"EVAL_RO", b"return redis.call('KEYS', '{k}*')", b"1", b"k"]]
-)
-def test_quorum_list_outlasts_a_long_script(listing: list[bytes], is_under_way: bool) -> None:
-    lists: list[list[Any]] = []
+@pytest.mark.parametrize("listing", ["KEYS {k}*", "EVAL_RO return(redis.call('KEYS','{k}*')) 1 k"])
+def test_a_listing_at_a_quorum_outlasts_a_long_script(listing: str, is_under_way: bool) -> None:
+    cluster, primary = with_slow_scripts()
+    assert cluster.ask(primary, "SET {k}a v") == "OK"
+    listed = cluster.connect(primary).send(listing) if is_under_way else meanwhile(cluster, "b1", listing)
 
-    def ask(cluster: Simulation) -> None:
-        if not lists:
-            lists.append(send(cluster, primary if is_under_way else OTHER, QUORUM, listing))
+    run(cluster, primary, FOUR_SECONDS)
+    cluster.wait_until(lambda: listed, 2.0)
 
-    cluster, primary = start(ask)
-    assert cluster.ask(primary, QUORUM, b"SET", b"{k}a", b"v") == b"+OK\r\n"
-    if is_under_way:
-        ask(cluster)
-
-    send(cluster, primary, QUORUM, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
-    run_for(cluster, 3)
-
-    assert lists == [[[b"{k}a"]]]
+    assert listed == [["{k}a"]]
 
 
-@pytest.mark.parametrize("is_forwarded", [False, True])
-def test_long_read_only_script_that_lists_runs_once_at_its_primary(is_forwarded: bool) -> None:
-    cluster, primary = start()
-    assert cluster.ask(primary, QUORUM, b"SET", b"{k}a", b"v") == b"+OK\r\n"
-    cluster.nodes[OTHER].front.scripts.clock = lambda: 0.0
-    script = b"redis.log(redis.LOG_WARNING, 'run') for i = 1, 60000 do end return redis.call('KEYS', '{k}*')"
+@pytest.mark.parametrize("node", ["a1", "b1"], ids=["here", "forwarded"])
+def test_a_long_read_only_script_that_lists_runs_once_at_its_primary(node: str) -> None:
+    cluster, primary = with_slow_scripts()
+    assert cluster.ask(primary, "SET {k}a v") == "OK"
+    cluster.set_script_speed("b1", 0)
+    script = "redis.log(redis.LOG_WARNING, 'run') for i = 1, 60000 do end return redis.call('KEYS', '{k}*')"
 
-    replies = send(cluster, OTHER if is_forwarded else primary, QUORUM, [b"EVAL_RO", script, b"1", b"k"])
-    run_for(cluster, 1)
-
-    assert replies == [[b"{k}a"]]
-    assert len([note for note in cluster.notes if "script.log" in note and primary in note]) == 1
+    assert run(cluster, node, ["EVAL_RO", script, "1", "k"]) == ["{k}a"]
+    assert len(cluster.logged("script.log", primary)) == 1

@@ -1,179 +1,76 @@
 """Parameters of CONFIG SET outlast a restart, and those that promise safety are honoured or reported."""
 
-from pathlib import Path
 from typing import Any
 
 import pytest
-from attrs import evolve
 
-from tests.sim.old.shared_data import NAMES, A, B, C, restart, say
-from tests.sim.old.status import document
-from trio_dynomite.cli.migration.converting import converted
-from trio_dynomite.config import Settings, load
-from trio_dynomite.config.observing import Notifications
-from trio_dynomite.config.rewriting import rewritten
-from trio_dynomite.config.rocksdb import RocksDB
-from trio_dynomite.config.servers import Redis
-from trio_dynomite.config.settings import Storage
-from trio_dynomite.model import Endpoint, Level
-from trio_dynomite.server.answers.config import parameters, rewrite
-from trio_dynomite.server.answers.config.kept import PARAMETERS, VALKEY_NAMES
-from trio_dynomite.server.answers.config.reload import missing_events, put_in_force
-from trio_dynomite.server.answers.config.safety import PROMISES, SECOND_NAMES, Setup, unkept
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_cluster import SimCluster
 
-REFERENCE = Path(__file__).parents[2] / "cluster.toml"
-EVENTS = "notify-keyspace-events"
-CHANGED = {
-    "client-output-buffer-limit": "normal 0 0 0 slave 1024 1000 5 pubsub 67108864 8388608 30",
-    "client-query-buffer-limit": "2097152",
-    "latency-monitor-threshold": "250",
-    "latency-tracking": "no",
-    "latency-tracking-info-percentiles": "75 99.99",
-    "lfu-decay-time": "0",
-    "lfu-log-factor": "3",
-    "maxclients": "50",
-    "maxmemory": "1000001",
-    "maxmemory-policy": "allkeys-lfu",
-    "maxmemory-samples": "9",
-    "notify-keyspace-events": "xE",
-    "read-consistency": "DC_QUORUM",
-    "request-timeout": "1500",
-    "slowlog-log-slower-than": "1050",
-    "slowlog-max-len": "0",
-    "tcp-keepalive": "7",
-    "timeout": "90",
-    "tracking-table-max-keys": "12",
-    "write-consistency": "DC_SAFE_QUORUM",
-}
-"""Another value than the default for each parameter with a setting."""
+ONE = "DC_ONE"
+EVENTS = "notifications.keyspace_events"
 
 
-def started(settings: Settings) -> Simulation:
-    simulation = Simulation(settings, 1)
-    simulation.start()
-    return simulation
+def get(cluster: SimCluster, name: str, node: str = "a1") -> str:
+    return cluster.ask(node, f"CONFIG GET {name}")[1]
 
 
-def get(simulation: Simulation, name: str, node: str = A) -> str:
-    return str(say(simulation, node, "CONFIG", "GET", name)[1].decode())
-
-
-def with_sections_of(path: Path, settings: Settings) -> Settings:
-    read = load(path, {})
-    names = {setting.partition(".")[0] for setting in PARAMETERS}
-    return evolve(settings, **{name: getattr(read, name) for name in names})
-
-
-def test_each_parameter_with_an_effect_has_a_setting() -> None:
-    kept = {parameter.name for parameter in PARAMETERS.values()}
-    assert kept == CHANGED.keys()
-    assert parameters._SETTERS.keys() == {*kept, *VALKEY_NAMES, *PROMISES, *SECOND_NAMES, "requirepass"}
-
-
-@pytest.mark.parametrize("how", ["rewrite", "convert"])
-@pytest.mark.parametrize(
-    "values", [CHANGED, {"slowlog-log-slower-than": "-1", "latency-tracking-info-percentiles": ""}]
-)
-def test_parameters_are_in_force_after_a_start_and_a_reload(
-    tmp_path: Path, how: str, values: dict[str, str]
-) -> None:
-    path, simulation = tmp_path / "cluster.toml", started(layout([1]))
-    if how == "rewrite":
-        assert (
-            say(simulation, A, "CONFIG", "SET", *[word for pair in values.items() for word in pair]) == b"OK"
-        )
-        edits = rewrite.edits(simulation.nodes[A].front, layout([1]))
-        path.write_text(rewritten(REFERENCE.read_text(encoding="utf-8"), edits), encoding="utf-8")
-    else:
-        (tmp_path / "redis.conf").write_text(
-            "\n".join([f'{name} "{value}"' for name, value in values.items()])
-        )
-        path.write_text(converted(tmp_path / "redis.conf", "db1").text())
-    settings = with_sections_of(path, layout([1]))
-
-    reloaded = started(layout([1]))
-    node = reloaded.nodes[A]
-    node.turn(lambda: put_in_force(node.front, layout([1]), settings))
-    for each in (started(settings), reloaded):
-        assert {name: get(each, name) for name in values} == values
-        assert rewrite.edits(each.nodes[A].front, settings) == []
-
-
-def with_events(classes: str) -> Settings:
-    return evolve(layout([1, 1, 1]), notifications=Notifications(keyspace_events=classes))
-
-
-def events(simulation: Simulation) -> set[str]:
-    return {get(simulation, EVENTS, name) for name in NAMES}
-
-
-def test_events_of_new_keys_are_rewritten_although_config_get_omits_them() -> None:
-    simulation = started(layout([1]))
-    say(simulation, A, "CONFIG", "SET", EVENTS, "EAn")
-    assert [edit.value for edit in rewrite.edits(simulation.nodes[A].front, layout([1]))] == ["AEn"]  # type: ignore[union-attr]
+def events(cluster: SimCluster) -> set[str]:
+    cluster.wait(0.1)
+    return {get(cluster, "notify-keyspace-events", name) for name in cluster.nodes}
 
 
 def test_a_restart_does_not_undo_a_change_of_events() -> None:
-    settings = with_events("Ex")
-    simulation = started(settings)
-    assert events(simulation) == {"xE"}
-    assert missing_events(simulation.nodes[B].front, settings) == ""
-    say(simulation, A, "CONFIG", "SET", EVENTS, "Kg")
-    restart(simulation, [B])
-    assert events(simulation) == {"gK"}
-    assert missing_events(simulation.nodes[B].front, settings) == "xE"
+    cluster = SimCluster.started(settings={EVENTS: "Ex"})
+    assert events(cluster) == {"xE"}
+    cluster.ask("a1", "CONFIG SET notify-keyspace-events Kg")
+    cluster.kill("b1")
+    cluster.start("b1")
+    cluster.wait_settled()
+    assert events(cluster) == {"gK"}
 
 
 def test_a_reload_of_events_on_one_node_reaches_all() -> None:
-    simulation = started(with_events("Ex"))
-    node = simulation.nodes[C]
-    node.turn(lambda: put_in_force(node.front, with_events("Ex"), with_events("")))
-    simulation.run_for(0.1)
-    assert events(simulation) == {""}
+    cluster = SimCluster.started(settings={EVENTS: "Ex"})
+    cluster.configure({EVENTS: ""}, on="c1")
+    cluster.reload("c1")
+    assert events(cluster) == {""}
 
 
 def test_a_node_whose_file_has_no_events_takes_those_of_its_peers() -> None:
-    simulation = started(with_events("Ex"))
-    simulation.nodes[B].settings = with_events("")
-    restart(simulation, [B])
-    assert simulation.nodes[B].front.settings.notifications.keyspace_events == ""
-    assert events(simulation) == {"xE"}
+    cluster = SimCluster.started(settings={EVENTS: "Ex"})
+    cluster.configure({EVENTS: ""}, on="b1")
+    cluster.kill("b1")
+    cluster.start("b1")
+    cluster.wait_settled()
+    assert events(cluster) == {"xE"}
 
 
-def notices(simulation: Simulation) -> list[Any]:
-    return [one for one in document(simulation, B)["problems"] if one["kind"] == "parameters_ignored"]
+def notices(cluster: SimCluster) -> list[Any]:
+    return [one for one in cluster.status("b1")["problems"] if one["kind"] == "parameters_ignored"]
 
 
 @pytest.mark.parametrize(
-    ("name", "safe", "usual", "request_"),
-    [
-        ("min-replicas-to-write", "1", "0", (b"SET", b"a", b"1")),
-        ("slave-serve-stale-data", "no", "yes", (b"GET", b"a")),
-    ],
+    ("name", "safe", "usual", "command"),
+    [("min-replicas-to-write", "1", "0", "SET a 1"), ("slave-serve-stale-data", "no", "yes", "GET a")],
 )
-def test_a_node_without_replicas_refuses_what_it_was_asked_to(
-    name: str, safe: str, usual: str, request_: tuple[bytes, ...]
+def test_a_safety_parameter_makes_a_node_without_replicas_refuse(
+    name: str, safe: str, usual: str, command: str
 ) -> None:
-    simulation = started(layout([1, 1, 1]))
-    server = simulation.nodes[A].front
-    assert say(simulation, A, "CONFIG", "SET", name, safe) == b"OK"
-    assert get(simulation, name) == safe
-    assert notices(simulation) == []
-    simulation.crash(B)
-    simulation.crash(C)
-    simulation.run_for(5.0)
-    assert simulation.ask(A, max(server.read_level, server.write_level), *request_).startswith(b"-NOREPLICAS")
-    say(simulation, A, "CONFIG", "SET", name, usual)
-    assert (server.read_level, server.write_level) == (Level.DC_ONE, Level.DC_ONE)
+    cluster = SimCluster.started()
+    assert cluster.ask("a1", f"CONFIG SET {name} {safe}") == "OK"
+    assert (get(cluster, name), notices(cluster)) == (safe, [])
+    cluster.kill("b1 c1")
+    cluster.wait(5.0)
+    assert cluster.ask("a1", command, level=None).startswith("NOREPLICAS")
+    cluster.ask("a1", f"CONFIG SET {name} {usual}")
+    assert (get(cluster, "read-consistency"), get(cluster, "write-consistency")) == (ONE, ONE)
 
 
-def test_a_level_that_was_chosen_is_not_lowered() -> None:
-    simulation = started(layout([1, 1, 1]))
+def test_the_end_of_a_safety_parameter_does_not_lower_a_chosen_level() -> None:
+    cluster = SimCluster.started()
     for pair in ("min-replicas-to-write 1", "write-consistency DC_QUORUM", "min-replicas-to-write 0"):
-        say(simulation, A, "CONFIG", "SET", *pair.split())
-    assert get(simulation, "write-consistency") == "DC_QUORUM"
+        assert cluster.ask("a1", f"CONFIG SET {pair}") == "OK"
+    assert get(cluster, "write-consistency") == "DC_QUORUM"
 
 
 @pytest.mark.parametrize(
@@ -185,41 +82,11 @@ def test_a_level_that_was_chosen_is_not_lowered() -> None:
     ],
 )
 def test_status_notes_a_promise_that_is_not_kept(name: str, value: str, usual: str, advice: str) -> None:
-    simulation = started(layout([1, 1, 1]))
-    assert say(simulation, A, "CONFIG", "SET", name, value) == b"OK"
-    (notice,) = notices(simulation)
-    assert (notice["nodes"], document(simulation)["status"]) == ([A], "ok")
+    cluster = SimCluster.started()
+    assert cluster.ask("a1", ["CONFIG", "SET", name, value]) == "OK"
+    (notice,) = notices(cluster)
+    assert (notice["nodes"], cluster.status("a1")["status"]) == (["a1"], "ok")
     assert advice in notice["detail"]
     assert "sesame" not in str(notice)
-    say(simulation, A, "CONFIG", "SET", name, usual)
-    assert notices(simulation) == []
-
-
-@pytest.mark.parametrize(
-    ("engine", "redis", "advice"),
-    [
-        ("rocksdb", Redis(), ""),
-        ("redis", Redis(), ""),
-        ("redis", Redis(append_only="no"), "redis.append_only"),
-        ("redis", Redis(address=Endpoint(host="db", port=1)), "on the storage server"),
-        ("redis", Redis(stamps=False), "storage.engine"),
-        ("memcached", Redis(), "storage.engine"),
-    ],
-)
-def test_the_advice_for_syncs_fits_the_storage(engine: str, redis: Redis, advice: str) -> None:
-    settings = evolve(layout([1]), storage=Storage(engine=engine), redis=redis)
-    found = unkept({"appendfsync": "always"}, Setup(settings, Level.DC_ONE, Level.DC_ONE, 1))
-    assert [advice in text for text in found] == [True] * bool(advice)
-
-
-def test_syncs_are_rewritten_and_reloaded(monkeypatch: pytest.MonkeyPatch) -> None:
-    simulation, calls = started(layout([1])), []
-    server = simulation.nodes[A].front
-    monkeypatch.setattr(type(server.engine.store), "sync_each_write", lambda _, is_on: calls.append(is_on))
-    server.settings = before = evolve(server.settings, storage=Storage(engine="rocksdb"))
-    always = evolve(before, rocksdb=RocksDB(durability="always"))
-    say(simulation, A, "CONFIG", "SET", "appendfsync", "always")
-    assert [edit.setting for edit in rewrite.edits(server, before)] == ["rocksdb.durability"]
-    assert rewrite.edits(server, always) == []
-    assert [why for _, why in put_in_force(server, always, before)] == [""]
-    assert (calls, get(simulation, "appendfsync")) == ([True, False], "everysec")
+    cluster.ask("a1", ["CONFIG", "SET", name, usual])
+    assert notices(cluster) == []

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from tests.rocks import counted
-from tests.sim.old.spanning import started
+from tests.unit.simulated.spanning import started
 from trio_dynomite.testing import slow_disk
 from trio_dynomite.testing.simulation import Simulation
 

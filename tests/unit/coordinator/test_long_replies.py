@@ -1,10 +1,9 @@
-"""A long reply is encoded while other clients are served, and shows its collection at one moment."""
+"""Long replies are encoded in slices, on whichever node the command runs."""
 
 from typing import Any
 
 import pytest
 
-from trio_dynomite.commands.long_replies import LONG
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.long_replies import LongReplies
 from trio_dynomite.model import Level
@@ -12,7 +11,8 @@ from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
-ELEMENTS = [b"%d" % number for number in range(LONG + 1)]
+pytestmark = pytest.mark.usefixtures("few_slots")
+ELEMENTS = [b"%d" % number for number in range(30)]
 
 
 def asked(simulation: Simulation, name: str, level: Level, *requests: list[bytes]) -> list[Any]:
@@ -24,9 +24,10 @@ def asked(simulation: Simulation, name: str, level: Level, *requests: list[bytes
 
 @pytest.mark.parametrize("has_core", [True, False])
 @pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
-def test_long_reply_keeps_its_place_in_a_pipeline_on_every_node(
+def test_a_long_lrange_is_sliced_on_every_node(
     level: Level, has_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr("trio_dynomite.commands.lists.lists.LONG", 20)
     sliced: list[object] = []
     finish = LongReplies.finish
     monkeypatch.setattr(LongReplies, "finish", lambda *args: (sliced.append(args), finish(*args)))
@@ -83,18 +84,3 @@ def test_long_xread_is_sliced_whether_or_not_it_may_block(
         gathered = [b"XREAD", b"STREAMS", *others, b"k", *[b"0"] * len(others), b"0"]
         assert asked(simulation, name, level, gathered) == [[[b"k", entries]]]
     assert [node.engine.load.in_flight for node in simulation.nodes.values()] == [0] * 4
-
-
-def test_waiting_replies_count_by_their_size() -> None:
-    simulation = Simulation(layout([1]), seed=1)
-    simulation.start()
-    node, replies = simulation.nodes["d1r1n1"], list[Any]()
-    asked(simulation, "d1r1n1", Level.DC_ONE, [b"RPUSH", b"k", *ELEMENTS])
-    node.engine.load.waiting_bytes_max = 1 << 20
-
-    for _ in range(5):
-        Connection.open(node, Level.DC_ONE).send([[b"LRANGE", b"k", b"0", b"-1"]], [replies.append])
-    simulation.run_for(0.3)
-
-    assert replies == [ELEMENTS] * 5
-    assert node.engine.load.waiting_bytes == 0

@@ -7,7 +7,7 @@ import pytest
 from attrs import evolve
 
 from tests.keyspace import memory_keyspace
-from tests.sim.old.long_restores import in_order, sent, value
+from tests.unit.simulated.large_values import in_order, sent, value
 from trio_dynomite.cluster.peers import long_frames
 from trio_dynomite.commands.dump.dump import decode, payload_of, put_loaded
 from trio_dynomite.config.settings import Repair, Timeouts
@@ -17,7 +17,10 @@ from trio_dynomite.native import why_missing
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
-pytestmark = pytest.mark.skipif(bool(why_missing()), reason="needs the native core")
+pytestmark = [
+    pytest.mark.usefixtures("few_slots"),
+    pytest.mark.skipif(bool(why_missing()), reason="needs the native core"),
+]
 KINDS = ("hash", "set", "zset", "list", "stream")
 
 
@@ -99,38 +102,6 @@ def test_a_sync_builds_them_in_steps(taken: list[str], monkeypatch: pytest.Monke
     assert set(taken) == set(KINDS)
     for kind in KINDS:
         assert_equal(simulation, kind.encode(), kind)
-
-
-def test_a_large_value_is_merged_with_the_small_one_of_a_replica() -> None:
-    simulation = started([1, 1, 1])
-    primary, _, late = roles(simulation)
-    sent(simulation, primary, [b"SADD", b"k", b"gone", b"kept"])
-    simulation.isolate([late])
-    simulation.run_for(3)
-    sent(simulation, primary, [b"SREM", b"k", b"gone"], [b"SADD", b"k", *value("set")[1]])
-    simulation.ask(late, Level.DC_ONE, b"SADD", b"k", b"own")
-
-    simulation.network.heal()
-    simulation.run_for(5)
-
-    assert_equal(simulation, b"k")
-    assert sent(simulation, late, [b"SMISMEMBER", b"k", b"gone", b"kept", b"own"]) == [[0, 1, 1]]
-
-
-def test_long_writes_of_elements_are_merged_with_the_others() -> None:
-    simulation = started([1, 1, 1])
-    members = value("set")[1]
-
-    replies = sent(
-        simulation,
-        "d1r1n1",
-        [b"SADD", b"k", b"first"],
-        [b"SADD", b"k", *members],
-        [b"SREM", b"k", *members[1:]],
-    )
-
-    assert replies == [1, len(members), len(members) - 1]
-    assert_equal(simulation, b"k")
 
 
 def slow_building(monkeypatch: pytest.MonkeyPatch) -> list[bool]:

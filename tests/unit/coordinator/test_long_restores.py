@@ -6,49 +6,26 @@ import pytest
 from attrs import evolve
 
 from tests.keyspace import memory_keyspace
+from tests.unit.simulated.large_values import FEW, in_order, sent, value
 from trio_dynomite.cluster.peers import long_frames
 from trio_dynomite.commands.dump.dump import decode, encode, payload_of, put_loaded
 from trio_dynomite.commands.dump.rdb import length_bytes, string_bytes
 from trio_dynomite.commands.dump.streams import STREAM, stream_bytes
-from trio_dynomite.commands.dump.values import LIST, SET, Loaded
+from trio_dynomite.commands.dump.values import LIST, SET
 from trio_dynomite.config.settings import Repair, Timeouts
 from trio_dynomite.coordinator import long_restores
-from trio_dynomite.data.cells import PARTS_FROM, Cells
+from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.entry_id import encode as encode_id
 from trio_dynomite.data.record import COUNTS, digest
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.data.stream_groups import Group
-from trio_dynomite.model import Level
 from trio_dynomite.native import why_missing
 from trio_dynomite.storage.drafts import Steps, decode_in_steps
-from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
-FEW = [b"%0500d" % number for number in range(300)]
+pytestmark = pytest.mark.usefixtures("few_slots")
 LONG_LIST = encode(LIST, length_bytes(len(FEW)) + b"".join(map(string_bytes, FEW)))
-
-
-def value(kind: str) -> Loaded:
-    if kind == "set":
-        return kind, [b"%020d" % number for number in range(PARTS_FROM + 1)]
-    if kind == "stream":
-        body = StreamBody()
-        for number, text in enumerate(FEW, 1):
-            body.add(encode_id(number), [b"field", text], None)
-        body.set_group(b"group", encode_id(0), 0)
-        body.read(b"group", b"consumer", [encode_id(1)], 5, 1)
-        return kind, body
-    return {
-        "hash": ("hash", [(text, text[-2:], 0) for text in FEW]),
-        "expiring": ("hash", [(text, b"", 1 << 45) for text in FEW]),
-        "zset": ("zset", [(text, number / 2) for number, text in enumerate(FEW)]),
-        "list": ("list", FEW),
-    }[kind]
-
-
-def in_order(loaded: Loaded) -> object:
-    return loaded if loaded[0] in ("list", "stream") else sorted(loaded[1])
 
 
 def started(*, has_core: bool = True) -> Simulation:
@@ -58,14 +35,6 @@ def started(*, has_core: bool = True) -> Simulation:
         node.has_core = node.has_core and has_core
     simulation.start()
     return simulation
-
-
-def sent(simulation: Simulation, name: str, *requests: list[bytes]) -> list[Any]:
-    replies: list[Any] = []
-    connection = Connection.open(simulation.nodes[name], Level.DC_QUORUM)
-    connection.send(list(requests), [replies.append] * len(requests))
-    simulation.run_for(0.1)
-    return replies
 
 
 @pytest.fixture

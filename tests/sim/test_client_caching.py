@@ -1,0 +1,75 @@
+"""No client-side cache stays stale, whichever nodes run the reads and writes."""
+
+from collections import deque
+from collections.abc import Callable
+from random import Random
+from typing import Any
+
+import hiredis
+import pytest
+from attrs import define, field
+
+from tests.caching import OnReply, Search, Words
+from trio_dynomite.testing.sim_client import ErrorReply, SimClient
+from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
+
+ONE = "DC_ONE"
+SIX = "a1 a2 b1 b2 c1 c2"
+
+
+def as_on_the_wire(message: Any) -> Any:
+    if isinstance(message, list):
+        return list(map(as_on_the_wire, message))
+    if isinstance(message, ErrorReply):
+        return hiredis.ReplyError(message)
+    return message.encode() if isinstance(message, str) else message
+
+
+@define
+class SimulatedWire:
+    client: SimClient
+    on_push: OnReply
+    waiting: deque[OnReply] = field(factory=deque)
+
+    def send(self, requests: list[Words], callbacks: list[OnReply]) -> None:
+        self.waiting += callbacks
+        if requests:
+            self.client.send(*requests)
+
+    def take(self, message: Any, is_push: bool) -> None:
+        (self.on_push if is_push else self.waiting.popleft())(as_on_the_wire(message))
+
+    def close(self) -> None:
+        self.client.close()
+
+
+@define
+class Simulated:
+    cluster: SimCluster
+    level: str
+
+    @property
+    def size(self) -> int:
+        return len(self.cluster.nodes)
+
+    def connect(self, node: int, on_push: OnReply) -> SimulatedWire:
+        wire = SimulatedWire(self.cluster.connect(self.cluster.nodes[node], self.level), on_push)
+        wire.client.on_message = wire.take
+        return wire
+
+    def run_for(self, seconds: float) -> None:
+        self.cluster.wait(seconds)
+
+    def has_come_true(self, condition: Callable[[], bool]) -> bool:
+        end_s = self.cluster.now_s + 5
+        while not condition():
+            if self.cluster.now_s > end_s:
+                return False
+            self.run_for(0.01)
+        return True
+
+
+@pytest.mark.parametrize("level", [ONE, QUORUM])
+@pytest.mark.parametrize("nodes", ["a1", "a1 a2 a3", "a1 b1 c1", SIX])
+def test_no_client_side_cache_stays_stale(nodes: str, level: str) -> None:
+    Search(Simulated(SimCluster.started(nodes), level), Random(1)).run(rounds=40)

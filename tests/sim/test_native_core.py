@@ -1,0 +1,145 @@
+"""The native core forwards, splits and confirms any command, and its clients cannot tell."""
+
+from hashlib import sha1
+from typing import Any
+
+import pytest
+
+from trio_dynomite.testing.sim_client import ErrorReply
+from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
+
+ONE = "DC_ONE"
+KEYS = [f"k{number}" for number in range(12)]
+
+
+@pytest.fixture(autouse=True)
+def native_core() -> None:
+    if (core := SimCluster.started("a1").info("a1", "server")["trio_dynomite_core"]) != "native":
+        pytest.skip(core)
+
+
+def asked(cluster: SimCluster, level: str, *commands: str) -> list[Any]:
+    """The replies of a1 to one pipeline, with errors by their first word, when replication has ended."""
+    replies = cluster.connect("a1", level).pipeline(*commands)
+    cluster.wait(0.3)
+    return [reply.split()[0] if isinstance(reply, ErrorReply) else reply for reply in replies]
+
+
+def calls(info: dict[str, str], command: str) -> int:
+    return int(info.get(f"cmdstat_{command}", "calls=0").split(",")[0].removeprefix("calls="))
+
+
+def in_python(cluster: SimCluster) -> int:
+    """The number of commands but INFO that the core of a1 has left to Python."""
+    info = cluster.info("a1")
+    return (
+        int(info["total_commands_processed"])
+        - int(info["native_commands_processed"])
+        - calls(info, "info")
+        - 1
+    )
+
+
+@pytest.mark.parametrize("others_have_core", [True, False])
+@pytest.mark.parametrize("level", [ONE, QUORUM])
+@pytest.mark.parametrize("others", ["b1 c1", "a2 b1 b2"])
+def test_pipeline_runs_in_order_on_every_route(others: str, level: str, others_have_core: bool) -> None:
+    cluster = SimCluster("a1")
+    cluster.add(others, has_core=others_have_core)
+    cluster.edit(f"a1 {others}")
+    cluster.start()
+    cluster.wait(1.0)
+    talk: list[tuple[str, Any]] = [("MSET " + " ".join([f"{key} {key}" for key in KEYS]), "OK")]
+    for key in KEYS:
+        talk += [
+            (f"HGETALL {{{key}}}h", []),
+            (f"HSET {{{key}}}h f 1", 1),
+            ("MULTI", "OK"),
+            (f"HINCRBY {{{key}}}h f 1", "QUEUED"),
+            (f"RPUSH {{{key}}}l a", "QUEUED"),
+            ("EXEC", [2, 1]),
+            (f"LMOVE {{{key}}}l {{{key}}}m LEFT LEFT", "a"),
+            (f"EVAL return(redis.call('HINCRBY',KEYS[1],'f',1)) 1 {{{key}}}h", 3),
+            (f"LPUSH {key} a", "WRONGTYPE"),
+        ]
+    reads = [
+        ("MGET absent " + " ".join(KEYS) + " {k1}h", [None, *KEYS, None]),
+        ("EXISTS absent " + " ".join(KEYS), len(KEYS)),
+        *[(f"HGET {{{key}}}h f", "3") for key in KEYS],
+    ]
+    asked(cluster, level, "EVAL return(redis.call('HINCRBY',KEYS[1],'f',1)) 1 h")  # Python shares it
+    before = in_python(cluster)
+
+    for some in (talk, reads, [("DEL absent " + " ".join(KEYS), len(KEYS))]):
+        assert asked(cluster, level, *[request for request, _ in some]) == [reply for _, reply in some]
+    assert (in_python(cluster) == before) is others_have_core
+
+
+def test_a_write_that_changes_nothing_runs_once() -> None:
+    cluster = SimCluster.started()
+    cluster.wait(1.0)
+    request = f"EVAL return(redis.call('HDEL',KEYS[1],'f')) 1 {cluster.key_of('a1')}"
+
+    assert [asked(cluster, QUORUM, request) for _ in range(2)] == [[0], [0]]
+    assert (calls(cluster.info("a1"), "hdel"), in_python(cluster)) == (2, 1)
+
+
+def test_script_of_a_discarded_transaction_is_not_kept() -> None:
+    cluster = SimCluster.started()
+
+    replies = asked(cluster, ONE, "MULTI", "EVAL return(1) 1 k", "DISCARD")
+
+    assert replies == ["OK", "QUEUED", "OK"]
+    sha = sha1(b"return(1)").hexdigest()
+    assert [cluster.ask(name, f"SCRIPT EXISTS {sha}") for name in cluster.nodes] == [[0]] * 3
+
+
+@pytest.mark.parametrize(
+    ("requests", "errors"),
+    [
+        (["HDEL {} f"], ["NOREPLICAS"]),
+        (["HGET {} f", "HDEL {} f"], ["TIMEOUT", "NOREPLICAS"]),
+        (["HGET {} f", "HSET {} f 1"], ["TIMEOUT", "UNKNOWN"]),
+    ],
+)
+def test_primary_that_is_cut_off_confirms_nothing(requests: list[str], errors: list[str]) -> None:
+    cluster = SimCluster.started()
+    cluster.wait(1.0)
+    key = cluster.key_of("a1")
+    cluster.isolate("a1")
+
+    assert asked(cluster, QUORUM, *[one.format(key) for one in requests]) == errors
+
+
+def test_a_quorum_read_before_a_write_returns_no_older_value_than_an_earlier_read() -> None:
+    cluster = SimCluster.started()
+    key = cluster.key_of("a1")
+    cluster.isolate("c1")
+    cluster.wait(3)
+    assert cluster.ask("c1", f"SET {key} new", level=ONE) == "OK"
+    cluster.heal()
+    cluster.cut("a1", "c1")
+    cluster.delay("c1", "b1", 0.2, is_one_way=True)  # so the primary syncs with b1 before that has the write
+    cluster.wait(3)
+
+    assert cluster.ask("c1", f"GET {key}") == "new"
+    assert key not in cluster.stored_keys("a1")
+    assert asked(cluster, QUORUM, f"GET {key}", f"SET {{{key}}}x 1") == ["new", "OK"]
+
+
+def test_split_write_with_a_lost_part_is_unknown() -> None:
+    cluster = SimCluster.started("a1 a2")
+    cluster.isolate("a1")
+
+    assert asked(cluster, ONE, "MSET " + " 1 ".join(KEYS) + " 1") == ["UNKNOWN"]
+
+
+def test_a_read_of_the_core_is_repaired_by_chance() -> None:
+    cluster = SimCluster.started(settings={"repair.read_chance": 1.0})
+    cluster.wait(1.0)
+    with cluster.losing_writes("a1", KEYS):
+        asked(cluster, QUORUM, *[f"SET {key} 1" for key in KEYS])
+
+    assert asked(cluster, ONE, "EXISTS " + " ".join(KEYS)) == [0]
+    assert asked(cluster, ONE, "EXISTS " + " ".join(KEYS)) == [len(KEYS)]
+    assert in_python(cluster) == 0

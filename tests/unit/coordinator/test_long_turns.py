@@ -1,0 +1,79 @@
+"""The time of a node goes on within a turn that slow work has made long."""
+
+import time
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from tests.unit.simulated.spanning import ONE, QUORUM, Cluster, started
+from trio_dynomite.cluster.peers.replica import Replica
+from trio_dynomite.commands.table import ROWS
+from trio_dynomite.model import Level
+from trio_dynomite.server.script_clock import ScriptClock
+
+pytestmark = pytest.mark.usefixtures("few_slots")
+
+
+def slowly(cluster: Cluster, work: Callable[..., Any]) -> Callable[..., Any]:
+    """Return a function that keeps the borrower busy for half a second."""
+
+    def slow(*args: Any) -> Any:
+        cluster.simulation.nodes[cluster.borrower].keep_busy(0.501)
+        cluster.simulation.run_for(0.5)
+        time.sleep(0.011)  # the core asks for the time only after 10 ms by its own clock
+        return work(*args)
+
+    return slow
+
+
+@pytest.mark.parametrize("is_forwarded", [True, False])
+@pytest.mark.parametrize("slow", [["SPOP $c"], ["MULTI", "SPOP $c", "EXEC"]])
+def test_time_goes_on_behind_a_slow_write(
+    is_forwarded: bool, slow: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster = started()
+    client, row = cluster.client("" if is_forwarded else cluster.borrower), ROWS[b"spop"]
+    assert row.handler is not None
+    monkeypatch.setattr(row, "handler", slowly(cluster, row.handler))
+
+    assert client(*slow, "SET $c mine NX PX 300") == b"OK"
+    assert client("GET $c") == b"mine"
+
+
+@pytest.mark.parametrize("level", [ONE, QUORUM])
+def test_time_goes_on_behind_a_slow_read(level: Level, monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = started([2])
+    client, row = cluster.client(level=level), ROWS[b"bitcount"]
+    assert row.handler is not None
+    monkeypatch.setattr(row, "handler", slowly(cluster, row.handler))
+    client("SET $b old PX 200")
+
+    assert client("BITCOUNT $b", "GET $b") is None
+
+
+def test_time_goes_on_behind_the_large_effects_of_a_peer(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = started()
+    simulation, client = cluster.simulation, cluster.client()
+    node, merge = simulation.nodes[cluster.borrower], Replica.merge_effects
+
+    def merge_effects(replica: Replica, *args: Any) -> Any:
+        return (slowly(cluster, merge) if replica is node.engine.roster.replica else merge)(replica, *args)
+
+    monkeypatch.setattr(Replica, "merge_effects", merge_effects)
+    node.keep_busy(0.1)  # so it gets both frames in one turn
+    client("SADD $a 1")
+    simulation.run_for(0.05)
+
+    assert client("SET $c mine NX PX 300") == b"OK"
+    assert client("GET $c") == b"mine"
+
+
+def test_the_clock_of_scripts_sends_a_heartbeat_at_once_if_the_turn_was_long() -> None:
+    node = started().simulation.nodes["d1r1n1"]
+    roster = node.engine.roster
+    now_s = roster.turn.mono_s + 1.5
+
+    node.turn(ScriptClock(roster, mono_s=lambda: now_s).read)
+
+    assert roster.busy_s == now_s

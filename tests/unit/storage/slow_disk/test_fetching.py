@@ -1,0 +1,340 @@
+"""A node on RocksDB serves others while a client waits for its records and elements."""
+
+from typing import Any
+
+import pytest
+
+from tests.rocks import counted
+from tests.unit.storage.slow_disk.subject import HOME, READ_S, a_cluster, fill_large, sent, store_of
+from trio_dynomite.commands.table import ROWS
+from trio_dynomite.commands.uses import USES
+from trio_dynomite.model import Level
+from trio_dynomite.storage.rocksdb.fetching import Batch
+from trio_dynomite.storage.rocksdb.records import Book
+from trio_dynomite.testing import slow_disk
+from trio_dynomite.testing.connection import Connection
+
+
+def test_a_pipeline_waits_once_and_in_order_while_others_are_served(has_core: bool) -> None:
+    simulation = a_cluster([1], has_core)
+    sent(simulation, "MSET a 1 b 2 hot 3", "HSET h f 4")
+    simulation.run_for(0.2)
+    store_of(simulation)._book.forget()
+    sent(simulation, "GET hot")
+    simulation.run_for(0.2)
+
+    cold = sent(simulation, "GET a", "INCR hot", "INCR b", "HGET h f", "GET hot")
+    other = sent(simulation, "GET hot", "PING")
+    simulation.run_for(READ_S / 2)
+    assert (cold, other) == ([], [b"3", b"PONG"])
+
+    simulation.run_for(READ_S)
+    assert cold == [b"1", 4, 3, b"4", b"4"]
+
+
+@pytest.mark.parametrize(("words", "expected"), [("SET k new", b"new"), ("DEL k", None), ("FLUSHALL", None)])
+def test_a_read_that_a_write_has_overtaken_is_dropped(has_core: bool, words: str, expected: Any) -> None:
+    simulation = a_cluster([1], has_core)
+    simulation.ask(HOME, Level.DC_ONE, b"SET", b"k", b"old")
+    store_of(simulation)._book.forget()
+    replies = sent(simulation, "GET k")
+    simulation.run_for(READ_S / 5)
+
+    simulation.ask(HOME, Level.DC_ONE, *words.encode().split())  # without a session, it reads in its turn
+    store_of(simulation)._book.cache.clear()
+    simulation.run_for(2 * READ_S)
+
+    assert replies == [expected]
+
+
+def test_a_key_that_is_named_twice_is_not_fetched_once_it_is_here(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The fetch would not notice a write to the record in memory."""
+    simulation = a_cluster([1], has_core)
+    simulation.ask(HOME, Level.DC_ONE, b"SET", b"k", b"old")
+    store = store_of(simulation)
+    store._book.forget()
+    monkeypatch.setattr(slow_disk.SlowDisk, "peek", lambda disk, name: (True, store.disk.database.get(name)))
+    assert not store.when_here([b"k", b"cold", b"k"], lambda: None)
+    store.commit()
+
+    simulation.ask(HOME, Level.DC_ONE, b"SET", b"k", b"new")
+    store._book.cache.clear()
+    simulation.run_for(2 * READ_S)
+
+    assert simulation.ask(HOME, Level.DC_ONE, b"GET", b"k") == b"$3\r\nnew\r\n"
+
+
+ON_ELEMENTS: dict[str, Any] = {
+    "HGET {t}h 1": b"1",
+    "HMGET {t}h 2 new": [b"2", None],
+    "HSET {t}h 3 x more y": 1,
+    "HSETEX {t}h FIELDS 2 4 x other y": 1,
+    "HINCRBY {t}h 5 1": 6,
+    "HDEL {t}h 6 7": 2,
+    "HTTL {t}h FIELDS 1 8": [-1],
+    "SADD {t}s 1 new": 1,
+    "SISMEMBER {t}s 2": 1,
+    "SMOVE {t}s {t}s2 3": 1,
+    "ZADD {t}z CH 9 1 9 new": 2,
+    "ZINCRBY {t}z 1 2": b"3",
+    "ZSCORE {t}z 3": b"3",
+    "ZREM {t}z 4": 1,
+    "LINDEX {t}l -100": b"100",
+    "LRANGE {t}l 50 52": [b"50", b"51", b"52"],
+    "LPOP {t}l": b"0",
+    "RPOP {t}l 2": [b"199", b"198"],
+    "BLPOP {t}none {t}l 0": [b"{t}l", b"1"],
+    "LMPOP 1 {t}l LEFT COUNT 2": [b"{t}l", [b"2", b"3"]],
+    "LMOVE {t}l {t}to RIGHT LEFT": b"197",
+    "LTRIM {t}l 3 -4": b"OK",
+}
+
+
+@pytest.mark.parametrize("racks", [[1], [1, 1, 1]], ids=["alone", "replicated"])
+@pytest.mark.parametrize("form", ["singly", "pipeline", "transaction", "numbered"])
+def test_no_turn_waits_for_named_elements(
+    has_core: bool, waited_for: list[bytes], racks: list[int], form: str
+) -> None:
+    simulation, select = a_cluster(racks, has_core), f"SELECT {int(form == 'numbered')}"
+    primary = simulation.nodes[HOME].engine.table.of_key(b"{t}").primary_name
+    entrance = next((name for name in simulation.nodes if name != primary), HOME)
+    connection = Connection.open(simulation.nodes[entrance], Level.DC_QUORUM)
+    fill_large(simulation, select)
+    waited_for.clear()
+    replies: list[Any] = []
+
+    def send(*requests: str) -> None:
+        connection.send([one.encode().split() for one in requests], [replies.append] * len(requests))
+        simulation.run_for(0.5 if len(requests) == 1 else 3)
+
+    send(select)
+    if form == "singly":
+        for request in ON_ELEMENTS:
+            send(request)
+    else:
+        send(*(["MULTI", *ON_ELEMENTS, "EXEC"] if form == "transaction" else ON_ELEMENTS))
+
+    assert (replies[-1] if form == "transaction" else replies[1:]) == [*ON_ELEMENTS.values()]
+    assert waited_for == []
+
+
+@pytest.mark.parametrize(("words", "expected"), [("HSET {t}h 1 new", b"new"), ("HDEL {t}h 1", None)])
+def test_a_fetched_cell_that_a_write_has_overtaken_is_dropped(
+    has_core: bool, words: str, expected: Any
+) -> None:
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation)
+    replies = sent(simulation, "HGET {t}h 1")
+    simulation.run_for(1.2 * READ_S)
+
+    simulation.ask(HOME, Level.DC_ONE, *words.encode().split())
+    store_of(simulation).disk.recent.clear()
+    simulation.run_for(2 * READ_S)
+
+    assert replies == [expected]
+
+
+def test_a_pipeline_on_many_large_hashes_reads_each_key_once(has_core: bool) -> None:
+    simulation, keys = a_cluster([1], has_core), [f"h{number}" for number in range(200)]
+    sent(simulation, *[f"HSET {key} long {'v' * 200} short old" for key in keys])
+    simulation.run_for(1)
+    store = store_of(simulation)
+    store._book.forget()
+    before = counted(store, ("rocksdb.number.keys.read",))
+
+    replies = [sent(simulation, f"HGET {key} short") for key in keys]
+    simulation.run_for(3 * READ_S)
+
+    assert replies == [[b"old"]] * len(keys)
+    assert counted(store, ("rocksdb.number.keys.read",)) == before  # lists of keys are counted apart
+
+
+@pytest.mark.parametrize(("read_s", "clients", "most"), [(0.001, 10, 1), (0.001, 50, 3), (0.02, 50, 1)])
+def test_many_clients_share_threads_unless_reads_take_long(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch, read_s: float, clients: int, most: int
+) -> None:
+    simulation, sizes, read = a_cluster([1], has_core), list[int](), slow_disk.SlowDisk.read
+    fetcher = store_of(simulation).fetcher
+    fetcher._read_s, fetcher._batch_size = read_s, 1
+
+    def note(disk: slow_disk.SlowDisk, batch: Batch) -> None:
+        sizes.append(len(batch.names))
+        read(disk, batch)
+
+    monkeypatch.setattr(slow_disk.SlowDisk, "read", note)
+    for number in range(clients):
+        assert not store_of(simulation).when_here([b"%d" % number], lambda: None)
+    fetcher.send()
+
+    assert (sum(sizes), max(sizes)) == (clients, most)
+
+
+def test_consumers_of_a_queue_wait_together_while_others_are_served(
+    has_core: bool, waited_for: list[bytes]
+) -> None:
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation)
+    waited_for.clear()
+
+    popped = [sent(simulation, "LPOP {t}l") for _ in range(20)]
+    simulation.run_for(1.5 * READ_S)
+    other = sent(simulation, "LLEN {t}l")
+    simulation.run_for(READ_S / 4)
+    assert other == [200]
+
+    simulation.run_for(READ_S)
+    assert (sorted([int(one) for (one,) in popped]), waited_for) == ([*range(20)], [])
+
+
+def test_a_malformed_request_does_not_stop_the_fetching_for_others(
+    has_core: bool, waited_for: list[bytes]
+) -> None:
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation)
+    waited_for.clear()
+
+    replies = sent(simulation, "LRANGE {t}l a b", "LPOP {t}l -1", "HGET {t}l 1", "LPOP {t}h", "HGET {t}h 1")
+    simulation.run_for(1)
+
+    assert (len(replies), replies[-1], waited_for) == (5, b"1", [])
+    assert {name.encode() for name in USES} <= ROWS.keys()
+
+
+def test_nothing_more_is_read_while_the_rest_of_a_long_pipeline_waits(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The end of the connection would drop it. Commands run 64 at a time."""
+    simulation, held = a_cluster([1, 1], has_core), [False]
+    monkeypatch.setattr(Connection, "hold", lambda connection, is_held: held.append(is_held))
+
+    replies = sent(simulation, *["PING"] * 63, "FLUSHALL", "SET k v")
+    simulation.run_for(1)
+
+    assert (held[1], replies[63:]) == (True, [b"OK", b"OK"])
+
+
+@pytest.mark.parametrize("first", ["PING", "SELECT 1"])
+@pytest.mark.parametrize("key", ["KEYS[1]", "KEYS[1]..''"], ids=["declared", "computed"])
+def test_a_script_gets_the_elements_that_its_arguments_name(
+    has_core: bool, waited_for: list[bytes], first: str, key: str
+) -> None:
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation, first)
+    waited_for.clear()
+
+    connection, replies = Connection.open(simulation.nodes[HOME], Level.DC_ONE), list[Any]()
+    for words in (first, f"EVAL return(redis.call('HGET',{key},ARGV[2])) 1 {{t}}h none 7"):
+        connection.send([words.encode().split()], [replies.append])
+        simulation.run_for(1)
+
+    assert (replies[1:], waited_for) == ([b"7"], [])
+
+
+FINDING = {
+    "EVAL return{redis.call('INCR',KEYS[1]),redis.call('GET','{t}w1'),redis.call('HGET','{t}h',7)} 1 {t}n": [
+        *(1, b"8", b"7")
+    ],
+    "EVAL return{redis.call('INCR',KEYS[1]),redis.call('HGET',KEYS[2],redis.call('LPOP',KEYS[3]))}"
+    " 3 {t}n {t}h {t}l": [1, b"0"],
+    "EVAL return(redis.call('SORT',KEYS[1],'BY','{t}w*')) 1 {t}ids": [b"2", b"1"],
+    "SORT {t}ids BY {t}w* LIMIT 0 1 GET {t}v*": [b"b"],
+}
+
+
+@pytest.mark.parametrize("words", FINDING, ids=["keys", "elements", "inner", "sort"])
+@pytest.mark.parametrize("is_primary", [True, False], ids=["here", "forwarded"])
+def test_a_request_waits_in_order_for_what_it_finds(
+    has_core: bool, waited_for: list[bytes], monkeypatch: pytest.MonkeyPatch, words: str, is_primary: bool
+) -> None:
+    simulation = a_cluster([1] if is_primary else [1, 1], has_core)
+    fill_large(simulation, "MSET {t}w1 8 {t}w2 3 {t}v2 b", "RPUSH {t}ids 1 2")
+    (primary,) = [
+        name for name, node in simulation.nodes.items() if node.engine.table.of_key(b"t").is_primary
+    ]
+    store, home = store_of(simulation, primary), min(simulation.nodes, key=lambda name: name == primary)
+    stored = Book.stored
+
+    def note_record(book: Book, name: bytes) -> bytes | None:
+        waited_for.extend([name] if book is store._book and store.fetcher.is_finding() else [])
+        return stored(book, name)
+
+    def ask() -> list[Any]:
+        replies: list[Any] = []
+        requests = [words.encode().split(), b"MSET {t}w1 0 {t}v2 c".split(), b"INCR {t}n".split()]
+        Connection.open(simulation.nodes[home], Level.DC_ONE).send(requests, [replies.append] * 3)
+        simulation.run_for(1)
+        return replies
+
+    monkeypatch.setattr(Book, "stored", note_record)
+    waited_for.clear()
+    store.fetcher.careful = 2
+    assert (ask(), waited_for) == ([FINDING[words], b"OK", 1 + ("INCR" in words)], [])
+
+    store._book.forget()
+    store.fetcher.careful = 0
+    monkeypatch.setattr(slow_disk, "_WAITS", 1)
+    ask()
+    assert store.fetcher.careful, "one that waits in its turn warns the next ones"
+
+
+def test_a_script_reads_in_its_turn_before_it_would_time_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = a_cluster([1], has_core=True)
+    fill_large(simulation)
+    monkeypatch.setattr(slow_disk, "_READS_S", [5])
+    store_of(simulation).fetcher.careful = 1
+
+    replies = sent(simulation, "EVAL return(redis.call('LPOP','{t}l')) 0")
+    simulation.run_for(10)
+
+    assert (replies, simulation.ask(HOME, Level.DC_ONE, b"LLEN", b"{t}l")) == ([b"0"], b":199\r\n")
+
+
+def test_a_script_that_has_run_for_long_is_not_repeated(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = a_cluster([1], has_core=True)
+    fill_large(simulation)
+    monkeypatch.setattr(slow_disk, "_READS_S", [5])
+    store_of(simulation).fetcher.careful = 1
+    engine, spent_s = simulation.nodes[HOME].engine, iter(range(1000))
+    engine.read_mono_s = lambda: engine.turn.mono_s + next(spent_s) / 10
+
+    replies = sent(simulation, "EVAL return(redis.call('LPOP','{t}l')) 0")
+    simulation.run_for(0.1)
+
+    assert replies == [b"0"]
+
+
+def test_a_script_that_waits_for_the_disk_outlasts_a_long_script(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = a_cluster([1], has_core=True)
+    fill_large(simulation)
+    monkeypatch.setattr(slow_disk, "_READS_S", [0.2])
+    store_of(simulation).fetcher.careful = 1
+    node = simulation.nodes[HOME]
+    long_s = 2 * node.engine.deadlines.request_timeout_s
+
+    replies = sent(simulation, "EVAL return(redis.call('LPOP','{t}l')) 0")
+    simulation.run_for(0.1)
+    node.engine.roster.say_busy(node.engine.turn.mono_s + long_s)
+    node.keep_busy(long_s)
+    simulation.run_for(2 * long_s)
+
+    assert replies == [b"0"]
+
+
+def test_requests_without_a_forecast_take_a_turn_each(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation)
+    sent(simulation, "ZCARD {t}z")
+    simulation.run_for(1)
+    monkeypatch.setattr(slow_disk, "_WAITS", 1)
+    monkeypatch.setattr(slow_disk, "_TURN_S", 0.01)
+
+    drawn = [sent(simulation, "ZLEXCOUNT {t}z - +") for _ in range(10)]
+    simulation.run_for(0.055)
+    assert sum(map(len, drawn)) == 5
+
+    simulation.run_for(0.1)
+    assert sum(map(len, drawn)) == 10
