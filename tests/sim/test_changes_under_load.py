@@ -7,25 +7,23 @@ import random
 from functools import partial
 
 import pytest
-from attrs import define, evolve, field
-from msgspec.structs import replace
+from attrs import define, field
 
-from tests.sim.old.joining import a_node, nobody_yet, wait_serving
-from tests.sim.old.moves import ask, until
-from trio_dynomite.model import Level, NodeState
-from trio_dynomite.testing.connection import Connection
-from trio_dynomite.testing.simulation import Simulation
-from trio_dynomite.topology import changes
+from trio_dynomite.testing.sim_client import ErrorReply
+from trio_dynomite.testing.sim_cluster import SimCluster
 
 FIRST, SEEDS = int(os.environ.get("SIM_FIRST", "1")), int(os.environ.get("CHANGE_SEEDS", "1"))
-KEYS = [b"key:%d" % number for number in range(50)]
+KEYS = [f"key:{number}" for number in range(50)]
+THREE, FOUR, FIVE = "a1 b1 c1", "a1 b1 c1 d1", "a1 b1 c1 d1 e1"
+STEP_S = 0.25
+"""The next step of a change comes within this time, except for the copying."""
 
 
 @define(eq=False, repr=False)
 class Clients:
-    """Count at a quorum level, in pipelines, through a, b and c."""
+    """Count at a quorum level, in pipelines, through a1, b1 and c1."""
 
-    simulation: Simulation
+    cluster: SimCluster
     rng: random.Random
     has_transactions: bool
     increments: int = 0
@@ -34,121 +32,113 @@ class Clients:
     running: int = 0
     is_ending: bool = False
     hurry_until_s: float = 0.0
+    lines_seen: int = 0
 
-    def begin(self) -> None:
-        for name in "abcabc":
+    def begin(self):
+        for node in THREE.split() * 2:
             self.running += 1
-            self.send(Connection.open(self.simulation.nodes[name], Level.DC_QUORUM))
+            self.send(self.cluster.connect(node))
 
-    def requests(self) -> list[list[bytes]]:
-        rng = self.rng
-        requests = [
-            [rng.choice([b"INCR", b"INCR", b"GET"]), key] for key in rng.sample(KEYS, rng.randint(1, 4))
-        ]
-        return (
-            [[b"MULTI"], *requests, [b"EXEC"]] if self.has_transactions and rng.random() < 0.3 else requests
-        )
-
-    def send(self, connection: Connection) -> None:
+    def send(self, client):
         if self.is_ending:
             self.running -= 1
             return
-        timeline, requests = self.simulation.timeline, self.requests()
-        sent_s, replies = timeline.now_s, list[object]()
+        rng = self.rng
+        keys = rng.sample(KEYS, rng.randint(1, 4))
+        commands = [f"{rng.choice(['INCR', 'INCR', 'GET'])} {key}" for key in keys]
+        if self.has_transactions and rng.random() < 0.3:
+            commands = ["MULTI", *commands, "EXEC"]
+        client.send(*commands, then=partial(self.replied, client, commands, self.cluster.now_s))
 
-        def replied(reply: object) -> None:
-            replies.append(reply)
-            if len(replies) == len(requests):
-                self.note(requests, replies)
-                self.longest_s = max(self.longest_s, timeline.now_s - sent_s)
-                timeline.after(self.pause_s(), partial(self.send, connection))
-
-        connection.send(requests, [replied] * len(requests))
-
-    def note(self, requests: list[list[bytes]], replies: list[object]) -> None:
-        if requests[0] == [b"MULTI"]:
-            requests = requests[1:-1]
-            replies = replies[-1] if isinstance(replies[-1], list) else replies[-1:] * len(requests)
-        for request, reply in zip(requests, replies, strict=True):
-            if isinstance(reply, Exception):
-                self.errors.append(f"{self.simulation.timeline.now_s:.4f} {request}: {reply}")
+    def replied(self, client, commands, sent_s, replies):
+        if commands[0] == "MULTI":
+            commands = commands[1:-1]
+            replies = replies[-1] if isinstance(replies[-1], list) else replies[-1:] * len(commands)
+        for command, reply in zip(commands, replies, strict=True):
+            if isinstance(reply, ErrorReply):
+                self.errors.append(f"{self.cluster.now_s:.4f} {command}: {reply}")
             else:
-                self.increments += request[0] == b"INCR"
+                self.increments += command.startswith("INCR")
+        self.longest_s = max(self.longest_s, self.cluster.now_s - sent_s)
+        self.cluster.after(self.pause_s(), partial(self.send, client))
 
-    def pause_s(self) -> float:
-        """There is none around a switch. The time before that would take too long to simulate."""
-        engines = [node.engine for node in self.simulation.nodes.values()]
-        is_switching = any([one.table.is_changing or one.moves.voting.is_busy for one in engines])
-        return 0.0 if is_switching or self.simulation.timeline.now_s < self.hurry_until_s else 0.03
+    def pause_s(self):
+        """There is none while a switch may come. The time before that would take too long to simulate."""
+        log, now_s = self.cluster.log, self.cluster.now_s
+        if not self.lines_seen or any([" plan." in line for line in log[self.lines_seen :]]):
+            self.hurry_until_s = now_s + STEP_S
+        self.lines_seen = len(log)
+        return 0.0 if now_s < self.hurry_until_s else 0.03
 
-    def end(self) -> None:
+    def end(self):
         self.is_ending = True
-        until(self.simulation, lambda: not self.running)
+        self.cluster.wait_until(lambda: not self.running)
         # Requests that are under way at a switch may be refused, if later ones have overtaken them.
         assert [one for one in self.errors if "UNKNOWN" in one] == []
         assert len(self.errors) <= 8
         assert self.longest_s < 1.0
-        counts = [self.simulation.ask("a", Level.DC_QUORUM, b"INCRBY", key, b"0") for key in KEYS]
-        assert sum([int(count[1:]) for count in counts]) == self.increments
+        assert sum(self.cluster.ask_each("a1", [f"INCRBY {key} 0" for key in KEYS])) == self.increments
 
 
-def start_new(simulation: Simulation, rack: str, **settings: object) -> None:
-    node = simulation.add(evolve(a_node("new", rack), **settings), [*"abc"])
-    node.start()
-    until(simulation, lambda: node.is_serving and node.engine.table.view.nodes["new"].tokens)
+def is_owner(cluster, node, at="a1"):
+    return any([node in cluster.replicas(at, key) for key in KEYS])
 
 
-def add_rack(simulation: Simulation) -> None:
-    start_new(simulation, "new rack")
+def start_new(cluster, node, **table):
+    cluster.add(node, settings={f"nodes.{node}.{key}": value for key, value in table.items()})
+    cluster.start(node)
+    cluster.wait_until(lambda: cluster.accepts_clients(node) and is_owner(cluster, node))
 
 
-def join_rack(simulation: Simulation) -> None:
-    start_new(simulation, "rack of b", joins=True)
+def add_rack(cluster):
+    start_new(cluster, "n1")
 
 
-def replace_node(simulation: Simulation) -> None:
-    start_new(simulation, "rack of c", replaces="c")
+def join_rack(cluster):
+    start_new(cluster, "b2", joins=True)
 
 
-def remove_rack(simulation: Simulation) -> None:
-    ask(simulation, "a", partial(changes.remove, names=["c"], whole_racks=True))
-    until(simulation, lambda: not simulation.nodes["a"].engine.table.view.nodes["c"].tokens)
+def replace_node(cluster):
+    start_new(cluster, "c2", replaces="c1")
 
 
-def move_primaries(simulation: Simulation) -> None:
-    ask(simulation, "a", lambda plan: replace(plan, spreads=False))
-    until(simulation, lambda: not simulation.nodes["a"].engine.roster.settings.spreads)
+def remove_rack(cluster):
+    assert "error" not in cluster.admin("a1", "/api/plan", remove="c1", whole_racks=True)
+    cluster.wait_until(lambda: not is_owner(cluster, "c1"))
 
 
-def drain_and_serve(simulation: Simulation) -> None:
-    node = simulation.nodes["c"]
-    for state in (NodeState.STANDBY, NodeState.NORMAL):
-        node.turn(partial(node.engine.set_state, state))
-        simulation.run_for(0.3)
+def move_primaries(cluster):
+    assert cluster.admin("a1", "/api/plan", primaries="one rack")["primaries"] == "one rack"
+
+
+def drain_and_serve(cluster):
+    for state in ("STANDBY", "NORMAL"):
+        assert "error" not in cluster.admin("c1", "/api/state", state=state)
+        cluster.wait(0.3)
+
+
+def run_under_load(change, nodes, seed, *, has_transactions):
+    cluster = SimCluster.started(nodes, seeds=THREE, seed=seed)
+    clients = Clients(cluster, random.Random(seed), has_transactions)
+    clients.begin()
+    cluster.wait(0.05)
+    try:
+        change(cluster)
+        cluster.wait(0.2)
+        clients.end()
+    finally:
+        print(*cluster.log, *clients.errors, sep="\n")
 
 
 @pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS))
-@pytest.mark.parametrize(("racks", "has_transactions"), [("abc", True), ("abcd", False), ("abcde", True)])
+@pytest.mark.parametrize(("nodes", "has_transactions"), [(THREE, True), (FOUR, False), (FIVE, True)])
 @pytest.mark.parametrize(
     "change", [add_rack, join_rack, replace_node, remove_rack, move_primaries, drain_and_serve]
 )
-def test_clients_are_served(change, racks: str, has_transactions: bool, seed: int) -> None:
-    simulation = nobody_yet(seed)
-    for name in racks:
-        simulation.add(a_node(name, f"rack of {name}"), [*"abc"]).start()
-    wait_serving(simulation)
-    clients = Clients(simulation, random.Random(seed), has_transactions)
-    clients.begin()
-    clients.hurry_until_s = simulation.timeline.now_s + 0.07
-    simulation.run_for(0.05)
-    try:
-        change(simulation)
-        simulation.run_for(0.2)
-        clients.end()
-    finally:
-        print(*simulation.notes, *clients.errors, sep="\n")
+def test_a_change_under_load_stalls_no_client_and_loses_no_increment(change, nodes, has_transactions, seed):
+    run_under_load(change, nodes, seed, has_transactions=has_transactions)
 
 
-@pytest.mark.parametrize(("racks", "seed"), [("abc", 3), ("abcde", 5)])
-def test_reads_of_lent_keys_follow_a_new_ring(racks: str, seed: int) -> None:
-    test_clients_are_served(add_rack, racks, True, seed)
+@pytest.mark.parametrize(("nodes", "seed"), [(THREE, 3), (FIVE, 5)])
+def test_reads_of_keys_in_transactions_follow_a_new_ring(nodes, seed):
+    run_under_load(add_rack, nodes, seed, has_transactions=True)

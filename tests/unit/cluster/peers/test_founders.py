@@ -1,0 +1,74 @@
+"""`Identity` in a simulated cluster, with older versions and with states that a test has to forge."""
+
+import pytest
+from attrs import evolve
+
+from trio_dynomite.testing.sim_cluster import SimCluster
+
+pytestmark = pytest.mark.usefixtures("few_slots")
+
+
+def ids(cluster):
+    return {cluster._node(node).engine.roster.identity.cluster for node in cluster.running}
+
+
+def test_nodes_that_wait_beside_unread_files_found_nothing():
+    cluster = SimCluster()
+    for node in ("a1", "b1"):
+        cluster.start(node)
+        engine = cluster._node(node).engine
+        engine.roster.identity.durable_nodes = cluster.nodes
+        engine.store.other_data = "data holds a snapshot"
+    cluster.wait(5)
+    assert ids(cluster) == {0}
+
+    cluster.start("c1")
+
+    cluster.wait_until(lambda: len(ids(cluster)) == 1 and 0 not in ids(cluster), 10)
+
+
+def test_a_node_with_data_says_that_its_peers_in_memory_are_another_cluster():
+    cluster = SimCluster.started()
+    cluster.wait(2.5)
+    cluster.kill("c1")
+    cluster.start("c1")
+    identity = cluster._node("c1").engine.roster.identity
+    identity.durable_nodes, identity.founders = ("c1",), frozenset([2**64 - 1])
+
+    cluster.wait(5)
+
+    assert identity.is_refused
+    assert [name for name, reason in identity.refusals().items() if "they are two" in reason] == ["a1", "b1"]
+
+
+def test_a_node_refutes_the_entries_of_a_namesake_only_now_and_then():
+    cluster = SimCluster.started(seeds="a1 b1 c1", storage="disk")
+    node = cluster._node("a1")
+    members = node.engine.roster.members
+
+    for _ in range(100):
+        node.turn(lambda: members.hear([evolve(members.own, incarnation=members.own.incarnation + 1)]))
+        cluster.wait(0.005)
+
+    assert len(cluster.logged("member.contradicted")) == 3
+
+
+def test_older_nodes_take_part_and_get_the_id_when_they_are_upgraded():
+    cluster, older = SimCluster(), ("a1", "b1")
+    cluster.start()
+    for node in older:
+        cluster._node(node).engine.own.abilities = 0
+        cluster._node(node).engine.roster.identity.run = 0
+    cluster.wait(4)
+    assert ids(cluster) == {0}
+
+    for node in older:
+        assert cluster.ask("c1", f"SET {node} v") == "OK"
+        cluster.kill(node)
+        cluster.wait(1)
+        cluster.start(node)
+        cluster.wait(4)
+        assert cluster.ask(node, f"GET {node}", level="DC_ONE") == "v"
+
+    (cluster_id,) = ids(cluster)
+    assert cluster_id

@@ -1,0 +1,20 @@
+"""What an orderly stop leaves of `Doubts` for the next run."""
+
+import pytest
+
+from trio_dynomite.model import NodeState
+from trio_dynomite.testing.sim_cluster import SimCluster
+
+pytestmark = pytest.mark.usefixtures("few_slots")
+
+
+def test_a_primary_that_stops_right_after_a_write_does_not_doubt_it():
+    cluster = SimCluster.started(storage="disk")
+    node = cluster._node(cluster.replicas("a1", "key")[0])
+    assert cluster.ask("a1", "RPUSH key x") == 1
+
+    node.turn(lambda: node.engine.set_state(NodeState.STANDBY))
+    cluster.stop(node.name)
+    cluster.start(node.name)
+
+    assert not node.engine.doubts.open
