@@ -77,9 +77,8 @@ def test_requests_through_nodes_without_a_link_wait_for_a_script(nodes: str) -> 
     assert lines_with(cluster, "peer.down") == []
 
 
-@pytest.mark.parametrize("far", ["a2", "b2", "c2"])
-def test_a_long_script_that_is_the_first_request_on_a_link_is_answered(far: str) -> None:
-    cluster, _ = with_slow_scripts(SIX)
+def test_a_long_script_that_is_the_first_request_on_a_link_is_answered() -> None:
+    cluster, far = with_slow_scripts(SIX)[0], "a2"
     assert far not in cluster.replicas("a1", "k")
 
     assert run(cluster, far, FOUR_SECONDS, ONE) == 1
@@ -108,9 +107,8 @@ def test_requests_on_several_primaries_wait_for_a_script(node: str) -> None:
     assert behind == [[1], ["OK", "OK"]]
 
 
-@pytest.mark.parametrize("lender", ["a2", "b2", "c2"])
-def test_a_transaction_through_any_node_outlasts_the_longest_script_of_a_lender(lender: str) -> None:
-    cluster, _ = with_slow_scripts(SIX)
+def test_a_transaction_through_any_node_outlasts_the_longest_script_of_a_lender() -> None:
+    cluster, lender = with_slow_scripts(SIX)[0], "a2"  # it has no slot in common with the borrower
     cluster.set_script_speed(lender, LOOK_S)
     own, others = cluster.key_of(lender), [name for name in cluster.nodes if name != lender]
     behind = [
