@@ -1,4 +1,4 @@
-"""A write in doubt is whole or absent although the ring changes before its primary is back."""
+"""The rules of `Doubts` and `Terms` for a route that a change of the ring has divided."""
 
 from collections.abc import Callable
 from functools import partial
@@ -6,16 +6,21 @@ from itertools import count
 from typing import Any
 
 import pytest
+from attrs import evolve
 
-from tests.sim.old.doubts import Cluster
-from tests.sim.old.joining import a_node, nobody_yet, wait_serving
+from tests.unit.simulated.accounts import Cluster
+from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.coordinator.moves import learning
 from trio_dynomite.coordinator.replication.verdicts import Verdicts
 from trio_dynomite.data.effect import PUT
 from trio_dynomite.protocol.calls import KeepWrites
 from trio_dynomite.testing.contents import parsed
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.replicas import why_unsettled
+from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.topology.partitioner import redis_slot
 
+pytestmark = pytest.mark.usefixtures("few_slots")
 SLOTS = 64
 TOKEN = 8
 """A new node with this token divides the route of the accounts: it gets only the first one."""
@@ -29,8 +34,16 @@ A, B, C = key_in(TOKEN - 2), key_in(TOKEN + 2), key_in(TOKEN + 4)
 TRANSFER = f"SET {A} 90; SET {B} 110"
 
 
+def a_node(name: str, rack: str, tokens: tuple[int, ...]) -> NodeSettings:
+    return evolve(layout([1]).nodes[0], name=name, host=name, rack=rack, tokens=tokens)
+
+
+def wait_serving(simulation: Simulation) -> None:
+    assert simulation.timeline.run_while(lambda: bool(why_unsettled(simulation.nodes)), 10.0)
+
+
 def started() -> Cluster:
-    simulation = nobody_yet()
+    simulation = Simulation(evolve(layout(), timeouts=evolve(layout().timeouts, peer_idle=30.0)), 1)
     for name in "abc":
         simulation.add(a_node(name, f"rack-{name}", (SLOTS - 1,)), seeds=["a"])
     simulation.give_disks()
@@ -57,16 +70,8 @@ def add(cluster: Cluster, rack: str) -> None:
     cluster.simulation.run_for(4.0)
 
 
-def divide_its_rack(cluster: Cluster) -> None:
-    add(cluster, cluster.names[0])
-
-
 def divide_the_successors_rack(cluster: Cluster) -> None:
     add(cluster, cluster.names[1])
-
-
-def add_a_rack(cluster: Cluster) -> None:
-    add(cluster, "d")
 
 
 def forget_a_replica(cluster: Cluster) -> None:
@@ -78,34 +83,6 @@ def forget_a_replica(cluster: Cluster) -> None:
 
 
 Change = Callable[[Cluster], None]
-
-
-@pytest.mark.parametrize("restarts", [False, True], ids=["cut off", "restarted"])
-@pytest.mark.parametrize(
-    "change", [divide_its_rack, divide_the_successors_rack, add_a_rack, forget_a_replica]
-)
-def test_an_overruled_transaction_is_withdrawn(change: Change, restarts: bool) -> None:
-    cluster = started()
-    cluster.lose(cluster.names[0], TRANSFER)
-    cluster.write(cluster.names[1], f"SET {A} 95; SET {C} 105")
-    change(cluster)
-    if restarts:
-        cluster.simulation.crash(cluster.names[0])
-        cluster.simulation.restart(cluster.names[0])
-    cluster.heal()
-    wait_serving(cluster.simulation)
-    assert balances(cluster) == [95, 100, 105]
-
-
-@pytest.mark.parametrize("change", [divide_its_rack, divide_the_successors_rack])
-def test_write_to_part_of_a_split_route_overrules_transaction(change: Change) -> None:
-    cluster = started()
-    cluster.lose(cluster.names[0], TRANSFER)
-    change(cluster)
-    cluster.write(cluster.names[1], f"SET {B} 95; SET {C} 105")
-    cluster.heal()
-    wait_serving(cluster.simulation)
-    assert balances(cluster) == [100, 95, 105]
 
 
 @pytest.mark.parametrize("change", [divide_the_successors_rack, forget_a_replica])

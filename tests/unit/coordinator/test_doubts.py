@@ -1,0 +1,265 @@
+"""The rules of `Doubts` and `Unsettled` at moments and in states that only a hook can bring about."""
+
+from functools import partial
+from typing import Any
+
+import pytest
+
+from tests.unit.simulated.accounts import ONE, TRANSFER, WITHDRAWN, overruled, started
+from trio_dynomite.cluster.peers.broadcast import Reply
+from trio_dynomite.cluster.peers.peer import Peer
+from trio_dynomite.coordinator.replication.doubt import Doubt
+from trio_dynomite.coordinator.replication.doubts import Doubts
+from trio_dynomite.data.stamp import COUNTER_BITS
+from trio_dynomite.protocol.calls import KeepWrites
+from trio_dynomite.storage.remote.batched import BatchedStore
+from trio_dynomite.testing import slow_disk
+from trio_dynomite.testing.simulation import Simulation
+
+pytestmark = pytest.mark.usefixtures("few_slots")
+
+
+@pytest.mark.parametrize("is_overruled", [False, True])
+def test_a_doubt_ends_although_the_cache_soon_drops_its_records(
+    is_overruled: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(slow_disk, "_AT_HAND", 0)
+    cluster = started(prepare=Simulation.give_slow_disks)
+    first = cluster.names[0]
+    cluster.simulation.run_for(1.0)
+    if is_overruled:
+        overruled(cluster)
+    else:
+        cluster.lose(first, TRANSFER)
+
+    cluster.simulation.network.heal()
+    for _ in range(250):
+        cluster.simulation.nodes[first].engine.store._book.cache.clear()
+        cluster.simulation.run_for(0.01)
+
+    assert cluster.logged("doubt.withdrawn" if is_overruled else "doubt.kept") == 1
+    assert cluster.held() == (WITHDRAWN if is_overruled else [b"90", b"110", b"100"])
+    for node in cluster.simulation.nodes.values():
+        node.disk.close()
+
+
+def test_an_unsettled_batch_is_stored_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """With Redis as storage, each commit is followed by another end of the turn."""
+    cluster = started()
+    first = cluster.names[0]
+    node, stored = cluster.simulation.nodes[first], []
+    cluster.simulation.isolate([first])
+    cluster.send(first, TRANSFER)
+    monkeypatch.setattr(type(node.engine.store), "keep_unsettled", lambda store: stored.append(1))
+
+    cluster.send(first, "SET {t}a 1", ONE)
+    for _ in range(3):
+        node.turn(lambda: None)
+
+    assert len(stored) == 1
+
+
+def test_the_verdict_of_a_replica_that_has_restarted_since_does_not_count(monkeypatch) -> None:
+    cluster = started()
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    cluster.lose(first, TRANSFER)
+    judged, doubts = [], simulation.nodes[first].engine.doubts
+    monkeypatch.setattr(Doubts, "_settle_or_judge", lambda _, doubt, verdicts: judged.append([*verdicts]))
+    cluster.heal()
+    simulation.network.distances[third, first] = 0.2
+    for is_asking in (False, True):
+        while doubts.open[0].is_asking != is_asking:
+            simulation.run_for(0.001)
+    judged.clear()
+
+    simulation.run_for(0.02)
+    simulation.crash(second)
+    simulation.restart(second)
+    simulation.run_for(0.3)
+
+    assert [peer.name for peer in judged[0]] == [third]
+
+
+def test_a_stored_doubt_ends_only_with_the_withdrawal_of_its_writes(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = started(prepare=Simulation.give_servers)
+    simulation, first = cluster.simulation, cluster.names[0]
+    overruled(cluster)
+    store = simulation.nodes[first].engine.store
+    must_wait = property(lambda one: one is store and cluster.logged("doubt.withdrawn") == 1)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(BatchedStore, "_must_wait", must_wait)  # as behind a busy key
+        simulation.network.heal()
+        while not cluster.logged("doubt.withdrawn"):
+            simulation.run_for(0.005)
+        simulation.crash(first)
+    simulation.run_for(0.1)
+    simulation.restart(first)
+    cluster.heal()
+
+    assert cluster.held() == WITHDRAWN
+
+
+@pytest.mark.parametrize(("overruling", "full"), [(3, 0), (2, 2)])
+def test_a_doubt_ends_if_too_few_replicas_can_keep_it_and_none_has_a_later_write(
+    overruling: int, full: int
+) -> None:
+    cluster = started([1] * 5)
+    simulation, (first, *others) = cluster.simulation, cluster.names
+    engines = [simulation.nodes[name].engine for name in others]
+    for engine in engines[4 - full :]:
+        engine.store.failure, engine.store.has_unstored = "No space left on device", True
+    simulation.run_for(1.0)
+    rival, clock = engines[0].node.id, simulation.nodes[first].wall_ms() - 1 << COUNTER_BITS
+    for engine in engines[:overruling]:  # they have accepted a frame of another primary
+        engine.doubts.terms._raise(
+            engine.doubts.terms._written, engine.table.of_key(b"{t}").spans, rival, clock
+        )
+
+    replies = cluster.send(first, "MSET {t}a 90 {t}b 110")
+    for name, engine in zip(others, engines, strict=True):
+        simulation.nodes[name].turn(partial(engine.doubts.fence, [engine.table.of_key(b"{t}")]))
+    simulation.run_for(6.0)
+
+    assert replies[0].startswith(b"-UNKNOWN")
+    cluster.write(first, "MSET {t}a 95 {t}c 105")
+    assert cluster.held() == WITHDRAWN
+
+
+def test_the_doubts_of_two_primaries_end_although_only_full_replicas_would_keep_the_older() -> None:
+    cluster = started([1] * 5)
+    simulation, doubting = cluster.simulation, cluster.names[:2]
+    engines = [simulation.nodes[name].engine for name in cluster.names]
+    for engine in engines[3:]:
+        engine.store.failure, engine.store.has_unstored = "No space left on device", True
+    simulation.run_for(1.0)
+    clock = simulation.nodes[doubting[0]].wall_ms() << COUNTER_BITS
+    for engine in engines[1:3]:
+        engine.terms._raise(
+            engine.terms._written, engine.table.of_key(b"{t}").spans, engines[1].node.id, clock - 2
+        )
+
+    for name, engine, since in zip(doubting, engines, (clock - 5, clock - 3), strict=False):
+        doubt = Doubt.on(engine.table.of_key(b"{t}"), [b"{t}a"], since, since + 1)
+        simulation.nodes[name].turn(partial(engine.doubts.add, doubt))
+    simulation.run_for(6.0)
+
+    assert [len(engine.doubts.open) for engine in engines] == [0] * 5
+    cluster.write(doubting[0], "SET {t}c 105")
+    assert cluster.held() == [b"100", b"100", b"105"]
+
+
+@pytest.mark.parametrize("racks", [3, 5])
+def test_a_dropped_write_does_not_wait_for_full_replicas(racks: int) -> None:
+    cluster = started([1] * racks, prepare=Simulation.give_servers)
+    simulation, (first, second, *_) = cluster.simulation, cluster.names
+    for name in cluster.names[racks // 2 + 1 :]:
+        simulation.nodes[name].server.space.fill()
+    cluster.write(first, "SET {t}a 90")
+    simulation.run_for(1.0)
+
+    replies, node = cluster.send(first, "SET {t}a 95"), simulation.nodes[second]
+    node.turn(partial(node.engine.doubts.fence, [node.engine.table.of_key(b"{t}")]))
+    simulation.run_for(0.5)
+
+    assert [reply[:8] for reply in replies] == [b"-UNKNOWN"]
+    cluster.write(first, "SET {t}c 105")
+    assert cluster.held() == [b"95", b"100", b"105"]
+
+
+def test_a_replica_that_agrees_late_counts_for_the_earlier_writes() -> None:
+    cluster = started()
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    engine = simulation.nodes[first].engine
+    peer, route = engine.roster.peers[third], engine.table.of_key(b"{t}")
+    simulation.nodes[second].pause()
+    peer.agreed -= {route.number}
+    earlier = cluster.send(first, "SET {t}a 1")
+    peer.agreed |= {route.number}
+
+    later = cluster.send(first, "SET {t}b 1")
+    simulation.run_for(0.3)
+
+    assert earlier == later == [b"+OK\r\n"]
+
+
+@pytest.mark.parametrize(("attempts", "kept"), [(0, b"3"), (5, b"1")])
+def test_two_primaries_in_doubt_do_not_wait_for_each_other(attempts: int, kept: bytes, monkeypatch) -> None:
+    """The first crashes while its write is kept, which then overrules that of the second."""
+    monkeypatch.setattr(f"{Doubts.__module__}._ATTEMPTS_TO_CONNECT", attempts)
+    cluster = started([1, 1, 1], prepare=Simulation.give_disks)
+    simulation, (first, second, _) = cluster.simulation, cluster.names
+    simulation.isolate([first])
+    cluster.send(first, "SET {t}a 1")
+    simulation.run_for(3.0)
+    with monkeypatch.context() as patch:
+        patch.setattr(
+            Doubts, "_offered", lambda *_: simulation.timeline.after(0, partial(simulation.crash, first))
+        )
+        simulation.network.heal()
+        while simulation.nodes[first].is_up:
+            simulation.run_for(0.01)
+    simulation.run_for(0.2)  # until the others have noticed the crash
+    cluster.write(second, "SET {t}b 2")
+    simulation.isolate([second])
+    cluster.send(second, "SET {t}a 3")
+    simulation.run_for(3.0)
+
+    simulation.network.heal()
+    simulation.restart(first)
+    simulation.run_for(5.0)
+
+    assert [cluster.ask(name, "GET {t}a") for name in cluster.names] == [b"$1\r\n%b\r\n" % kept] * 3
+    assert cluster.ask(first, "GET {t}b") == b"$1\r\n2\r\n"
+
+
+def test_older_nodes_get_no_guarded_frames() -> None:
+    cluster = started()
+    cluster.simulation.nodes[cluster.names[2]].engine.own.abilities = 0
+    cluster.simulation.reset_connections(cluster.names[0], cluster.names[2])
+    cluster.simulation.run_for(1.0)
+    cluster.lose(cluster.names[0], TRANSFER)
+    cluster.heal()
+    assert cluster.held() == [b"90", b"110", b"100"]
+    assert cluster.logged("doubt.kept") == 0
+
+
+def test_the_first_write_of_a_run_is_not_taken_for_one_of_an_earlier_run() -> None:
+    cluster = started([1] * 5, prepare=lambda simulation: simulation.give_disks())
+    simulation, first = cluster.simulation, cluster.names[0]
+    simulation.crash(first)
+    simulation.restart(first)
+    simulation.run_for(3.0)
+    simulation.isolate(cluster.names[:2])
+
+    assert cluster.ask(first, "INCR {t}a").startswith(b"-UNKNOWN")
+
+    author, replica = (simulation.nodes[name].engine for name in cluster.names[:2])
+    (doubt,) = author.doubts.open
+    # Otherwise, all replicas that accept its offer would doubt it, and wait for each other.
+    assert not replica.terms.has_restarted(doubt.spans, author.node.id, doubt.since)
+    assert author.terms.has_own_writes(doubt.since)
+
+
+def test_a_write_that_only_a_minority_has_accepted_late_is_withdrawn(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = started([1] * 5)
+    simulation, (first, second, third, *_) = cluster.simulation, cluster.names
+    cluster.lose(first, "SET {t}a 0")
+    send = Doubts._send
+
+    def offer_only_to_third(doubts: Doubts, call: Any, peer: Peer, answer: Reply) -> None:
+        if not isinstance(call, KeepWrites) or peer.name == third:
+            send(doubts, call, peer, answer)
+
+    monkeypatch.setattr(Doubts, "_send", offer_only_to_third)
+    simulation.network.heal()
+    for _ in range(5000):
+        if not simulation.nodes[third].engine.doubts.open:
+            simulation.run_for(0.001)
+    simulation.isolate([first, third])
+    simulation.crash(first)
+    monkeypatch.undo()
+    simulation.run_for(3.0)
+    assert cluster.ask(second, "INCR {t}a") == b":101\r\n"
+    cluster.heal()
+    assert (cluster.held("a"), cluster.logged("doubt.withdrawn")) == ([b"101"], 1)
