@@ -1,18 +1,14 @@
-"""What a push or a message announces can be read, with the native core and without."""
+"""What a push or a message announces can be read: it waits for the earlier writes of its connection."""
 
-from collections.abc import Callable
 from typing import Any
 
 import pytest
 
-from trio_dynomite.model import Level
-from trio_dynomite.native import why_missing
-from trio_dynomite.testing.connection import Connection
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_client import ErrorReply, SimClient
+from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster, datacenter_of
 
-HERE, SLOW, THIRD = "d1r1n1", "d1r2n1", "d1r3n1"
-ONE, QUORUM, EVERYWHERE = Level.DC_ONE, Level.DC_QUORUM, Level.DC_EACH_SAFE_QUORUM
+HERE, SLOW, THIRD = "a1", "b1", "c1"
+ONE, EVERYWHERE = "DC_ONE", "DC_EACH_SAFE_QUORUM"
 STORES = [
     "SET JOB 1",
     "HSET JOB f 1",
@@ -33,66 +29,75 @@ ANNOUNCEMENTS = {
     "MULTI; PUBLISH QUEUE x; EXEC": "SUBSCRIBE QUEUE",
 }
 WRITE_AND_PUBLISH = "EVAL redis.call('SET',KEYS[1],1)redis.call('PUBLISH',ARGV[1],1) 1 JOB QUEUE"
-AT_BORROWER = "EVAL redis.call('MSET',KEYS[1],1,KEYS[2],1)redis.call('PUBLISH',ARGV[1],1) 2 JOB OTHER QUEUE"
-TWO_AT_BORROWER = (
+CROSS_SHARD = "EVAL redis.call('MSET',KEYS[1],1,KEYS[2],1)redis.call('PUBLISH',ARGV[1],1) 2 JOB OTHER QUEUE"
+TWO_CROSS_SHARD = (
     "EVAL redis.call('MSET',unpack(KEYS)) 4 JOB JOB OTHER OTHER;"
     " EVAL redis.call('PUBLISH',ARGV[1],1) 2 OTHER THIRD QUEUE"
 )
 
 
-def start(racks: list[int], *, has_core: bool = True) -> Simulation:
-    simulation = Simulation(layout(racks), 1)
-    for node in simulation.nodes.values():
-        node.has_core = has_core
-    simulation.start()
-    return simulation
-
-
 @pytest.fixture(params=[True, False], ids=["core", "Python"])
-def cluster(request: pytest.FixtureRequest) -> Simulation:
-    return start([1, 1, 1], has_core=request.param)
+def cluster(request: pytest.FixtureRequest) -> SimCluster:
+    made = SimCluster.started(has_core=request.param)
+    made.wait(0.5)
+    return made
 
 
-def key_of(cluster: Simulation, primary: str, prefix: str) -> str:
-    keys = (f"{prefix}:{number}" for number in range(1000))
-    return next(key for key in keys if cluster.nodes[primary].engine.table.of_key(key.encode()).is_primary)
+@pytest.fixture
+def native_cluster() -> SimCluster:
+    made = SimCluster.started()
+    if made.info(HERE)["trio_dynomite_core"] != "native":
+        pytest.skip("there is no native core here")
+    return made
 
 
-def send(connection: Connection, text: str, job: str, queue: str, then: Callable[[Any], None]) -> None:
-    requests = [
-        line.split() for line in text.replace("JOB", job).replace("QUEUE", queue).encode().split(b";")
-    ]
-    connection.send(requests, [then] * len(requests))
+def send(client: SimClient, text: str, job: str, queue: str = "news") -> list[Any]:
+    return client.send(*text.replace("JOB", job).replace("QUEUE", queue).split(";"))
 
 
-def worker(cluster: Simulation, name: str, waits: str, job: str, queue: str, level: Level = ONE) -> list[int]:
-    """Start a client that looks for the job when it is announced. Return what it finds."""
-    found: list[int] = []
+def worker(
+    cluster: SimCluster, node: str, job: str, waits: str = "SUBSCRIBE news", level: str = ONE
+) -> list[int]:
+    """Start a client that looks for the job whenever it is announced. The list gets what it finds."""
+    client, found = cluster.connect(node, ONE), list[int]()
 
-    def look(_: object) -> None:
-        send(Connection.open(cluster.nodes[name], level), "EXISTS JOB", job, queue, found.append)
+    def look(message: Any, is_push: bool) -> None:
+        if not is_push or "message" in message:
+            cluster.connect(node, level).send(f"EXISTS {job}", then=found.extend)
 
-    connection = Connection.open(
-        cluster.nodes[name], ONE, lambda push: look(push) if b"message" in push else None
-    )
-    connection.session.resp = 3
-    send(connection, waits, job, queue, look)
-    cluster.run_for(0.03)
+    client.ask("HELLO 3")
+    client.on_message = look
+    client.send(waits)
+    cluster.wait(0.03)
     return found
 
 
+def words_of(replies: list[Any]) -> list[str]:
+    """Return the word of each error, and "" for other replies."""
+    texts = [reply if isinstance(reply, ErrorReply) else "" for reply in replies]
+    return [text.removeprefix("EXECABORT Transaction discarded because of: ").split(" ")[0] for text in texts]
+
+
+def failures(cluster: SimCluster) -> float:
+    words = ("NOREPLICAS", "UNKNOWN", "TIMEOUT", "OVERLOADED")
+    return sum([cluster.metric(HERE, f'failed_total{{error="{word}"}}') for word in words])
+
+
+# What waits, and what does not
+
+
 @pytest.mark.parametrize("level", [ONE, QUORUM])
-def test_an_announcement_waits_for_a_write_to_a_slow_primary(cluster: Simulation, level: Level) -> None:
-    cluster.network.distances[HERE, SLOW] = 0.02
+def test_an_announcement_waits_for_a_write_to_a_slow_primary(cluster: SimCluster, level: str) -> None:
+    cluster.delay(HERE, SLOW, 0.02, is_one_way=True)
     cases = [(store, push, HERE) for store in STORES for push in ANNOUNCEMENTS]
     cases += [(STORES[0], push, THIRD) for push in ANNOUNCEMENTS] + [("ZADD JOB 1 x", "RPUSH QUEUE x", THIRD)]
     cases += [("ZADD JOB 1 x", TWO_KINDS, primary) for primary in (HERE, THIRD)]
     for number, (store, push, primary) in enumerate(cases):
-        job, queue = key_of(cluster, SLOW, f"job{number}"), key_of(cluster, primary, f"queue{number}")
-        found = worker(cluster, HERE, ANNOUNCEMENTS[push], job, queue)
+        job, queue = cluster.key_of(SLOW, f"job{number}:"), cluster.key_of(primary, f"queue{number}:")
+        found = worker(cluster, HERE, job, ANNOUNCEMENTS[push].replace("QUEUE", queue))
 
-        send(Connection.open(cluster.nodes[HERE], level), f"{store}; {push}", job, queue, lambda reply: None)
-        cluster.run_for(0.1)
+        send(cluster.connect(HERE, level), f"{store}; {push}", job, queue)
+        cluster.wait(0.1)
 
         assert found == [1], (store, push, primary)
 
@@ -105,350 +110,276 @@ def test_an_announcement_waits_for_a_write_to_a_slow_primary(cluster: Simulation
         "SET JOB 1; EVAL redis.call('SET',KEYS[1],1) 1 QUEUE",
     ],
 )
-def test_other_writes_stay_parallel(cluster: Simulation, text: str) -> None:
-    job, queue = key_of(cluster, SLOW, "job"), key_of(cluster, THIRD, "queue")
+def test_writes_that_announce_nothing_do_not_wait_for_each_other(cluster: SimCluster, text: str) -> None:
+    job, queue = cluster.key_of(SLOW, "job"), cluster.key_of(THIRD, "queue")
     # The core leaves a script's first EVAL to Python, which begins after the earlier replies.
-    send(Connection.open(cluster.nodes[HERE], ONE), text, "other", "{other}2", lambda reply: None)
-    cluster.run_for(0.1)
-    cluster.nodes[SLOW].pause()
+    send(cluster.connect(HERE, ONE), text, "other", "{other}2")
+    cluster.wait(0.1)
+    cluster.pause(SLOW)
 
-    send(Connection.open(cluster.nodes[HERE], ONE), text, job, queue, lambda reply: None)
-    cluster.run_for(0.05)
+    send(cluster.connect(HERE, ONE), text, job, queue)
+    cluster.wait(0.05)
 
-    assert cluster.ask(THIRD, ONE, b"EXISTS", queue.encode()) == b":1\r\n"
-
-
-@pytest.mark.skipif(why_missing() is not None, reason="there is no native core here")
-def test_the_core_itself_runs_a_push_that_has_waited() -> None:
-    cluster = start([1, 1, 1])
-    job, queue, node = key_of(cluster, SLOW, "job"), key_of(cluster, HERE, "queue"), cluster.nodes[HERE]
-    cluster.nodes[SLOW].keep_busy(0.2)
-
-    send(Connection.open(node, ONE), "HSET JOB f v; RPUSH QUEUE x", job, queue, lambda reply: None)
-
-    for exists in (b":0\r\n", b":1\r\n"):
-        cluster.run_for(0.15)
-        assert cluster.ask(HERE, ONE, b"EXISTS", queue.encode()) == exists
-    node.front.catch_up()
-    assert node.front.native is not None
-    assert node.front.statistics.native_commands == 2
+    assert cluster.ask(THIRD, f"EXISTS {queue}", level=ONE) == 1
 
 
-def test_pushes_do_not_wait_for_writes_on_their_own_route(cluster: Simulation) -> None:
-    job, replies = key_of(cluster, SLOW, "job"), []
-    text = "; ".join(["HSET JOB f v; RPUSH QUEUE x"] * 100)
+def test_the_core_itself_runs_a_push_that_has_waited(native_cluster: SimCluster) -> None:
+    cluster = native_cluster
+    job, queue = cluster.key_of(SLOW, "job"), cluster.key_of(HERE, "queue")
+    cluster.pause(SLOW)
 
-    send(Connection.open(cluster.nodes[HERE], QUORUM), text, job, f"{{{job}}}", replies.append)
-    cluster.run_for(0.05)
+    replies = send(cluster.connect(HERE, ONE), "HSET JOB f v; RPUSH QUEUE x", job, queue)
+
+    cluster.wait(0.2)
+    assert queue not in cluster.stored_keys(HERE)
+    cluster.resume(SLOW)
+    cluster.wait(0.1)
+    assert (replies, cluster.info(HERE)["native_commands_processed"]) == ([1, 1], "2")
+
+
+def test_pushes_do_not_wait_for_writes_to_their_own_shard(cluster: SimCluster) -> None:
+    text = "; ".join(["HSET JOB f v; RPUSH {JOB} x"] * 100)
+
+    replies = send(cluster.connect(HERE), text, cluster.key_of(SLOW, "job"))
+    cluster.wait(0.05)
 
     assert len(replies) == 200
 
 
-@pytest.mark.parametrize("level", [ONE, QUORUM, EVERYWHERE])
-def test_the_message_of_a_script_follows_its_write_to_every_node(level: Level) -> None:
-    cluster = start([2, 2, 2])
-    job = key_of(cluster, SLOW, "job")
-    found = [worker(cluster, name, "SUBSCRIBE QUEUE", job, "news") for name in cluster.nodes]
-    cluster.network.distances[SLOW, HERE] = cluster.network.distances[SLOW, "d1r3n2"] = 0.05
-    cluster.ask(SLOW, ONE, b"SET", b"{%b}" % job.encode(), b"holds the next batch back")
+def test_a_node_without_a_copy_reads_its_own_writes_at_the_primary_for_a_while() -> None:
+    cluster = SimCluster.started("a1 a2 b1 b2 c1 c2")
+    job = cluster.key_of(SLOW, "job")
+    _, *copies = replicas = cluster.replicas(SLOW, job)
+    client = cluster.connect(next(node for node in ("a1", "a2") if node not in replicas), ONE)
+    cluster.delay(SLOW, " ".join(copies), 0.2, is_one_way=True)
 
-    send(Connection.open(cluster.nodes[SLOW], level), WRITE_AND_PUBLISH, job, "news", lambda reply: None)
-    cluster.run_for(0.3)
+    assert [client.ask(f"SET {job} 1"), client.ask(f"GET {job}")] == ["OK", "1"]
+
+    cluster.wait(2.5)
+    cluster.pause(SLOW)
+    assert client.ask(f"GET {job}", within_s=0.05) == "1"
+
+
+# Messages of scripts
+
+
+@pytest.mark.parametrize("level", [ONE, QUORUM, EVERYWHERE])
+def test_the_message_of_a_script_follows_its_write_to_every_node(level: str) -> None:
+    cluster = SimCluster.started("a1 a2 b1 b2 c1 c2")
+    job = cluster.key_of(SLOW, "job")
+    found = [worker(cluster, node, job) for node in cluster.nodes]
+    cluster.delay(SLOW, "a1 c2", 0.05, is_one_way=True)
+    cluster.ask(SLOW, f"SET {{{job}}} holds-the-next-batch-back", level=ONE)
+
+    send(cluster.connect(SLOW, level), WRITE_AND_PUBLISH, job)
+    cluster.wait(0.3)
 
     assert found == [[1]] * 6
 
 
-def two_datacenters(text: str) -> tuple[Simulation, str, Callable[[], list[Any]], list[list[int]]]:
-    """Return a cluster, the job's key, what sends the scripts, and what remote workers find."""
-    cluster = Simulation(layout([1, 1, 1], [2, 2]), 1)
-    cluster.start()
-    job, replies = key_of(cluster, SLOW, "job"), []
-    text = text.replace("OTHER", key_of(cluster, HERE, "a")).replace("THIRD", key_of(cluster, THIRD, "b"))
-    far = [name for name in cluster.nodes if name.startswith("d2")]
-    found = [worker(cluster, name, "SUBSCRIBE QUEUE", job, "news", QUORUM) for name in far]
-    cluster.run_for(0.3)
-
-    def run() -> list[Any]:
-        send(Connection.open(cluster.nodes[SLOW], EVERYWHERE), text, job, "news", replies.append)
-        cluster.run_for(3)
-        return replies
-
-    return cluster, job, run, found
+def publish_everywhere(cluster: SimCluster, text: str, job: str) -> list[Any]:
+    text = text.replace("OTHER", cluster.key_of(HERE, "a")).replace("THIRD", cluster.key_of(THIRD, "b"))
+    replies = send(cluster.connect(SLOW, EVERYWHERE), text, job)
+    cluster.wait(3)
+    return replies
 
 
-@pytest.mark.parametrize("text", [WRITE_AND_PUBLISH, AT_BORROWER, TWO_AT_BORROWER])
+@pytest.mark.parametrize("text", [WRITE_AND_PUBLISH, CROSS_SHARD, TWO_CROSS_SHARD])
 def test_a_message_waits_for_other_datacenters_at_the_highest_level(text: str) -> None:
-    cluster, job, run, found = two_datacenters(text)
-    for name in cluster.nodes[SLOW].engine.table.of_key(job.encode()).placement.all:
-        if name.startswith("d2"):
-            cluster.network.distances[SLOW, name] = 0.15
+    cluster = SimCluster.started("a1 b1 c1 x1 x2 y1 y2")
+    job = cluster.key_of(SLOW, "job")
+    found = [
+        worker(cluster, node, job, level=QUORUM) for node in cluster.nodes if datacenter_of(node) == "dc2"
+    ]
+    cluster.wait(0.3)
+    cluster.delay(SLOW, " ".join(cluster.replicas("x1", job)), 0.15, is_one_way=True)
 
-    assert set(run()) == {None}
+    assert set(publish_everywhere(cluster, text, job)) == {None}
     assert found == [[1]] * 4
 
 
-@pytest.mark.parametrize("text", [WRITE_AND_PUBLISH, AT_BORROWER])
+@pytest.mark.parametrize("text", [WRITE_AND_PUBLISH, CROSS_SHARD])
 def test_a_message_is_dropped_if_another_datacenter_does_not_answer(text: str) -> None:
-    cluster, job, run, _ = two_datacenters(text)
-    found = worker(cluster, HERE, "SUBSCRIBE QUEUE", job, "news")
-    cluster.isolate([name for name in cluster.nodes if name.startswith("d2")])
+    cluster = SimCluster.started("a1 b1 c1 x1 y1")
+    job = cluster.key_of(SLOW, "job")
+    found = worker(cluster, HERE, job)
+    cluster.wait(0.3)
+    cluster.isolate("x1 y1")
 
-    assert str(run()[0]).startswith("UNKNOWN")
+    assert words_of(publish_everywhere(cluster, text, job)) == ["UNKNOWN"]
     assert found == []
 
 
-def test_messages_of_scripts_and_commands_keep_their_order(cluster: Simulation) -> None:
-    job, heard = key_of(cluster, HERE, "job"), []
-    subscriber = Connection.open(cluster.nodes[THIRD], ONE, heard.append)
-    subscriber.session.resp = 3
-    send(subscriber, "SUBSCRIBE news", "", "", heard.append)
-    cluster.run_for(0.03)
+def test_messages_of_scripts_and_commands_keep_their_order(cluster: SimCluster) -> None:
+    subscriber = cluster.connect(THIRD, ONE)
+    subscriber.send("HELLO 3", "SUBSCRIBE news")
+    cluster.wait(0.03)
 
     text = f"{WRITE_AND_PUBLISH}; PUBLISH QUEUE 2; {WRITE_AND_PUBLISH}"
-    send(Connection.open(cluster.nodes[HERE], ONE), text, job, "news", lambda reply: None)
-    cluster.run_for(0.05)
+    send(cluster.connect(HERE, ONE), text, cluster.key_of(HERE, "job"))
+    cluster.wait(0.05)
 
-    assert [push[2] for push in heard[1:]] == [b"1", b"2", b"1"]
-
-
-def test_a_script_without_a_quorum_publishes_nothing(cluster: Simulation) -> None:
-    job, replies = key_of(cluster, HERE, "job"), []
-    found = worker(cluster, HERE, "SUBSCRIBE QUEUE", job, "news")
-    cluster.isolate([HERE])
-
-    send(Connection.open(cluster.nodes[HERE], QUORUM), WRITE_AND_PUBLISH, job, "news", replies.append)
-    cluster.run_for(3)
-
-    assert str(replies[0]).startswith("UNKNOWN")
-    assert found == []
-    assert not cluster.nodes[HERE].engine.messages.waiting
+    assert [push[2] for push in subscriber.pushed[1:]] == ["1", "2", "1"]
 
 
-def test_a_node_without_a_copy_returns_what_was_written_through_it() -> None:
-    cluster = start([2, 2, 2])
-    job, replies = key_of(cluster, SLOW, "job"), []
-    route = cluster.nodes[SLOW].engine.table.of_key(job.encode())
-    name = next(name for name in (HERE, "d1r1n2") if name not in route.placement.all)
-    for peer in route.copies:
-        cluster.network.distances[SLOW, peer.name] = 0.2
-    connection = Connection.open(cluster.nodes[name], ONE)
+def test_a_script_without_a_quorum_publishes_nothing(cluster: SimCluster) -> None:
+    job = cluster.key_of(HERE, "job")
+    found = worker(cluster, HERE, job)
+    cluster.isolate(HERE)
 
-    for text in ("SET JOB 1", "GET JOB"):
-        send(connection, text, job, "", replies.append)
-        cluster.run_for(0.02)
+    replies = send(cluster.connect(HERE), WRITE_AND_PUBLISH, job)
+    cluster.wait(3)
+    cluster.heal()
+    cluster.wait(2)
 
-    assert replies == [b"OK", b"1"]
-    cluster.run_for(2.5)
-    assert not cluster.nodes[name].engine.table.of_key(job.encode()).is_read_at_primary
+    assert (words_of(replies), found) == (["UNKNOWN"], [])
+    send(cluster.connect(HERE), WRITE_AND_PUBLISH, job)
+    cluster.wait(0.1)
+    assert found == [1]
 
 
-def words_of(replies: list[Any]) -> list[str]:
-    """Return the word of each error, and "" for other replies."""
-    texts = [str(reply) if isinstance(reply, Exception) else "" for reply in replies]
-    return [text.removeprefix("EXECABORT Transaction discarded because of: ").split(" ")[0] for text in texts]
+# After a failed write
 
 
 @pytest.mark.parametrize(
     "store", [*STORES, "GET JOB; SET QUEUE:x 1; SET JOB 1", "CLIENT REPLY SKIP; SET JOB 1"]
 )
-def test_announcements_behind_an_unknown_write_are_refused(cluster: Simulation, store: str) -> None:
-    job, queue = key_of(cluster, SLOW, "job"), key_of(cluster, HERE, "queue")
-    found = worker(cluster, HERE, "SUBSCRIBE QUEUE", job, queue)
-    replies: dict[str, list[Any]] = {push: [] for push in ANNOUNCEMENTS}
-    connections = {push: Connection.open(cluster.nodes[HERE], ONE) for push in ANNOUNCEMENTS}
-    cluster.nodes[SLOW].pause()
+def test_announcements_behind_an_unknown_write_are_refused(cluster: SimCluster, store: str) -> None:
+    job, queue = cluster.key_of(SLOW, "job"), cluster.key_of(HERE, "queue")
+    found = worker(cluster, HERE, job, f"SUBSCRIBE {queue}")
+    clients = {push: cluster.connect(HERE, ONE) for push in ANNOUNCEMENTS}
+    replies = {push: list[Any]() for push in ANNOUNCEMENTS}
+    cluster.pause(SLOW)
 
-    for push, connection in connections.items():
-        send(connection, f"{store}; {push}", job, queue, replies[push].append)
-    cluster.run_for(0.1)
-    for push, connection in connections.items():
-        send(connection, f"SET {{QUEUE}}:other 1; {push}", job, queue, replies[push].append)
-    cluster.run_for(5)
+    for push, client in clients.items():
+        client.on_message = lambda reply, _, heard=replies[push]: heard.append(reply)
+        send(client, f"{store}; {push}", job, queue)
+    cluster.wait(0.1)
+    for push, client in clients.items():
+        send(client, f"SET {{QUEUE}}:other 1; {push}", job, queue)
+    cluster.wait(5)
 
     assert found == []
-    assert cluster.ask(HERE, ONE, b"EXISTS", queue.encode()) == b":0\r\n"
-    for push, connection in connections.items():
+    assert cluster.ask(HERE, f"EXISTS {queue}", level=ONE) == 0
+    for push, client in clients.items():
         assert words_of(replies[push]).count("SKIPPED") == 2, (push, replies[push])
-        send(connection, f"DEL QUEUE; {push}", job, queue, replies[push].append)
-        cluster.run_for(0.1)
+        send(client, f"DEL QUEUE; {push}", job, queue)
+        cluster.wait(0.1)
         assert words_of(replies[push])[-1] == "", push
 
 
 @pytest.mark.parametrize("level", [ONE, QUORUM])
 @pytest.mark.parametrize("gap_s", [0, 0.5, 1.2, 1.9])
 def test_a_push_does_not_outlive_a_write_to_its_own_primary(
-    cluster: Simulation, level: Level, gap_s: float
+    cluster: SimCluster, level: str, gap_s: float
 ) -> None:
-    job, connection = key_of(cluster, SLOW, "job"), Connection.open(cluster.nodes[HERE], level)
-    cluster.nodes[SLOW].pause()
-    cluster.run_for(1)
+    job, client = cluster.key_of(SLOW, "job"), cluster.connect(HERE, level)
+    cluster.pause(SLOW)
+    cluster.wait(1)
 
     if gap_s:
-        send(connection, "SET JOB 1", job, "", lambda reply: None)
-        cluster.run_for(gap_s)
-    send(connection, "RPUSH {JOB} x" if gap_s else "SET JOB 1; RPUSH {JOB} x", job, "", lambda reply: None)
-    cluster.run_for(6)
+        send(client, "SET JOB 1", job)
+        cluster.wait(gap_s)
+    send(client, "RPUSH {JOB} x" if gap_s else "SET JOB 1; RPUSH {JOB} x", job)
+    cluster.wait(4)
 
-    assert cluster.ask(HERE, QUORUM, b"EXISTS", job.encode(), b"{%b}" % job.encode()) == b":0\r\n"
+    assert cluster.ask(HERE, f"EXISTS {job} {{{job}}}") == 0
 
 
-@pytest.mark.parametrize("has_waited", [False, True])
+@pytest.mark.parametrize("is_noticed", [False, True])
 @pytest.mark.parametrize("first", ["DBSIZE", "GET JOB; KEYS *", "PING; DBSIZE", "FLUSHALL"])
-def test_transaction_in_steps_announces_no_failed_write(
-    cluster: Simulation, first: str, has_waited: bool
+def test_a_transaction_in_steps_announces_no_failed_write(
+    cluster: SimCluster, first: str, is_noticed: bool
 ) -> None:
-    job, replies, node = key_of(cluster, HERE, "job"), [], cluster.nodes[HERE]
-    found = worker(cluster, HERE, "SUBSCRIBE QUEUE", job, "news")
-    cluster.isolate([HERE])
-    cluster.run_for(6 * has_waited)
-    connection = Connection.open(node, QUORUM)
-    connection.session.read_level = ONE
+    job, client = cluster.key_of(HERE, "job"), cluster.connect(HERE, None)
+    found = worker(cluster, HERE, job)
+    assert client.ask(f"CONFIG SET read-consistency {ONE} write-consistency {QUORUM}") == "OK"
+    cluster.isolate(HERE)
+    cluster.wait(4 * is_noticed)
 
     text = f"MULTI; {first}; SET JOB 1; PUBLISH QUEUE x; EXEC; PUBLISH QUEUE x"
-    send(connection, text, job, "news", replies.append)
-    cluster.run_for(8)
+    replies = send(client, text, job)
+    cluster.wait_until(lambda: len(replies) > text.count(";"))
+    cluster.wait(0.1)
 
-    node.front.catch_up()
     assert (found, words_of(replies)[-1]) == ([], "SKIPPED")
-    assert node.front.statistics.tallies.failures
+    assert failures(cluster)
 
 
 @pytest.mark.parametrize("first", ["PING", "CLIENT SETNAME a"])
-def test_writes_that_get_unknown_together_are_failures(cluster: Simulation, first: str) -> None:
-    job, replies, node = key_of(cluster, HERE, "job"), [], cluster.nodes[HERE]
-    cluster.isolate([HERE])
+def test_a_message_behind_writes_that_get_unknown_together_is_refused(
+    cluster: SimCluster, first: str
+) -> None:
+    cluster.isolate(HERE)
 
     text = f"{first}; SET JOB 1; SET {{JOB}}:2 1; PUBLISH QUEUE x"
-    send(Connection.open(node, QUORUM), text, job, "news", replies.append)
-    cluster.run_for(3)
+    replies = send(cluster.connect(HERE), text, cluster.key_of(HERE, "job"))
+    cluster.wait(3)
 
-    node.front.catch_up()
     assert words_of(replies) == ["", "UNKNOWN", "UNKNOWN", "SKIPPED"]
-    assert node.front.statistics.tallies.errors["UNKNOWN"] == 2
+    assert cluster.metric(HERE, 'failed_total{error="UNKNOWN"}') == 2
 
 
-@pytest.mark.parametrize("store", [*STORES, "DYNO_CONFIG:CONN_DEADLINE 1; SET JOB 1"])
-def test_a_message_behind_a_write_that_fails_immediately_is_refused(cluster: Simulation, store: str) -> None:
-    job, replies = key_of(cluster, HERE, "job"), []
-    cluster.isolate([HERE])
-    cluster.run_for(6)
-    connection = Connection.open(cluster.nodes[HERE], QUORUM)
+def test_a_message_behind_a_write_that_fails_immediately_is_refused(cluster: SimCluster) -> None:
+    job = cluster.key_of(HERE, "job")
+    cluster.isolate(HERE)
+    cluster.wait(6)
 
-    for text in (f"{store}; PUBLISH QUEUE x; PING", "PUBLISH QUEUE x"):
-        send(connection, text, job, "news", replies.append)
-        cluster.run_for(3)
+    for store in [*STORES, "DYNO_CONFIG:CONN_DEADLINE 1; SET JOB 1"]:
+        client = cluster.connect(HERE)
+        *_, failed, behind, pong = words_of(
+            client.pipeline(*f"{store}; PUBLISH news x; PING".replace("JOB", job).split(";"))
+        )
+        cluster.wait(0.1)
 
-    assert words_of(replies)[-4] in ("NOREPLICAS", "LATE")
-    assert words_of(replies)[-3:] == ["SKIPPED", "", ""]
-    assert connection.session.is_plain
+        assert failed in ("NOREPLICAS", "LATE"), store
+        assert (behind, pong, client.ask("PUBLISH news x")) == ("SKIPPED", "", 0), store
 
 
-@pytest.mark.skipif(why_missing() is not None, reason="there is no native core here")
 @pytest.mark.parametrize("behind", ["", "; PUBLISH QUEUE x"])
-def test_the_core_runs_the_first_request_after_the_error(behind: str) -> None:
-    cluster, replies = start([1, 1, 1]), list[Any]()
-    job, queue, node = key_of(cluster, SLOW, "job"), key_of(cluster, HERE, "queue"), cluster.nodes[HERE]
-    connection = Connection.open(node, ONE)
-    cluster.nodes[SLOW].pause()
-    send(connection, f"SET JOB 1{behind}", job, queue, replies.append)
-    cluster.run_for(5)
+def test_the_core_runs_the_first_request_after_the_error(native_cluster: SimCluster, behind: str) -> None:
+    cluster = native_cluster
+    client = cluster.connect(HERE, ONE)
+    cluster.pause(SLOW)
+    replies = send(client, f"SET JOB 1{behind}", cluster.key_of(SLOW, "job"))
+    cluster.wait(5)
 
-    send(connection, "RPUSH QUEUE x", job, queue, replies.append)
-    cluster.run_for(0.1)
+    assert client.ask(f"RPUSH {cluster.key_of(HERE)} x") == 1
 
-    node.front.catch_up()
-    assert (words_of(replies)[0], replies[-1], node.front.statistics.native_commands) == ("UNKNOWN", 1, 2)
+    assert (words_of(replies)[0], cluster.info(HERE)["native_commands_processed"]) == ("UNKNOWN", "2")
 
 
-@pytest.mark.parametrize(
-    "text", [b"UNKNOWN_USER x", b"UNKNOWN user", b"TIMEOUT of the job", b"OVERLOADED queue"]
-)
-def test_a_scripts_own_error_is_no_failure_of_the_cluster(cluster: Simulation, text: bytes) -> None:
-    node, replies = cluster.nodes[HERE], list[Any]()
-    connection = Connection.open(node, ONE)
-    for primary in (HERE, SLOW):
-        job = key_of(cluster, primary, "job").encode()
-        script = [b"EVAL", b"return redis.error_reply(ARGV[1])", b"1", job, text]
-        connection.send([script, [b"RPUSH", b"queue", b"x"]], [replies.append] * 2)
-        cluster.run_for(0.1)
+def test_a_scripts_own_error_is_no_failure_of_the_cluster(cluster: SimCluster) -> None:
+    client = cluster.connect(HERE, ONE)
+    for text in ["UNKNOWN_USER x", "UNKNOWN user", "TIMEOUT of the job", "OVERLOADED queue"]:
+        for primary in (HERE, SLOW):
+            script = ["EVAL", "return redis.error_reply(ARGV[1])", 1, cluster.key_of(primary), text]
+            assert isinstance(client.ask(script, "RPUSH queue x"), int), (text, primary)
 
-    node.front.catch_up()
-    assert (replies[1::2], node.front.statistics.tallies.failures) == ([1, 2], 0)
+    assert failures(cluster) == 0
 
 
 @pytest.mark.parametrize("first", ["GET JOB", "RPUSH JOB x", "SET QUEUE:a x; HSET QUEUE:a f v"])
-def test_other_errors_let_a_push_run(cluster: Simulation, first: str) -> None:
-    job, queue, replies = key_of(cluster, SLOW, "job"), key_of(cluster, HERE, "queue"), []
-    connection = Connection.open(cluster.nodes[HERE], ONE)
-    connection.session.read_level = QUORUM
+def test_a_push_runs_behind_a_failed_read_or_push_or_an_error_of_a_command(
+    cluster: SimCluster, first: str
+) -> None:
+    job, queue = cluster.key_of(SLOW, "job"), cluster.key_of(HERE, "queue")
+    client = cluster.connect(HERE, None)
+    assert client.ask(f"CONFIG SET read-consistency {QUORUM} write-consistency {ONE}") == "OK"
     if "JOB" in first:
-        cluster.isolate([HERE])
+        cluster.isolate(HERE)
 
-    send(connection, f"{first}; PING; RPUSH QUEUE x", job, queue, replies.append)
-    cluster.run_for(5)
+    replies = send(client, f"{first}; PING; RPUSH QUEUE x", job, queue)
+    cluster.wait(5)
 
     assert words_of(replies)[-3]
     assert words_of(replies)[-1] != "SKIPPED"
 
 
-@pytest.mark.parametrize(
-    ("early", "late"),
-    [
-        (b"*3\r\n$5\r\nRPUSH\r\n$1\r\nq\r\n$1\r\n", b"x\r\n"),
-        (b"*1\r\n$5\r\nMULTI\r\n*3\r\n$5\r\nRPUSH\r\n$1\r\nq\r\n$1\r\nx\r\n", b"*1\r\n$4\r\nEXEC\r\n"),
-    ],
-)
-def test_what_has_begun_before_the_error_is_refused(cluster: Simulation, early: bytes, late: bytes) -> None:
-    job, node, replies = key_of(cluster, SLOW, "job"), cluster.nodes[HERE], []
-    connection = Connection.open(node, ONE)
-    cluster.nodes[SLOW].pause()
-    send(connection, "SET JOB 1", job, "", replies.append)
-    connection.send([], [replies.append] * 4)
+def test_a_script_that_pushes_behind_a_failed_cross_shard_script_is_refused(cluster: SimCluster) -> None:
+    job, other, queue = [cluster.key_of(node) for node in (SLOW, THIRD, HERE)]
+    store = f"EVAL redis.call('MSET',KEYS[1],1,KEYS[2],1) 2 {job} {other}"
+    push = f"EVAL redis.call(ARGV[1],ARGV[2],1) 1 {queue} RPUSH {queue}"
+    cluster.isolate(HERE)
 
-    for data in (early, late, b"RPUSH q y\r\n"):
-        node.receive(connection.session, data)
-        cluster.run_for(5)
-
-    assert words_of(replies)[-2:] == ["SKIPPED", ""]
-    assert replies[-1] == 1
-
-
-def test_a_script_that_has_waited_for_one_at_the_borrower_is_refused(cluster: Simulation) -> None:
-    job, queue, replies = key_of(cluster, SLOW, "job"), key_of(cluster, HERE, "queue"), []
-    text = (
-        "EVAL redis.call('MSET',KEYS[1],1,KEYS[2],1) 2 JOB OTHER; EVAL redis.call(ARGV[1],ARGV[2],1) 1 QUEUE"
-    )
-    text = text.replace("OTHER", key_of(cluster, THIRD, "other"))
-    cluster.isolate([HERE])
-
-    send(Connection.open(cluster.nodes[HERE], ONE), f"{text} RPUSH QUEUE", job, queue, replies.append)
-    cluster.run_for(15)
-
-    assert words_of(replies)[1] == "SKIPPED"
-
-
-class Socket:
-    """Has bytes that the node has not read."""
-
-    marked = 0
-    unread = b"RPUSH q x\r\n"
-
-    def mark(self) -> None:
-        self.marked = len(self.unread)
-
-
-def test_a_push_that_was_still_in_the_socket_is_refused(cluster: Simulation) -> None:
-    job, node, replies = key_of(cluster, SLOW, "job"), cluster.nodes[HERE], []
-    connection = Connection.open(node, ONE)
-    socket = connection.session.input = Socket()
-    cluster.nodes[SLOW].pause()
-    send(connection, "SET JOB 1", job, "", replies.append)
-    connection.send([], [replies.append] * 2)
-
-    for _ in range(2):
-        cluster.run_for(5)
-        node.receive(connection.session, socket.unread)
-        socket.marked = 0
-    cluster.run_for(1)
-
-    assert words_of(replies) == ["UNKNOWN", "SKIPPED", ""]
+    assert cluster.ask(HERE, store, push, level=ONE, within_s=15).startswith("SKIPPED")

@@ -1,263 +1,191 @@
-"""Anomalies that other databases have shown, each with its fault, in the simulator."""
+"""Anomalies that other databases have shown, each with its fault."""
 
 import os
+from random import Random
+from typing import Any
 
 import pytest
 
-from trio_dynomite.model import Level
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_client import ErrorReply
+from trio_dynomite.testing.sim_cluster import SimCluster
 
-QUORUM, ONE = Level.DC_QUORUM, Level.DC_ONE
+ONE = "DC_ONE"
 SEEDS = int(os.environ.get("SIM_SEEDS", "3"))
-NODES = A, B, C = ["d1r1n1", "d1r2n1", "d1r3n1"]
+NODES = ["a1", "b1", "c1"]
+KEYS = [f"k{number}" for number in range(20)]
 
 
-def a_cluster(*datacenters: list[int], seed: int = 7) -> Simulation:
-    simulation = Simulation(layout(*(datacenters or ([1, 1, 1],))), seed)
-    simulation.start()
-    return simulation
-
-
-def primary(simulation: Simulation, key: bytes, asked: str) -> str:
-    """Who leads a key, as a node sees it."""
-    return simulation.nodes[asked].engine.own.primaries[
-        simulation.nodes[asked].engine.table.of_key(key).number
-    ]
-
-
-def copies(simulation: Simulation, *request: bytes) -> list[bytes]:
+def copies(cluster: SimCluster, command: str) -> list[Any]:
     """What every node's own copy says."""
-    return [simulation.ask(name, ONE, *request) for name in simulation.nodes]
+    return [cluster.ask(node, command, level=ONE) for node in cluster.running]
 
 
-def cut_off(simulation: Simulation, name: str) -> None:
-    """Nobody hears it, nor it anybody, until all is healed."""
-    simulation.isolate([name])
-    simulation.run_for(2.0)
+def on_all_keys(cluster: SimCluster, node: str, command: str) -> set[Any]:
+    return set(cluster.ask_each(node, [command.format(key) for key in KEYS]))
 
 
-def heal(simulation: Simulation, seconds: float = 4.0) -> None:
-    simulation.network.heal()
-    simulation.run_for(seconds)
-
-
-# A tombstone that one node kept for another comes back over a newer write
-
-
-@pytest.mark.parametrize("away", NODES)
-def test_a_kept_tombstone_does_not_come_back_over_a_newer_value(away: str) -> None:
-    simulation = a_cluster()
-    keeper, other = [name for name in NODES if name != away]
-    keys = [b"doomed:%d" % number for number in range(20)]
-    for key in keys:
-        simulation.ask(keeper, QUORUM, b"SET", key, b"old")
-    cut_off(simulation, away)
-    for key in keys:
-        assert simulation.ask(keeper, QUORUM, b"DEL", key) == b":1\r\n"
+def test_a_tombstone_in_a_hint_does_not_come_back_over_a_newer_value() -> None:
+    cluster = SimCluster.started()
+    keeper, other, away = NODES
+    assert {cluster.replicas("a1", key)[0] for key in KEYS} == set(NODES)
+    assert on_all_keys(cluster, keeper, "SET {} old") == {"OK"}
+    cluster.isolate(away)
+    cluster.wait(2)
+    assert on_all_keys(cluster, keeper, "DEL {}") == {1}
     # Whoever owes the tombstones sleeps, and the others write anew.
-    simulation.nodes[keeper].pause()
-    simulation.network.heal()
-    simulation.run_for(4.0)
-    for key in keys:
-        assert simulation.ask(other, QUORUM, b"SET", key, b"new") == b"+OK\r\n"
-    simulation.nodes[keeper].resume()
-    simulation.run_for(6.0)
-    for key in keys:
-        assert copies(simulation, b"GET", key) == [b"$3\r\nnew\r\n"] * 3
+    cluster.pause(keeper)
+    cluster.heal()
+    cluster.wait(4)
+    assert on_all_keys(cluster, other, "SET {} new") == {"OK"}
+    cluster.resume(keeper)
+    cluster.wait(6)
+    assert copies(cluster, f"MGET {' '.join(KEYS)}") == [["new"] * len(KEYS)] * 3
 
 
-# A node that has lost its data counts and stamps from the beginning again
-
-
-@pytest.mark.parametrize("skew_ms", [0, -60_000])
-@pytest.mark.parametrize("wiped", NODES)
-def test_writes_of_a_wiped_node_are_not_taken_for_old(wiped: str, skew_ms: int) -> None:
-    simulation = a_cluster()
-    keys = [b"key:%d" % number for number in range(20)]
+@pytest.mark.parametrize("ahead_s", [0, -8, -60])
+def test_writes_of_a_wiped_node_are_not_taken_for_old(ahead_s: float) -> None:
+    cluster, asked = SimCluster.started(), "a1"
     for life in range(1, 4):
-        for key in keys:
-            simulation.ask(wiped, QUORUM, b"SET", key, b"%d" % life)
-            assert simulation.ask(wiped, QUORUM, b"INCR", b"n" + key) == b":%d\r\n" % (2 * life - 1)
-        simulation.crash(wiped)
-        simulation.run_for(2.0)
-        simulation.nodes[wiped].skew_ms = skew_ms
-        simulation.restart(wiped)
-        simulation.run_for(4.0)
-        for key in keys:
-            assert simulation.ask(wiped, QUORUM, b"APPEND", key, b"+") == b":2\r\n"
-            assert simulation.ask(wiped, QUORUM, b"INCR", b"n" + key) == b":%d\r\n" % (2 * life)
-    simulation.run_for(3.0)
-    for key in keys:
-        assert copies(simulation, b"GET", key) == [b"$2\r\n3+\r\n"] * 3
-        assert copies(simulation, b"GET", b"n" + key) == [b"$1\r\n6\r\n"] * 3
-
-
-# A read at a quorum that does not see what was acknowledged before it began
+        on_all_keys(cluster, asked, f"SET {{}} {life}")
+        assert on_all_keys(cluster, asked, "INCR n{}") == {2 * life - 1}
+        cluster.kill("a1")
+        cluster.wait(2)
+        cluster.set_clock("a1", ahead_s)
+        cluster.start("a1")
+        cluster.wait(4)
+        asked = "a1" if ahead_s > -10 else "b1"  # it accepts no clients beyond the allowed drift
+        assert on_all_keys(cluster, asked, "APPEND {} +") == {2}
+        assert on_all_keys(cluster, asked, "INCR n{}") == {2 * life}
+    cluster.set_clock("a1", 0)
+    cluster.wait(3)
+    for key in KEYS:
+        assert copies(cluster, f"MGET {key} n{key}") == [["3+", "6"]] * 3
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_no_quorum_read_is_older_than_what_was_acknowledged_before_it(seed: int) -> None:
     """One writer, and readers who ask while it writes. A key whose last write is unknown is left alone."""
-    simulation = a_cluster(seed=seed)
-    rng, key, acked = simulation.rng, b"key:0", 0
-    reads: list[tuple[int, list[bytes]]] = []
+    cluster, rng = SimCluster.started(seed=seed), Random(seed)
+    key, acknowledged, reads = "key:0", 0, []
     for number in range(1, 150):
         if number % 15 == 0:
-            cut_two(simulation)
-        for reader in NODES:
-            answer: list[bytes] = []
-            reads.append((acked, answer))
-            simulation.call(reader, QUORUM, [b"GET", key], answer.append)
-        reply = simulation.ask(rng.choice(NODES), QUORUM, b"SET", key, b"%d" % number)
-        if reply.startswith(b"-UNKNOWN"):
-            key, acked = b"key:%d" % number, 0
-        elif reply == b"+OK\r\n":
-            acked = number
-        simulation.run_for(rng.uniform(0.0, 0.2))
-    heal(simulation)
-    found = [(since, number_in(answer[0])) for since, answer in reads if b"$0" < answer[0][:2] < b"$:"]
-    assert [(since, value) for since, value in found if value < since] == []
-    assert [since for since, answer in reads if since and answer[0] == b"$-1\r\n"] == []
-    assert len(found) > 150
+            cluster.heal()
+            cluster.cut(*rng.sample(NODES, 2), is_one_way=rng.random() < 0.5)
+        reads += [(acknowledged, cluster.connect(reader).send(f"GET {key}")) for reader in NODES]
+        reply = cluster.ask(rng.choice(NODES), f"SET {key} {number}")
+        if reply.startswith("UNKNOWN"):
+            key, acknowledged = f"key:{number}", 0
+        elif reply == "OK":
+            acknowledged = number
+        cluster.wait(rng.uniform(0.0, 0.2))
+    cluster.heal()
+    cluster.wait(4)
+    found = [(least, int(reply or 0)) for least, (reply,) in reads if not isinstance(reply, ErrorReply)]
+    assert [(least, value) for least, value in found if value < least] == []
+    assert len([value for _, value in found if value]) > 150
 
 
-def cut_two(simulation: Simulation) -> None:
-    """Mend what was cut, and cut two others, one way or both."""
-    simulation.network.heal()
-    first, second = simulation.rng.sample(NODES, 2)
-    simulation.network.cut(first, second)
-    if simulation.rng.random() < 0.5:
-        simulation.network.cut(second, first)
+COUNTED = {
+    "INCRBY {k}1 1": "GET {k}1",
+    "HINCRBY {k}2 field 1": "HGET {k}2 field",
+    "ZINCRBY {k}3 1 member": "ZSCORE {k}3 member",
+    "LPUSH {k}4 x": "LLEN {k}4",
+    "APPEND {k}5 x": "STRLEN {k}5",
+    "XADD {k}6 * f v": "XLEN {k}6",
+}
+"""Writes that must not be done twice, and the reads that count them."""
 
 
-# Replies are lost, the work was done, and it is told again
-
-
-def at_most_once(kind: str) -> tuple[list[bytes], list[bytes]]:
-    """A write that must not be done twice, and how to read what came of it."""
-    writes = {
-        "INCRBY": ([b"INCRBY", b"key", b"1"], [b"GET", b"key"]),
-        "HINCRBY": ([b"HINCRBY", b"key", b"field", b"1"], [b"HGET", b"key", b"field"]),
-        "ZINCRBY": ([b"ZINCRBY", b"key", b"1", b"member"], [b"ZSCORE", b"key", b"member"]),
-        "LPUSH": ([b"LPUSH", b"key", b"x"], [b"LLEN", b"key"]),
-        "APPEND": ([b"APPEND", b"key", b"x"], [b"STRLEN", b"key"]),
-        "XADD": ([b"XADD", b"key", b"*", b"f", b"v"], [b"XLEN", b"key"]),
-    }
-    return writes[kind]
-
-
-def number_in(reply: bytes) -> int:
-    text = reply.split(b"\r\n")[1] if reply[:1] == b"$" else reply[1:-2]
-    return int(text)
-
-
-def tell_again(simulation: Simulation) -> None:
-    """Every node tells every other all that it knows of the key, twice."""
-    for _ in range(2):
-        for node in simulation.nodes.values():
-            for peer in node.engine.roster.peers.values():
-                peer.hints.add(b"key")
-        simulation.run_for(2.0)
-
-
-@pytest.mark.parametrize("kind", ["INCRBY", "HINCRBY", "ZINCRBY", "LPUSH", "APPEND", "XADD"])
 @pytest.mark.parametrize("seed", range(max(1, SEEDS // 3)))
-def test_lost_replies_and_hints_that_come_twice_count_once(kind: str, seed: int) -> None:
-    simulation = a_cluster(seed=seed)
-    write, read = at_most_once(kind)
-    rng, acked, refused, asked = simulation.rng, 0, 0, 0
+def test_writes_count_once_although_their_acknowledgements_are_lost(seed: int) -> None:
+    """The primary then sends them again, as hints and in syncs."""
+    cluster, rng = SimCluster.started(seed=seed), Random(seed)
+    sent: dict[str, list[list[Any]]] = {write: [] for write in COUNTED}
     for at in range(60):
         if at % 10 == 0:
-            leader = primary(simulation, b"key", A)
-            deaf = rng.choice([name for name in NODES if name != leader])
-            simulation.network.cut(
-                leader, deaf
-            )  # the leader hears it, and is not heard: its replies are lost
+            primary = cluster.where("a1", "{k}")["leader"]
+            other = rng.choice([node for node in NODES if node != primary])
+            cluster.cut(*((primary, other) if at % 20 else (other, primary)), is_one_way=True)
         if at % 10 == 5:
-            simulation.network.heal()
+            cluster.heal()
         if at % 20 == 13:
-            simulation.reset_connections(*rng.sample(NODES, 2))
-        replies: list[bytes] = []
-        simulation.call(rng.choice(NODES), QUORUM, write, replies.append)
-        simulation.run_for(rng.choice([0.01, 0.3, 2.5]))
-        asked += 1
-        acked += bool(replies) and replies[0][:1] in (b":", b"$")
-        refused += bool(replies) and replies[0].startswith((b"-NOREPLICAS", b"-OVERLOADED"))
-    heal(simulation)
-    tell_again(simulation)
-    held = {number_in(reply) for reply in copies(simulation, *read)}
-    assert len(held) == 1
-    assert acked <= held.pop() <= asked - refused
-    assert acked > 20
+            cluster.reset_connections(" ".join(rng.sample(NODES, 2)))
+        node = rng.choice(NODES)
+        for write, replies in sent.items():
+            replies.append(cluster.connect(node).send(write))
+        cluster.wait(rng.choice([0.01, 0.3, 2.5]))
+    cluster.heal()
+    cluster.wait(4)
+
+    assert sum([int(cluster.info(node)["hints_delivered"]) for node in NODES])
+    for write, read in COUNTED.items():
+        errors = [reply for (reply,) in sent[write] if isinstance(reply, ErrorReply)]
+        refused = [error for error in errors if error.startswith(("NOREPLICAS", "OVERLOADED"))]
+        (count,) = set(map(int, copies(cluster, read)))
+        assert 20 < 60 - len(errors) <= count <= 60 - len(refused), write
 
 
 def test_an_expiry_time_that_is_sent_twice_stays_the_same() -> None:
-    simulation = a_cluster()
-    simulation.ask(A, QUORUM, b"SET", b"key", b"v")
-    simulation.ask(A, QUORUM, b"PEXPIRE", b"key", b"60000")
-    (deadline,) = {*copies(simulation, b"PEXPIRETIME", b"key")}
-    simulation.run_for(5.0)
-    tell_again(simulation)
-    assert {*copies(simulation, b"PEXPIRETIME", b"key")} == {deadline}
+    cluster = SimCluster.started()
+    primary, second, _ = cluster.replicas("a1", "key")
+    cluster.ask(primary, "SET key v")
+    cluster.wait(0.1)
+    cluster.cut(second, primary, is_one_way=True)  # so that it gets the write, and later a hint of it
+    cluster.ask(primary, "PEXPIRE key 60000")
+    cluster.wait(0.1)
+    (deadline,) = set(copies(cluster, "PEXPIRETIME key"))
+    cluster.wait(5)
+    cluster.heal()
+    cluster.wait_until(lambda: int(cluster.info(primary)["hints_delivered"]))
+    assert copies(cluster, "PEXPIRETIME key") == [deadline] * 3
 
 
-# Deadlines, cuts and clocks
+@pytest.mark.parametrize("ahead_s", [0, 2, -2])
+def test_both_sides_of_a_cut_end_with_the_same_expiry_time(ahead_s: float) -> None:
+    rescues = {"a": "PERSIST a", "b": "SET b new", "c": "PEXPIRE c 90000"}
+    cluster = SimCluster.started("a1 b1 x1 y1")
+    for node in ("x1", "y1"):
+        cluster.set_clock(node, ahead_s)
+    cluster.wait(1)
+    assert cluster.ask_each("a1", [f"SET {key} old" for key in rescues]) == ["OK"] * 3
+    cluster.wait(1)
+    cluster.isolate("x1 y1")
+    assert cluster.ask_each("a1", [f"PEXPIRE {key} 4000" for key in rescues]) == [1] * 3
+    cluster.wait(1)
+    assert cluster.ask_each("x1", rescues.values()) == [0, "OK", 1]
+    cluster.wait(8)
+    cluster.heal()
+    cluster.wait(4)
+    for key in rescues:
+        assert len(set(copies(cluster, f"GET {key}"))) == 1, key
+        assert len(set(copies(cluster, f"PEXPIRETIME {key}"))) == 1, key
 
 
-@pytest.mark.parametrize(
-    "rescue", [[b"PERSIST", b"key"], [b"SET", b"key", b"new"], [b"PEXPIRE", b"key", b"90000"]]
-)
-@pytest.mark.parametrize("skew_ms", [0, 2000, -2000])
-def test_both_sides_of_a_cut_end_with_the_same_deadline(rescue: list[bytes], skew_ms: int) -> None:
-    simulation = a_cluster([1, 1], [1, 1])
-    west, east = "d1r1n1", "d2r1n1"
-    for name in simulation.nodes:
-        if name.startswith("d2"):
-            simulation.nodes[name].skew_ms = skew_ms
-    simulation.run_for(1.0)
-    assert simulation.ask(west, QUORUM, b"SET", b"key", b"old") == b"+OK\r\n"
-    simulation.run_for(1.0)
-    simulation.isolate([name for name in simulation.nodes if name.startswith("d2")])
-    assert simulation.ask(west, QUORUM, b"PEXPIRE", b"key", b"4000") == b":1\r\n"
-    simulation.run_for(1.0)
-    assert simulation.ask(east, QUORUM, *rescue)[:1] in (b":", b"+")
-    simulation.run_for(8.0)
-    heal(simulation)
-    assert len({*copies(simulation, b"GET", b"key")}) == 1
-    assert len({*copies(simulation, b"PEXPIRETIME", b"key")}) == 1
+def test_a_write_older_than_an_expired_one_does_not_come_back() -> None:
+    cluster = SimCluster.started()
+    primary, late, _ = cluster.replicas("a1", "key")
+    cluster.ask(primary, "SET key oldest")
+    cluster.wait(0.1)
+    cluster.isolate(late)
+    cluster.wait(2)
+    assert cluster.ask(primary, "SET key newer PX 1000") == "OK"
+    cluster.wait(4)
+    cluster.heal()
+    cluster.wait(4)
+    assert copies(cluster, "GET key") == [None] * 3
+    assert [cluster.ask(node, "EXISTS key") for node in NODES] == [0] * 3
 
 
-@pytest.mark.parametrize("reader", NODES)
-def test_a_write_older_than_an_expired_one_does_not_come_back(reader: str) -> None:
-    simulation = a_cluster()
-    late = next(name for name in NODES if name != primary(simulation, b"key", A))
-    simulation.ask(A, QUORUM, b"SET", b"key", b"oldest")
-    cut_off(simulation, late)
-    asked = next(name for name in NODES if name != late)
-    assert simulation.ask(asked, QUORUM, b"SET", b"key", b"newer", b"PX", b"1000") == b"+OK\r\n"
-    simulation.run_for(4.0)
-    heal(simulation)
-    assert simulation.ask(reader, ONE, b"GET", b"key") == b"$-1\r\n"
-    assert simulation.ask(reader, QUORUM, b"EXISTS", b"key") == b":0\r\n"
-
-
-# A request on several keys of which a part cannot be done
-
-
-def test_failed_part_of_a_request_is_always_reported() -> None:
-    simulation = a_cluster([2])
-    left, gone = sorted(simulation.nodes)
-    keys = [b"key:%d" % number for number in range(30)]
-    here = [key for key in keys if primary(simulation, key, left) == left]
-    assert 0 < len(here) < len(keys)
-    pairs = [word for key in keys for word in (key, b"v")]
-    assert simulation.ask(left, ONE, b"MSET", *pairs) == b"+OK\r\n"
-    simulation.crash(gone)
-    simulation.run_for(2.5)
-    for request in ([b"MSET", *pairs], [b"MGET", *keys], [b"DEL", *keys], [b"EXISTS", *keys]):
-        assert simulation.ask(left, ONE, *request).startswith(b"-NOREPLICAS"), request[0]
-    assert simulation.ask(left, ONE, b"MGET", *here)[:1] == b"*"
-    for key in keys:
-        expected = b"$1\r\nv\r\n" if key in here else b"-NOREPLICAS"
-        assert simulation.ask(left, ONE, b"GET", key).startswith(expected), "DEL was done where it could be"
+def test_a_command_on_several_keys_fails_as_a_whole_if_one_has_no_replica() -> None:
+    cluster = SimCluster.started("a1 a2")
+    here = [key for key in KEYS if cluster.replicas("a1", key) == ["a1"]]
+    assert 0 < len(here) < len(KEYS)
+    client, keys, pairs = cluster.connect("a1", ONE), " ".join(KEYS), " ".join([f"{key} v" for key in KEYS])
+    assert client.ask(f"MSET {pairs}") == "OK"
+    cluster.kill("a2")
+    cluster.wait(2.5)
+    for command in (f"MSET {pairs}", f"MGET {keys}", f"DEL {keys}", f"EXISTS {keys}"):
+        assert client.ask(command).startswith("NOREPLICAS"), command
+    assert client.ask(["MGET", *here]) == ["v"] * len(here)
+    for key in KEYS:
+        assert client.ask(f"GET {key}").split()[0] == ("v" if key in here else "NOREPLICAS")

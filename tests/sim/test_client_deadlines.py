@@ -1,116 +1,83 @@
 """No write starts after the deadline that its client has set, with the native core and without."""
 
-from typing import Any
-
 import pytest
-from attrs import evolve
 
-from trio_dynomite.client.errors import LATE
-from trio_dynomite.model import Level
-from trio_dynomite.testing.connection import Connection
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_client import ErrorReply, SimClient
+from trio_dynomite.testing.sim_cluster import SimCluster
 
-pytestmark = pytest.mark.usefixtures("all_slots")  # the clusters outlive a test
-
-HERE = "d1r1n1"
-DEADLINE = b"DYNO_CONFIG:CONN_DEADLINE"
-REQUESTS = {
-    "one": [b"SET K v"],
-    "pipeline": [b"SET K v", b"INCR {K}n"],
-    "hash": [b"HSET K f v"],
-    "several keys": [b"MSET K v {K}n v"],
-    "transaction": [b"MULTI", b"SET K v", b"EXEC"],
-    "script": [b"EVAL return(redis.call('SET',KEYS[1],1)) 1 K"],
-}
+DEADLINE = "DYNO_CONFIG:CONN_DEADLINE"
+WRITES = [
+    "SET $key v",
+    "SET $key v; INCR {$key}n",
+    "HSET $key f v",
+    "MSET $key v {$key}n v",
+    "MULTI; SET $key v; EXEC",
+    "EVAL return(redis.call('SET',KEYS[1],1)) 1 $key",
+]
 
 
-@pytest.fixture(scope="module", params=[True, False], ids=["core", "Python"])
-def simulation(request: pytest.FixtureRequest) -> Simulation:
+@pytest.fixture(params=[True, False], ids=["core", "Python"])
+def cluster(request: pytest.FixtureRequest) -> SimCluster:
     """A cluster whose nodes are patient with requests and with each other."""
-    settings = layout([1, 1, 1])
-    timeouts = evolve(settings.timeouts, request=4.0, down_after=30.0)
-    simulation = Simulation(evolve(settings, timeouts=timeouts), 1)
-    for node in simulation.nodes.values():
-        node.has_core = request.param
-    simulation.start()
-    return simulation
+    settings = {"timeouts.request": 4.0, "timeouts.down_after": 30.0}
+    return SimCluster.started(settings=settings, has_core=request.param)
 
 
-def send(simulation: Simulation, connection: Connection, *requests: bytes) -> list[Any]:
-    replies: list[Any] = []
-    connection.send([request.split() for request in requests], [replies.append] * len(requests))
-    simulation.run_for(0.1)
-    return replies
+def with_deadline(cluster: SimCluster, in_ms: int) -> SimClient:
+    client = cluster.connect("a1")
+    client.ask(f"{DEADLINE} {client.ask(DEADLINE) + in_ms}")
+    return client
 
 
-@pytest.mark.parametrize("kind", REQUESTS)
-@pytest.mark.parametrize("is_forwarded", [False, True])
-@pytest.mark.parametrize(("pause_s", "runs"), [(0.1, True), (0.6, False)])
-def test_write_runs_only_before_its_deadline(
-    simulation: Simulation, kind: str, is_forwarded: bool, pause_s: float, runs: bool
+@pytest.mark.parametrize("primary", ["a1", "b1"], ids=["at the primary", "forwarded"])
+@pytest.mark.parametrize(("pause_s", "runs"), [(0.4, True), (0.9, False)])
+def test_a_write_runs_only_before_its_deadline(
+    cluster: SimCluster, primary: str, pause_s: float, runs: bool
 ) -> None:
-    node = simulation.nodes[HERE]
-    keys = (f"{kind[:3]}{runs}{number}".encode() for number in range(100))
-    key = next(key for key in keys if node.engine.table.of_key(key).is_primary is not is_forwarded)
-    primary = simulation.nodes[node.engine.table.of_key(key).primary_name] if is_forwarded else node
-    connection = Connection.open(node, Level.DC_QUORUM)
-    (now_ms,) = send(simulation, connection, DEADLINE)
-    send(simulation, connection, b"%s %d" % (DEADLINE, now_ms + 600))
-    primary.pause()
-    words = [request.replace(b" K", b" " + key).replace(b"{K}", b"{%s}" % key) for request in REQUESTS[kind]]
-    replies = send(simulation, connection, *words)
-    simulation.run_for(pause_s)
-    primary.resume()
-    simulation.run_for(0.5)
+    for number, write in enumerate(WRITES):
+        key, client = cluster.key_of(primary, f"key{number}:"), with_deadline(cluster, 600)
+        cluster.pause(primary)
+        replies = client.send(*write.replace("$key", key).split(";"))
+        cluster.wait(pause_s)
+        cluster.resume(primary)
+        cluster.wait(0.5)
 
-    exists = send(simulation, connection, b"EXISTS " + key)
-    assert (isinstance(replies[-1], Exception), exists) == (not runs, [runs])
+        assert (isinstance(replies[-1], ErrorReply), client.ask(f"EXISTS {key}")) == (not runs, runs), write
 
 
-@pytest.mark.parametrize("words", [b"FLUSHALL", b"FLUSHDB", b"BLPOP K 0.1", b"BLMOVE K {K}n LEFT LEFT 0.1"])
-@pytest.mark.parametrize(("pause_s", "runs"), [(0.1, True), (0.8, False)])
-def test_forwarded_flush_or_blocking_command_runs_only_before_its_deadline(
-    simulation: Simulation, words: bytes, pause_s: float, runs: bool
+@pytest.mark.parametrize(("pause_s", "runs"), [(0.4, True), (1.1, False)])
+def test_a_forwarded_flush_or_blocking_command_runs_only_before_its_deadline(
+    cluster: SimCluster, pause_s: float, runs: bool
 ) -> None:
-    node = simulation.nodes[HERE]
-    keys = (b"%s%d%d" % (words[:6].strip(), runs, number) for number in range(100))
-    key = next(key for key in keys if not node.engine.table.of_key(key).is_primary)
-    primary = simulation.nodes[node.engine.table.of_key(key).primary_name]
-    connection = Connection.open(node, Level.DC_QUORUM)
-    _, now_ms = send(simulation, connection, b"RPUSH %s job" % key, DEADLINE)
-    send(simulation, connection, b"%s %d" % (DEADLINE, now_ms + 600))
-    primary.pause()
-    send(simulation, connection, words.replace(b" K", b" " + key).replace(b"{K}", b"{%s}" % key))
-    simulation.run_for(pause_s)
-    primary.resume()
-    simulation.run_for(0.5)
+    key = cluster.key_of("b1")
+    for command in ["FLUSHALL", "FLUSHDB", f"BLPOP {key} 0.1", f"BLMOVE {key} {{{key}}}n LEFT LEFT 0.1"]:
+        assert cluster.ask("a1", f"DEL {key}", f"RPUSH {key} job") == 1
+        client = with_deadline(cluster, 600)
+        cluster.pause("b1")
+        client.send(command)
+        cluster.wait(pause_s)
+        cluster.resume("b1")
+        cluster.wait(0.5)
 
-    exists = send(simulation, connection, b"EXISTS " + key)
-    assert exists == [not runs]
+        assert client.ask(f"EXISTS {key}") == (not runs), command
 
 
-def test_blocked_command_takes_nothing_when_its_node_wakes_too_late(simulation: Simulation) -> None:
-    node = simulation.nodes[HERE]
-    keys = (b"queue%d" % number for number in range(100))
-    key = next(key for key in keys if node.engine.table.of_key(key).is_primary)
-    worker, producer = (Connection.open(node, Level.DC_QUORUM) for _ in range(2))
-    (now_ms,) = send(simulation, worker, DEADLINE)
-    replies = send(simulation, worker, b"%s %d" % (DEADLINE, now_ms + 300), b"BLPOP %s 0.3" % key)
-    node.pause()
-    send(simulation, producer, b"RPUSH %s job" % key)
-    simulation.run_for(0.6)
-    node.resume()
-    simulation.run_for(0.5)
+def test_a_blocked_command_takes_nothing_when_its_node_wakes_too_late(cluster: SimCluster) -> None:
+    key, producer = cluster.key_of("a1"), cluster.connect("a1")
+    replies = with_deadline(cluster, 200).send(f"BLPOP {key} 0.3")
+    cluster.wait(0.1)
+    cluster.pause("a1")
+    producer.send(f"RPUSH {key} job")
+    cluster.wait(0.7)
+    cluster.resume("a1")
+    cluster.wait(0.5)
 
-    length = send(simulation, producer, b"LLEN " + key)
-    assert (replies[-1], length) == (None, [1])
+    assert (replies, producer.ask(f"LLEN {key}")) == ([None], 1)
 
 
-def test_deadline_ends_with_zero_and_with_reset(simulation: Simulation) -> None:
-    connection = Connection.open(simulation.nodes[HERE], Level.DC_ONE)
-    for end in (DEADLINE + b" 0", b"RESET"):
-        replies = send(simulation, connection, DEADLINE + b" 1", b"SET k v", end, b"SET k v")
-        assert (str(replies[1]), replies[3]) == (LATE, b"OK")
-    (refusal,) = send(simulation, connection, DEADLINE + b" -1")
-    assert "must be a Unix time" in str(refusal)
+def test_a_deadline_ends_with_zero_and_with_reset(cluster: SimCluster) -> None:
+    client = cluster.connect("a1", "DC_ONE")
+    for end in (f"{DEADLINE} 0", "RESET"):
+        replies = client.pipeline(f"{DEADLINE} 1", "SET k v", end, "SET k v")
+        assert replies[1::2] == ["LATE the deadline of this connection has passed; nothing was written", "OK"]
+    assert "must be a Unix time" in client.ask(f"{DEADLINE} -1")

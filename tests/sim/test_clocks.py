@@ -1,201 +1,166 @@
-"""A clock that is wrong: its node steps back, and no stamp of its time gets anywhere."""
+"""A clock that is wrong: its node steps back, and no timestamp of its time gets anywhere."""
+
+from typing import Any
 
 import pytest
 
-from trio_dynomite.config.settings import Repair
-from trio_dynomite.data.record import newest
-from trio_dynomite.data.stamp import milliseconds
-from trio_dynomite.model import Level, NodeState
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_cluster import SimCluster
 
-HOUR_MS = 3_600_000
-KEYS = [b"key:%d" % number for number in range(60)]
+ONE = "DC_ONE"
+HOUR_S = 3600
+KEYS = [f"key:{number}" for number in range(30)]
 
 
-def a_cluster(*racks: int) -> Simulation:
-    simulation = Simulation(layout(list(racks), drift_s=1.0), seed=3)
-    simulation.start()
-    return simulation
+def with_strict_clocks(nodes: str = "a1 b1 c1", **options: Any) -> SimCluster:
+    cluster = SimCluster.started(nodes, settings={"timeouts.max_clock_drift": 1.0}, **options)
+    cluster.wait(1)
+    return cluster
 
 
-def write(simulation: Simulation, value: bytes) -> list[bytes]:
-    """Every key at a quorum, through every node in turn; the replies."""
-    replies: list[bytes] = []
-    names = sorted(simulation.nodes)
-    for at, key in enumerate(KEYS):
-        request = [b"SET", key, value, b"PX", b"600000"]
-        simulation.call(names[at % len(names)], Level.DC_QUORUM, request, replies.append)
-    simulation.run_for(4.0)
-    return replies
+def write(cluster: SimCluster, value: str) -> None:
+    """Set every key at a quorum, through every node that accepts clients in turn."""
+    clients = [cluster.connect(node) for node in cluster.nodes if cluster.accepts_clients(node)]
+    sent = [clients[at % len(clients)].send(f"SET {key} {value} PX 600000") for at, key in enumerate(KEYS)]
+    cluster.wait_until(lambda: all(sent))
+    assert sent == [["OK"]] * len(KEYS)
+    cluster.wait(0.5)
 
 
-def newest_ms(simulation: Simulation) -> int:
-    """The time of the newest stamp that any node has."""
-    stores = [node.engine.keyspace.store for node in simulation.nodes.values()]
-    return max(
-        [
-            milliseconds(newest(record))
-            for store in stores
-            for records in store.records
-            for record in records.values()
-        ]
-    )
+def values_on(cluster: SimCluster, node: str) -> set[str]:
+    return set(cluster.ask(node, ["MGET", *KEYS], level=ONE))
 
 
-def true_ms(simulation: Simulation) -> int:
-    return min([node.wall_ms() for node in simulation.nodes.values() if not node.skew_ms])
+def lead_ms(cluster: SimCluster, node: str) -> int:
+    """How far the newest timestamp that a serving node has seen is ahead of its wall clock."""
+    info = cluster.info(node)
+    assert info["state"] == "NORMAL"
+    return int(info["master_repl_offset"]) - int(info["server_time_usec"]) // 1000
 
 
-@pytest.mark.parametrize("jump_ms", [HOUR_MS, -HOUR_MS, 3000])
-def test_node_with_a_clock_jump_stops_serving_until_corrected(jump_ms: int) -> None:
-    simulation = a_cluster(1, 1, 1)
-    assert write(simulation, b"before") == [b"+OK\r\n"] * len(KEYS)
-    victim = simulation.nodes[min(simulation.nodes)]
+@pytest.mark.parametrize("jump_s", [HOUR_S, -HOUR_S, 3])
+def test_a_node_whose_clock_jumps_is_no_primary_until_the_clock_is_corrected(jump_s: int) -> None:
+    cluster = with_strict_clocks()
+    write(cluster, "before")
 
-    victim.skew_ms = jump_ms
-    replies = write(simulation, b"during")
+    cluster.set_clock("a1", jump_s)
+    write(cluster, "during")
+    cluster.wait(3)
 
-    assert set(replies) == {b"+OK\r\n"}
-    assert victim.engine.own.state is NodeState.WRITES_ONLY
-    assert not any(route.is_ready for route in victim.engine.table.routes)
-    assert victim.engine.roster.clocks.is_off
-    assert newest_ms(simulation) < true_ms(simulation) + 1000
-    assert any("clock.off" in note for note in simulation.notes)
+    info = cluster.info("a1")
+    assert (info["state"], info["clock_is_off"], info["ranges_led"]) == ("WRITES_ONLY", "1", "0")
+    assert cluster.logged("clock.off")
+    assert max([lead_ms(cluster, node) for node in ("b1", "c1")]) < 1000
 
-    victim.skew_ms = 0
-    simulation.run_for(5.0)
-    assert victim.engine.own.state is NodeState.NORMAL
-    assert write(simulation, b"after") == [b"+OK\r\n"] * len(KEYS)
-    assert newest_ms(simulation) < true_ms(simulation) + 1000
-    stores = [node.engine.keyspace.store for node in simulation.nodes.values()]
-    assert all(store.get(store.slot_of(key), key)[1] == b"after" for store in stores for key in KEYS)
+    cluster.set_clock("a1", 0)
+    cluster.wait(5)
+    write(cluster, "after")
+    for node in cluster.nodes:
+        assert lead_ms(cluster, node) < 1000
+        assert values_on(cluster, node) == {"after"}
 
 
-def test_write_by_a_wrong_clock_can_be_overwritten() -> None:
+def test_a_write_by_a_wrong_clock_can_be_overwritten() -> None:
     """Of two nodes nobody knows which is wrong: both follow the one that is ahead."""
-    simulation = a_cluster(1, 1)
-    first, second = simulation.nodes.values()
-    first.skew_ms = HOUR_MS
-    simulation.run_for(1.0)
-    assert write(simulation, b"ahead") == [b"+OK\r\n"] * len(KEYS)
+    cluster = with_strict_clocks("a1 b1")
+    cluster.set_clock("a1", HOUR_S)
+    cluster.wait(1)
+    write(cluster, "ahead")
 
-    first.skew_ms = 0
-    simulation.run_for(3.0)
+    cluster.set_clock("a1", 0)
+    cluster.wait(3)
 
-    assert write(simulation, b"now") == [b"+OK\r\n"] * len(KEYS)
-    for node in (first, second):
-        store = node.engine.keyspace.store
-        assert all(store.get(store.slot_of(key), key)[1] == b"now" for key in KEYS)
+    write(cluster, "now")
+    assert values_on(cluster, "a1") == values_on(cluster, "b1") == {"now"}
+
+
+def restarted_ahead(ahead_s: int) -> SimCluster:
+    cluster = with_strict_clocks()
+    cluster.kill("a1")
+    cluster.wait(2)
+    cluster.set_clock("a1", ahead_s)
+    cluster.start("a1")
+    cluster.wait(5)
+    return cluster
 
 
 def test_a_node_that_starts_with_a_wrong_clock_does_not_serve() -> None:
-    simulation = a_cluster(1, 1, 1)
-    name = min(simulation.nodes)
-    simulation.crash(name)
-    simulation.run_for(2.0)
-    simulation.nodes[name].skew_ms = HOUR_MS
-    simulation.restart(name)
-    simulation.run_for(5.0)
+    cluster = restarted_ahead(HOUR_S)
 
-    assert simulation.nodes[name].engine.own.state.is_warming
-    assert set(write(simulation, b"v")) <= {b"+OK\r\n"}
-    assert newest_ms(simulation) < true_ms(simulation) + 1000
+    assert cluster.why_not_ready("a1")
+    write(cluster, "v")
+    assert max([lead_ms(cluster, node) for node in ("b1", "c1")]) < 1000
 
 
-def test_corrected_clock_gives_present_timestamps() -> None:
-    """It started with a wrong one, and had not served: no stamp of that time is left in it."""
-    simulation = a_cluster(1, 1, 1)
-    name = min(simulation.nodes)
-    simulation.crash(name)
-    simulation.run_for(2.0)
-    simulation.nodes[name].skew_ms = 10 * 365 * 24 * HOUR_MS
-    simulation.restart(name)
-    simulation.run_for(3.0)
-    simulation.nodes[name].skew_ms = 0
-    simulation.run_for(3.0)
+def test_a_node_that_started_with_a_wrong_clock_gives_present_timestamps_once_it_is_corrected() -> None:
+    cluster = restarted_ahead(10 * 365 * 24 * HOUR_S)
+    cluster.set_clock("a1", 0)
+    cluster.wait(3)
 
-    assert simulation.nodes[name].engine.own.state is NodeState.NORMAL
-    assert set(write(simulation, b"v")) == {b"+OK\r\n"}
-    assert newest_ms(simulation) < true_ms(simulation) + 1000
+    write(cluster, "v")
+    assert max([lead_ms(cluster, node) for node in cluster.nodes]) < 1000
+
+
+def test_timestamps_do_not_jump_further_than_a_clock_that_jumps_within_the_allowed_drift() -> None:
+    cluster = SimCluster.started(settings={"timeouts.max_clock_drift": 10.0})
+    cluster.wait(1)
+    cluster.set_clock("a1", -3)
+    cluster.wait(1)
+
+    cluster.set_clock("a1", 3)
+    cluster.wait(0.5)
+
+    assert abs(lead_ms(cluster, "a1")) < 100
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-def test_temporarily_fast_clock_expires_no_keys(restarts: bool) -> None:
-    """An expired record has the digest of a living one: nobody would ever tell what it was."""
-    simulation = Simulation(layout([1, 1, 1], drift_s=1.0), seed=3)
-    simulation.give_disks()
-    simulation.start()
-    write(simulation, b"before")
-    simulation.ask("d1r1n1", Level.DC_QUORUM, b"HSET", b"hash", b"field", b"v")
-    simulation.ask("d1r1n1", Level.DC_QUORUM, b"HPEXPIRE", b"hash", b"600000", b"FIELDS", b"1", b"field")
-    victim = simulation.nodes["d1r2n1"]
+def test_a_clock_that_is_fast_for_a_while_expires_no_keys(restarts: bool) -> None:
+    """An expired record has the digest of a living one, so no repair would bring it back."""
+    cluster = with_strict_clocks(storage="disk")
+    write(cluster, "before")
+    cluster.ask("a1", "HSET hash field v", "HPEXPIRE hash 600000 FIELDS 1 field")
+    cluster.wait(0.1)
 
     if restarts:
-        simulation.crash(victim.name)
-    victim.skew_ms = 10 * HOUR_MS
-    if restarts:
-        simulation.restart(victim.name)
-    simulation.run_for(3.0)
-    victim.skew_ms = 0
-    simulation.run_for(3.0)
+        cluster.kill("b1")
+    cluster.set_clock("b1", 10 * HOUR_S)
+    cluster.start()
+    cluster.wait(3)
+    cluster.set_clock("b1", 0)
+    cluster.wait(3)
 
-    assert victim.engine.own.state is NodeState.NORMAL
-    for key in KEYS:
-        assert simulation.ask(victim.name, Level.DC_ONE, b"GET", key) == b"$6\r\nbefore\r\n"
-    assert simulation.ask(victim.name, Level.DC_ONE, b"HGET", b"hash", b"field") == b"$1\r\nv\r\n"
+    assert cluster.info("b1")["state"] == "NORMAL"
+    assert values_on(cluster, "b1") == {"before"}
+    assert cluster.ask("b1", "HGET hash field", level=ONE) == "v"
 
 
-def test_a_clock_that_leaps_ahead_makes_no_cutoff_of_that_time() -> None:
-    """Of two nodes neither knows who is wrong; what nobody has heard of yet must not be taken for old."""
-    simulation = Simulation(layout([1, 1], repair=Repair(interval=0.1, tombstone_grace=0.5)), seed=3)
-    simulation.start()
-    write(simulation, b"v")
-    for key in KEYS:
-        simulation.ask("d1r1n1", Level.DC_QUORUM, b"DEL", key)
-    node = simulation.nodes["d1r1n1"]
-    collection = node.engine.repair.tombstones
-    collection.round, collection._next_s = None, 0.0
-
-    node.skew_ms = HOUR_MS
-    node.turn(node.engine.tick)
-
-    assert collection.round is not None
-    assert milliseconds(collection.round.cutoff) < true_ms(simulation)
-
-
-def test_a_successor_wins_also_after_all_clocks_were_ahead() -> None:
-    """What the lost primary wrote alone is older than what its successor acknowledged later."""
-    simulation = a_cluster(1, 1, 1)
-    for node in simulation.nodes.values():
-        node.skew_ms = HOUR_MS
-    write(simulation, b"ahead")
-    for node in simulation.nodes.values():
-        node.skew_ms = 0
-    simulation.run_for(3.0)
-    ((_, (primary, other, _)),) = simulation.nodes["d1r1n1"].engine.table.of_key(b"k").placement.replicas
-    simulation.isolate([primary])
-    for number in range(50):
-        simulation.call(primary, Level.DC_ONE, [b"SET", b"k", b"alone %d" % number], lambda reply: None)
-    simulation.run_for(3.0)
-    assert simulation.ask(other, Level.DC_QUORUM, b"SET", b"k", b"successor") == b"+OK\r\n"
-    simulation.network.heal()
-    simulation.run_for(4.0)
-    for name in simulation.nodes:
-        assert simulation.ask(name, Level.DC_QUORUM, b"GET", b"k") == b"$9\r\nsuccessor\r\n"
+def test_a_successor_wins_over_a_cut_off_primary_after_all_clocks_were_ahead() -> None:
+    cluster = with_strict_clocks()
+    for node in cluster.nodes:
+        cluster.set_clock(node, HOUR_S)
+    write(cluster, "ahead")
+    cluster.wait(3)
+    for node in cluster.nodes:
+        cluster.set_clock(node, 0)
+    cluster.wait(3)
+    primary, other, _ = cluster.replicas("a1", "k")
+    cluster.isolate(primary)
+    assert cluster.ask_each(primary, [f"SET k alone-{number}" for number in range(50)], ONE) == ["OK"] * 50
+    cluster.wait(3)
+    assert cluster.ask(other, "SET k successor") == "OK"
+    cluster.heal()
+    cluster.wait(4)
+    assert [cluster.ask(node, "GET k") for node in cluster.nodes] == ["successor"] * 3
 
 
-def test_delete_of_an_expired_key_holds_on_every_clock() -> None:
-    simulation = a_cluster(1, 1, 1)
-    key = KEYS[0]
-    primary = next(node for node in simulation.nodes.values() if node.engine.table.of_key(key).is_primary)
-    primary.skew_ms = 900
-    simulation.run_for(1.0)
-    simulation.ask(primary.name, Level.DC_QUORUM, b"SET", key, b"v", b"PX", b"500")
-    simulation.run_for(0.55)
-    others = [node for node in simulation.nodes.values() if node is not primary]
-    assert all(simulation.ask(node.name, Level.DC_ONE, b"GET", key) == b"$1\r\nv\r\n" for node in others)
+def test_a_deletion_of_a_key_that_has_expired_only_on_the_primary_holds_on_all_replicas() -> None:
+    cluster = with_strict_clocks()
+    primary, *others = cluster.replicas("a1", "k")
+    cluster.set_clock(primary, 0.9)
+    cluster.wait(1)
+    cluster.ask(primary, "SET k v PX 500")
+    cluster.wait(0.55)
+    assert [cluster.ask(node, "GET k", level=ONE) for node in others] == ["v", "v"]
 
-    assert simulation.ask(primary.name, Level.DC_QUORUM, b"DEL", key) == b":0\r\n"
-    simulation.run_for(0.05)
-    assert all(simulation.ask(node.name, Level.DC_ONE, b"GET", key) == b"$-1\r\n" for node in others)
+    assert cluster.ask(primary, "DEL k") == 0
+    cluster.wait(0.05)
+    assert [cluster.ask(node, "GET k", level=ONE) for node in others] == [None, None]

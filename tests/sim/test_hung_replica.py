@@ -1,56 +1,51 @@
 """One replica that hangs holds up no quorum read for longer than a moment."""
 
+from functools import partial
+
 import pytest
 
-from tests.sim.old.spanning import started
-from trio_dynomite.model import Level
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
-
-QUORUM = Level.DC_QUORUM
+from trio_dynomite.testing.sim_cluster import SimCluster
 
 
-@pytest.mark.parametrize("hung", ["d1r1n1", "d1r2n1", "d1r3n1"])
-def test_reads_go_on_while_one_of_three_hangs(hung: str) -> None:
-    simulation = Simulation(layout([1, 1, 1]), 1)
-    simulation.start()
-    keys = [b"k%d" % number for number in range(20)]
-    for key in keys:
-        assert simulation.ask("d1r1n1", QUORUM, b"SET", key, b"value") == b"+OK\r\n"
-    simulation.run_for(0.5)
-    simulation.nodes[hung].pause()
-    asked = next(name for name in simulation.nodes if name != hung)
-    waits: list[float] = []
+@pytest.mark.parametrize(("hung", "has_core"), [("a1", True), ("b1", True), ("c1", True), ("b1", False)])
+def test_quorum_reads_go_on_while_one_of_three_replicas_hangs(hung: str, has_core: bool) -> None:
+    cluster = SimCluster.started(has_core=has_core)
+    assert set(cluster.ask_each("a1", [f"SET k{number} value" for number in range(20)])) == {"OK"}
+    cluster.wait(1)
+    cluster.pause(hung)
+    asked, waits = "b1" if hung == "a1" else "a1", []
+
+    def replied(sent_s: float, replies: list[str]) -> None:
+        assert replies == ["value"]
+        waits.append(cluster.now_s - sent_s)
+
     for number in range(200):
-        began_s = simulation.timeline.now_s
-
-        def told(reply: bytes, began_s: float = began_s) -> None:
-            assert reply == b"$5\r\nvalue\r\n"
-            waits.append(simulation.timeline.now_s - began_s)
-
-        simulation.call(asked, QUORUM, [b"GET", keys[number % len(keys)]], told)
-        simulation.run_for(0.004)
-    simulation.run_for(0.3)
+        cluster.connect(asked).send(f"GET k{number % 20}", then=partial(replied, cluster.now_s))
+        cluster.wait(0.004)
+    cluster.wait(0.3)
     assert len(waits) == 200
     assert max(waits) < 0.25
     assert sorted(waits)[100] < 0.02
 
 
 @pytest.mark.parametrize("has_core", [True, False])
-@pytest.mark.parametrize("racks", [[1, 1, 1], [1] * 5])
-@pytest.mark.parametrize("level", [QUORUM, Level.DC_SAFE_QUORUM])
-def test_the_first_digests_count_if_all_are_late(level: Level, racks: list[int], has_core: bool) -> None:
-    def prepare(simulation: Simulation) -> None:
-        for node in simulation.nodes.values():
-            node.has_core = has_core
+@pytest.mark.parametrize("nodes", ["a1 b1 c1", "a1 b1 c1 d1 e1"])
+@pytest.mark.parametrize("level", ["DC_QUORUM", "DC_SAFE_QUORUM"])
+def test_a_quorum_request_takes_one_round_trip_if_all_replicas_are_slow(
+    level: str, nodes: str, has_core: bool
+) -> None:
+    cluster = SimCluster.started(nodes, has_core=has_core)
+    a, b, c = [cluster.key_of(node) for node in ("a1", "b1", "c1")]
+    client = cluster.connect("a1", level)
+    cluster.wait(1)
+    client.ask(f"SET {b} 1")
+    cluster.wait(0.1)
+    cluster.delay(nodes, nodes, 0.118)
 
-    cluster = started(racks, prepare=prepare)
-    client, simulation = cluster.client(level=level), cluster.simulation
-    client("SET $b 1")
-    simulation.run_for(0.1)
-    simulation.network.delay_min_s = simulation.network.delay_max_s = 0.12
-
-    for command, reply in [("GET $b", b"1"), ("EXISTS $a $b $c", 1), ("DEL $a", 0), ("SET $a 1", b"OK")]:
-        began_s = simulation.timeline.now_s
-        assert client(command) == reply
-        assert simulation.timeline.now_s - began_s < 0.4, command
+    for command, reply in [
+        (f"GET {b}", "1"),
+        (f"EXISTS {a} {b} {c}", 1),
+        (f"DEL {a}", 0),
+        (f"SET {a} 1", "OK"),
+    ]:
+        assert client.ask(command, within_s=0.4) == reply

@@ -1,73 +1,47 @@
 """WATCH, read, MULTI, write, EXEC through all nodes at once: whatever EXEC has confirmed counts."""
 
 import random
+from collections.abc import Callable
+from typing import Any
 
 import pytest
 
-from trio_dynomite.coordinator.requests.lanes import Lanes
-from trio_dynomite.model import Level
-from trio_dynomite.testing.contents import parsed
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
-
-ONE, QUORUM = Level.DC_ONE, Level.DC_QUORUM
-READS = {
-    "GET": ([b"GET", b"{n}"], parsed),
-    "MGET": ([b"MGET", b"{n}other", b"{n}"], lambda reply: parsed(reply)[1]),
-}
+from trio_dynomite.testing.sim_cluster import SimCluster
 
 
 class Counter:
-    """A client that counts by reading and setting, as often as EXEC lets it."""
+    """A client that counts by reading and setting for a second, as often as EXEC lets it."""
 
-    def __init__(self, simulation: Simulation, name: str, level: Level, read: str) -> None:
-        self.simulation, self.name, self.level = simulation, name, level
-        self.request, self.value_in = READS[read]
-        self.lanes = Lanes()
+    def __init__(self, cluster: SimCluster, node: str, level: str, read: str) -> None:
+        self.cluster, self.client, self.read = cluster, cluster.connect(node, level), read
+        self.end_s = cluster.now_s + 1
         self.confirmed = 0
-        self.is_running = True
         self.watch()
 
+    def send_soon(self, *commands: str, then: Callable[[list[Any]], None]) -> None:
+        pause_s = random.Random(self.confirmed).uniform(0, 0.002)
+        self.cluster.after(pause_s, lambda: self.client.send(*commands, then=then))
+
     def watch(self) -> None:
-        if self.is_running:
-            self.simulation.versions(self.name, self.level, [b"{n}"], self.read, self.lanes)
+        if self.cluster.now_s < self.end_s:
+            self.send_soon("WATCH {n}", then=lambda _: self.send_soon(self.read, then=self.write))
 
-    def read(self, reply: bytes) -> None:
-        version = int(reply.rpartition(b":")[2])
-        self.later(
-            lambda: self.simulation.call(
-                self.name, self.level, self.request, lambda told: self.write(version, told), self.lanes
-            )
-        )
+    def write(self, replies: list[Any]) -> None:
+        count = replies[0][-1] if isinstance(replies[0], list) else replies[0]
+        self.send_soon("MULTI", f"SET {{n}} {int(count or 0) + 1}", "EXEC", then=self.ended)
 
-    def write(self, version: int, reply: bytes) -> None:
-        request = [b"SET", b"{n}", b"%d" % (int(self.value_in(reply) or 0) + 1)]
-        watched = [(b"{n}", version)]
-        self.later(
-            lambda: self.simulation.transact(
-                self.name, self.level, [request], self.ended, watched, self.lanes
-            )
-        )
-
-    def ended(self, reply: bytes) -> None:
-        self.confirmed += reply == b"*1\r\n+OK\r\n"
-        self.later(self.watch)
-
-    def later(self, act: object) -> None:
-        self.simulation.timeline.after(random.Random(self.confirmed).uniform(0, 0.002), act)
+    def ended(self, replies: list[Any]) -> None:
+        self.confirmed += replies[-1] == ["OK"]
+        self.watch()
 
 
-@pytest.mark.parametrize("read", ["GET", "MGET"])
-@pytest.mark.parametrize("level", [ONE, QUORUM], ids=lambda level: level.name)
-@pytest.mark.parametrize("racks", [[1, 1, 1], [2, 2, 2]], ids=str)
-def test_no_confirmed_update_is_lost(racks: list[int], level: Level, read: str) -> None:
-    simulation = Simulation(layout(racks), 1)
-    simulation.start()
-    counters = [Counter(simulation, name, level, read) for name in simulation.nodes]
-    simulation.run_for(1.0)
-    for counter in counters:
-        counter.is_running = False
-    simulation.run_for(1.0)
-    confirmed = sum(counter.confirmed for counter in counters)
+@pytest.mark.parametrize("read", ["GET {n}", "MGET {n}other {n}"])
+@pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
+@pytest.mark.parametrize("nodes", ["a1 b1 c1", "a1 a2 b1 b2 c1 c2"])
+def test_no_update_that_exec_has_confirmed_is_lost(nodes: str, level: str, read: str) -> None:
+    cluster = SimCluster.started(nodes)
+    counters = [Counter(cluster, node, level, read) for node in cluster.nodes]
+    cluster.wait(1.5)
+    confirmed = sum([counter.confirmed for counter in counters])
     assert confirmed > 50
-    assert parsed(simulation.ask("d1r1n1", QUORUM, b"GET", b"{n}")) == b"%d" % confirmed
+    assert cluster.ask("a1", "GET {n}") == str(confirmed)

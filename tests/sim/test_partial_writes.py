@@ -1,70 +1,53 @@
-"""Where a part of the ring is below its level, a command that writes many keys changes none, or tells that it
-has changed some."""
+"""If some keys lack replicas, a write of many keys changes none, or tells that it may have changed some."""
 
 import pytest
 
-from trio_dynomite.model import Level
-from trio_dynomite.testing.contents import parsed
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_cluster import SimCluster
 
-QUORUM = Level.DC_QUORUM
-KEYS = [b"k%d" % number for number in range(60)]
+KEYS = [f"k{number}" for number in range(60)]
 WRITES = {
-    "MSET": [b"MSET", *[part for key in KEYS for part in (key, b"new")]],
-    "DEL": [b"DEL", *KEYS],
-    "FLUSHALL": [b"FLUSHALL"],
+    "MSET": ["MSET", *[word for key in KEYS for word in (key, "new")]],
+    "DEL": ["DEL", *KEYS],
+    "FLUSHALL": ["FLUSHALL"],
 }
 
 
-def made() -> tuple[Simulation, str, list[str]]:
-    """A cluster of six nodes with some keys; a node, and two others that hold a part of what it does not."""
-    simulation = Simulation(layout([2, 2, 2]), 1)
-    simulation.start()
-    asked = "d1r1n1"
-    assert (
-        simulation.ask(asked, QUORUM, *WRITES["MSET"][:1], *[x for key in KEYS for x in (key, b"old")])
-        == b"+OK\r\n"
-    )
-    simulation.run_for(0.5)
-    table = simulation.nodes[asked].engine.table
-    others = [route for route in table.routes if not route.is_replica]
-    ((_, names),) = others[0].placement.replicas
-    return simulation, asked, [name for name in names if name != asked][:2]
+def with_old_keys() -> tuple[SimCluster, str]:
+    """Return a cluster of six nodes, and two of the three replicas of some keys that a1 does not have."""
+    cluster = SimCluster.started("a1 a2 b1 b2 c1 c2")
+    assert cluster.ask("a1", ["MSET", *[word for key in KEYS for word in (key, "old")]]) == "OK"
+    cluster.wait(0.5)
+    return cluster, " ".join(cluster.replicas("a1", cluster.key_of("a2"))[:2])
 
 
-def kept(simulation: Simulation, asked: str) -> int:
-    """How many of the keys are as they were."""
-    replies = [parsed(simulation.ask(asked, Level.DC_ONE, b"GET", key)) for key in KEYS]
-    return replies.count(b"old")
+def unchanged(cluster: SimCluster) -> int:
+    return cluster.ask_each("a1", [f"GET {key}" for key in KEYS], "DC_ONE").count("old")
 
 
-@pytest.mark.parametrize("name", WRITES)
-def test_nothing_is_written_where_a_part_cannot_be(name: str) -> None:
-    simulation, asked, lost = made()
-    for other in lost:
-        simulation.crash(other)
-    simulation.run_for(3.0)
-    reply = simulation.ask(asked, QUORUM, *WRITES[name])
-    assert reply.startswith(b"-NOREPLICAS")
-    assert b"nothing was written" in reply
-    assert kept(simulation, asked) == len(KEYS)
+def test_a_write_of_many_keys_changes_none_if_some_lack_a_quorum() -> None:
+    cluster, lost = with_old_keys()
+    cluster.kill(lost)
+    cluster.wait(3)
+    for name, write in WRITES.items():
+        reply = cluster.ask("a1", write)
+        assert (reply.split()[0], "nothing was written" in reply) == ("NOREPLICAS", True), name
+        assert unchanged(cluster) == len(KEYS), name
 
 
 @pytest.mark.parametrize("name", WRITES)
-def test_a_part_that_was_written_is_reported(name: str) -> None:
-    seen = set()
+def test_a_write_of_many_keys_that_a_partition_interrupts_gets_unknown(name: str) -> None:
+    words = set()
     for after_ms in range(0, 24, 3):
-        simulation, asked, lost = made()
-        replies: list[bytes] = []
-        simulation.call(asked, QUORUM, WRITES[name], replies.append)
-        simulation.run_for(after_ms / 1000)
-        simulation.isolate(lost)
-        simulation.run_for(4.0)
-        left = kept(simulation, asked)
-        if b"nothing was" in replies[0]:
-            assert left == len(KEYS), f"{after_ms} ms: {replies}"
-        elif replies[0][:1] != b"-":
-            assert left == 0
-        seen.add(replies[0][:4])
-    assert b"-UNK" in seen
+        cluster, lost = with_old_keys()
+        replies = cluster.connect("a1").send(WRITES[name])
+        cluster.wait(after_ms / 1000)
+        cluster.isolate(lost)
+        cluster.wait(4)
+        reply = str(replies[0])
+        if "nothing was" in reply:
+            assert unchanged(cluster) == len(KEYS), f"{after_ms} ms: {reply}"
+        elif reply in ("OK", str(len(KEYS))):
+            assert unchanged(cluster) == 0
+            break  # a later partition comes too late as well
+        words.add(reply.split()[0])
+    assert "UNKNOWN" in words

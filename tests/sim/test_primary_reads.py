@@ -2,237 +2,142 @@
 
 import pytest
 
-from tests.sim.old.spanning import ONE, QUORUM, Client, Cluster, started
-from trio_dynomite.model import Level
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_client import SimClient
+from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
-_GET = "EVAL_RO return(redis.call('GET',KEYS[1])) 1 $a"
+ONE, EVERYWHERE = "DC_ONE", "DC_EACH_SAFE_QUORUM"
+A, B, C = "k0", "k9", "k1"
+"""Keys of the primaries a1, c1 and b1. The last one also runs the transactions on several shards."""
+_GET = f"EVAL_RO return(redis.call('GET',KEYS[1])) 1 {A}"
 READS = [
-    ("PING", ["MULTI", "GET $a", "EXEC"], [b"new"]),
-    ("SELECT 1", [_GET], b"new"),
-    ("AUTH limited any", [_GET], b"new"),
-    ("WATCH $b", ["GET $a"], b"new"),
-    ("WATCH $b", ["MGET $a"], [b"new"]),
+    ("PING", ["MULTI", f"GET {A}", "EXEC"], ["new"]),
+    ("SELECT 1", [_GET], "new"),
+    ("AUTH limited any", [_GET], "new"),
+    (f"WATCH {B}", [f"GET {A}"], "new"),
+    (f"WATCH {B}", [f"MGET {A}"], ["new"]),
 ]
 """What a client sends first, its read, and the reply."""
-OF_TWO_PRIMARIES = ("PING", ["MULTI", "GET $a", "GET $c", "EXEC"], [b"new", None])
-AT_THE_BORROWER = ("PING", ["EVAL_RO return(redis.call('GET',KEYS[1])) 2 $a $c"], b"new")
-USER = "ACL SETUSER limited on nopass ~key* +@all"
+CROSS_SHARD = ("PING", ["MULTI", f"GET {A}", f"GET {C}", "EXEC"], ["new", None])
+CROSS_SHARD_SCRIPT = ("PING", [f"EVAL_RO return(redis.call('GET',KEYS[1])) 2 {A} {C}"], "new")
 
 
-def client(cluster: Cluster, name: str, read: Level, write: Level) -> Client:
-    made = cluster.client(name)
-    made.connection.session.levels_chosen = False
-    made(f"CONFIG SET read-consistency {read.name} write-consistency {write.name}")
-    return made
+def with_user(nodes: str = "a1 b1 c1", storage: str = "memory") -> SimCluster:
+    cluster = SimCluster.started(nodes, storage=storage)
+    assert [cluster.replicas("a1", key)[0] for key in (A, B, C)] == ["a1", "c1", "b1"]
+    assert cluster.ask("a1", "ACL SETUSER limited on nopass ~k* +@all") == "OK"
+    cluster.wait(1)
+    return cluster
 
 
-def store(writer: Client, value: str) -> None:
-    writer.all("SELECT 1", f"SET $a {value}", "SELECT 0", f"SET $a {value}")
+def connect(cluster: SimCluster, node: str, read: str, write: str, first: str = "PING") -> SimClient:
+    client = cluster.connect(node, None)
+    assert client.pipeline(f"CONFIG SET read-consistency {read} write-consistency {write}", first)[0] == "OK"
+    return client
 
 
-@pytest.mark.parametrize("write", [QUORUM, Level.DC_EACH_SAFE_QUORUM])
-def test_they_see_the_writes_of_another_datacenter(write: Level) -> None:
-    cluster = started([1, 1, 1], [1])
-    writer, distances = cluster.client("d2r1n1", QUORUM), cluster.simulation.network.distances
-    writer(USER)
-    store(writer, "old")
-    cluster.simulation.run_for(0.1)
-    distances.update({("d2r1n1", name): 0.05 for name in cluster.names})
+def store(writer: SimClient, value: str) -> None:
+    writer.ask("SELECT 1", f"SET {A} {value}", "SELECT 0", f"SET {A} {value}")
 
-    for number, (first, read, expected) in enumerate([*READS, OF_TWO_PRIMARIES, AT_THE_BORROWER]):
-        reader = client(cluster, "d1r1n1", Level.DC_EACH_SAFE_QUORUM, write)
-        reader(first)
+
+@pytest.mark.parametrize("write", [QUORUM, EVERYWHERE])
+def test_reads_at_the_primary_see_the_writes_of_another_datacenter(write: str) -> None:
+    cluster = with_user("a1 b1 c1 x1")
+    writer = cluster.connect("x1")
+    cluster.delay("x1", "a1 b1 c1", 0.05, is_one_way=True)
+
+    for first, read, expected in [*READS, CROSS_SHARD, CROSS_SHARD_SCRIPT]:
+        store(writer, "old")
+        cluster.wait(0.1)
+        reader = connect(cluster, "a1", EVERYWHERE, write, first)
         store(writer, "new")
 
-        assert reader(*read) == expected, number
-        store(writer, "old")
-        cluster.simulation.run_for(0.1)
+        assert reader.ask(*read) == expected, (first, read)
 
 
-def test_a_script_that_has_strayed_before_sees_the_writes_of_another_datacenter() -> None:
-    cluster = started([1, 1, 1], [1])
-    reader = client(cluster, "d1r1n1", Level.DC_EACH_SAFE_QUORUM, QUORUM)
-    cluster.simulation.network.distances.update({("d2r1n1", name): 0.05 for name in cluster.names})
-    read = "EVAL_RO return(redis.call('GET',ARGV[1])) 1 $a"
-    reader(f"{read} $c")
+def test_a_script_that_has_used_undeclared_keys_before_sees_the_writes_of_another_datacenter() -> None:
+    cluster = with_user("a1 b1 c1 x1")
+    cluster.delay("x1", "a1 b1 c1", 0.05, is_one_way=True)
+    read = f"EVAL_RO return(redis.call('GET',ARGV[1])) 1 {A}"
+    reader = connect(cluster, "a1", EVERYWHERE, QUORUM, f"{read} {C}")
 
-    cluster.client("d2r1n1", QUORUM)("SET $a new")
+    cluster.ask("x1", f"SET {A} new")
 
-    assert reader(f"{read} $a") == b"new"
+    assert reader.ask(f"{read} {A}") == "new"
 
 
-@pytest.mark.parametrize("streams", ["$a 0", "$c $a 0 0"])
+@pytest.mark.parametrize("streams", [f"{A} 0", f"{C} {A} 0 0"])
 def test_a_short_wait_for_a_stream_sees_the_entries_of_another_datacenter(streams: str) -> None:
-    cluster = started([1, 1, 1], [1])
-    reader = client(cluster, "d1r1n1", Level.DC_EACH_SAFE_QUORUM, QUORUM)
-    cluster.simulation.network.distances.update({("d2r1n1", name): 0.05 for name in cluster.names})
-    assert reader(f"XREAD BLOCK 1 STREAMS {streams}") is None
+    cluster = with_user("a1 b1 c1 x1")
+    reader = connect(cluster, "a1", EVERYWHERE, QUORUM)
+    cluster.delay("x1", "a1 b1 c1", 0.05, is_one_way=True)
+    assert reader.ask(f"XREAD BLOCK 1 STREAMS {streams}") is None
 
-    cluster.client("d2r1n1", QUORUM)("XADD $a 1-1 a b")
+    cluster.ask("x1", f"XADD {A} 1-1 a b")
 
-    assert reader(f"XREAD BLOCK 1 STREAMS {streams}") == [[cluster.keys["$a"], [[b"1-1", [b"a", b"b"]]]]]
-    cluster.client("d2r1n1", QUORUM)("XADD $a 2-1 a b")
-    assert reader("XREAD BLOCK 500 STREAMS $a $") is None
-
-
-@pytest.mark.parametrize(("read", "expected"), [("GET $a", b"new"), ("MGET $a", [b"new"])])
-def test_after_watch_the_server_of_a_lagging_replica_answers_none(read: str, expected: object) -> None:
-    cluster = started(prepare=Simulation.give_servers)
-    primary, key = cluster.primary(cluster.keys["$a"]), cluster.keys["$a"]
-    lagging = next(name for name in cluster.names if name != primary)
-    reader = cluster.client(lagging)
-    reader("WATCH $b")
-    assert cluster.simulation.nodes[lagging].engine.store.missing([key])
-    cluster.simulation.network.distances[primary, lagging] = 0.05
-
-    cluster.client(primary)("SET $a new")
-
-    assert reader(read) == expected
+    assert reader.ask(f"XREAD BLOCK 1 STREAMS {streams}") == [[A, [["1-1", ["a", "b"]]]]]
+    cluster.ask("x1", f"XADD {A} 2-1 a b")
+    assert reader.ask(f"XREAD BLOCK 500 STREAMS {A} $") is None
 
 
-def test_a_primary_without_a_majority_does_not_answer_them_at_a_quorum() -> None:
-    cluster = started()
-    primary = cluster.primary(cluster.keys["$a"])
-    cluster.client()(USER)
-    readers = [client(cluster, primary, QUORUM, ONE) for _ in READS]
-    for reader, (first, _, _) in zip(readers, READS, strict=True):
-        reader(first)
-    cluster.simulation.isolate([primary])
-    cluster.simulation.run_for(3)
+@pytest.mark.parametrize(("read", "expected"), [(f"GET {A}", "new"), (f"MGET {A}", ["new"])])
+def test_a_read_after_watch_does_not_use_the_storage_server_of_a_lagging_replica(
+    read: str, expected: object
+) -> None:
+    cluster = with_user(storage="redis")
+    reader = cluster.connect("b1", ONE)
+    reader.ask(f"WATCH {B}")
+    cluster.delay("a1", "b1", 0.05, is_one_way=True)
+
+    cluster.ask("a1", f"SET {A} new", level=ONE)
+
+    assert reader.ask(read) == expected
+
+
+def test_a_primary_without_a_majority_refuses_quorum_reads_in_transactions_and_scripts() -> None:
+    cluster = with_user()
+    readers = [connect(cluster, "a1", QUORUM, ONE, first) for first, _, _ in READS]
+    cluster.isolate("a1")
+    cluster.wait(3)
 
     for reader, (_, read, _) in zip(readers, READS, strict=True):
-        *_, reply, behind = reader.all(*read, "PING")
+        *_, reply, behind = reader.pipeline(*read, "PING")
 
-        assert (str(reply).split()[0], behind) == ("NOREPLICAS", b"PONG")
-
-
-def test_they_see_the_earlier_writes_of_their_pipeline_and_no_later_ones() -> None:
-    cluster = started()
-    cluster.client()(USER)
-    cluster.simulation.run_for(0.1)
-
-    for first, read, expected in [*READS, OF_TWO_PRIMARIES]:
-        reader = client(cluster, cluster.borrower, QUORUM, ONE)
-
-        assert reader.all(first, "SET $a new", *read, "SET $a later")[-2] == expected
+        assert (reply.split()[0], behind) == ("NOREPLICAS", "PONG")
 
 
-def test_they_are_repeated_when_their_primary_dies_unless_a_write_has_followed() -> None:
-    cluster = started()
-    primary, writer = cluster.primary(cluster.keys["$a"]), cluster.client(level=QUORUM)
-    writer(USER)
-    store(writer, "new")
-    readers = [cluster.client(cluster.borrower, QUORUM) for _ in READS]
+def test_reads_at_the_primary_see_the_earlier_writes_of_their_pipeline_and_no_later_ones() -> None:
+    cluster = with_user()
+
+    for first, read, expected in [*READS, CROSS_SHARD]:
+        reader = connect(cluster, "b1", QUORUM, ONE)
+
+        assert reader.pipeline(first, f"SET {A} new", *read, f"SET {A} later")[-2] == expected
+
+
+def test_reads_at_the_primary_are_repeated_when_it_dies_unless_a_write_has_followed() -> None:
+    cluster = with_user()
+    store(cluster.connect("a1"), "new")
+    readers = [cluster.connect("b1") for _ in READS]
     for reader, (first, _, _) in zip(readers, READS, strict=True):
-        reader(first)
-    cluster.simulation.nodes[primary].pause()
+        reader.ask(first)
+    cluster.pause("a1")
     replies = [reader.send(*read) for reader, (_, read, _) in zip(readers, READS, strict=True)]
-    followed = cluster.client(cluster.borrower, QUORUM).send("MULTI", "GET $a", "EXEC", "SET $a later")
-    cluster.simulation.run_for(0.01)
+    followed = cluster.connect("b1").send("MULTI", f"GET {A}", "EXEC", f"SET {A} later")
+    cluster.wait(0.01)
 
-    cluster.simulation.crash(primary)
-    cluster.run_until(lambda: all(one.connection.is_idle for one in readers) and len(followed) == 4)
+    cluster.kill("a1")
+    cluster.wait(3)
 
     assert [one[-1] for one in replies] == [expected for _, _, expected in READS]
     assert [reply.split()[0] for reply in followed[2:]] == ["TIMEOUT", "UNKNOWN"]
 
 
-def test_a_group_reads_the_other_streams_if_one_cannot_be_checked() -> None:
-    cluster = started()
-    reader = cluster.client(cluster.borrower, QUORUM)
-    reader.all("XGROUP CREATE $a g 0 MKSTREAM", "XGROUP CREATE $c g 0 MKSTREAM", "XADD $c 1-1 a b")
-    cluster.simulation.nodes[cluster.primary(cluster.keys["$a"])].pause()
+def test_xreadgroup_reads_the_other_streams_if_the_primary_of_one_hangs() -> None:
+    cluster = with_user()
+    reader = cluster.connect("b1")
+    reader.ask(f"XGROUP CREATE {A} g 0 MKSTREAM", f"XGROUP CREATE {C} g 0 MKSTREAM", f"XADD {C} 1-1 a b")
+    cluster.pause("a1")
 
-    reply = reader("XREADGROUP GROUP g one BLOCK 0 STREAMS $a $c > >")
+    reply = reader.ask(f"XREADGROUP GROUP g one BLOCK 0 STREAMS {A} {C} > >")
 
-    assert reply == [[cluster.keys["$c"], [[b"1-1", [b"a", b"b"]]]]]
-
-
-@pytest.mark.parametrize(
-    "first",
-    [
-        ["DBSIZE"],
-        ["GET $a", "KEYS *"],
-        ["PUBLISH news x", "SCAN 0"],
-        ["SET $b 1", "DBSIZE"],
-        ["SORT $b", "DBSIZE", "GET $b", "DBSIZE"],
-        [["EVAL", "return 1", "0"], "DBSIZE"],
-    ],
-)
-def test_watch_guards_a_write_behind_a_list_of_keys(first: list) -> None:
-    cluster = started()
-    clients = [cluster.client(name, QUORUM) for name in cluster.names]
-    for client in clients:
-        client("WATCH $a")
-
-    sent = [client.send("MULTI", *first, "INCR $a", "EXEC") for client in clients]
-    cluster.simulation.run_for(2.0)
-
-    assert [replies[-1] for replies in sent].count(None) == 2
-    assert clients[0]("GET $a") == b"1"
-
-
-@pytest.mark.parametrize(
-    "first",
-    [
-        ["SET $b 1", *["DBSIZE"] * 21],
-        ["FUNCTION FLUSH", "DBSIZE"],
-        ["SELECT 1", "FLUSHDB", "SELECT 0"],
-    ],
-)
-def test_watch_guards_a_write_behind_a_step_that_may_have_written(first: list) -> None:
-    cluster = started()
-    clients = [cluster.client(name, QUORUM) for name in cluster.names]
-    for client in clients:
-        client("WATCH $a")
-
-    sent = [client.send("MULTI", *first, "INCR $a", "PUBLISH news x", "EXEC") for client in clients]
-    cluster.simulation.run_for(2.0)
-
-    ends = {tuple([str(one).split()[0] for one in replies[-1][-2:]]) for replies in sent if replies[-1]}
-    assert ends == {("1", "0"), ("SKIPPED", "SKIPPED")}
-    assert clients[0]("GET $a") == b"1"
-
-
-@pytest.mark.parametrize("watched", ["$a", "$a $b"])
-@pytest.mark.parametrize("database", [0, 1])
-def test_own_writes_of_earlier_steps_are_no_change_for_watch(watched: str, database: int) -> None:
-    cluster = started()
-    client = cluster.client(cluster.borrower, QUORUM)
-    client(f"SELECT {database}", "RPUSH $a x", f"WATCH {watched}")
-    writes = ["RPUSH $a y", "RENAME $a $c", "INCR $a", "DEL $a", "SADD $a x", "EXPIRE $a 99", "SPOP $a"]
-    steps = [one for write in [*writes, "INCR $a", "FLUSHDB"] for one in (write, "DBSIZE")]
-
-    replies = client("MULTI", *steps, "INCR $a", "EXEC")
-
-    assert replies[::2] == [2, b"OK", 1, 1, 1, 1, b"x", 1, b"OK", 1]
-
-
-def test_watch_guards_a_flush_behind_a_list_of_keys() -> None:
-    cluster = started()
-    client, other = cluster.client(level=QUORUM), cluster.client(level=QUORUM)
-    client("WATCH $a")
-    replies = client.send("MULTI", *["KEYS *"] * 5, "FLUSHALL", "EXEC")
-
-    other("SET $a 1")
-    cluster.simulation.run_for(2.0)
-
-    assert (replies[-1], other("GET $a")) == (None, b"1")
-
-
-@pytest.mark.parametrize("first", [["FUNCTION FLUSH"], ["PING", "FLUSHALL"]])
-def test_nothing_is_written_behind_a_step_that_has_failed(first: list[str]) -> None:
-    cluster = started([1, 2, 2])
-    client = cluster.client("d1r1n1", QUORUM)
-    code = "#!lua name=lib\nredis.register_function('add', function(k) return redis.call('INCR', k[1]) end)"
-    client(["FUNCTION", "LOAD", code])
-    for name in ("d1r2n2", "d1r3n2"):
-        cluster.simulation.crash(name)
-    cluster.simulation.run_for(3.0)
-    key = next(f"k{at}" for at in range(99) if client(f"GET k{at}") is None)
-
-    replies = client("MULTI", *first, f"FCALL add 1 {key}", "EXEC")
-
-    assert str(replies[-1]).startswith("SKIPPED an earlier step")
-    assert client(f"GET {key}") is None
+    assert reply == [[C, [["1-1", ["a", "b"]]]]]

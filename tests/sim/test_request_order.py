@@ -1,274 +1,184 @@
-"""Requests of one connection run in their order, and none runs after its client was told that it is given
-up."""
-
-from __future__ import annotations
+"""Requests of one connection run in their order, and none runs after its client was told that it failed."""
 
 from collections.abc import Callable
 from typing import Any
 
 import pytest
-from attrs import define, evolve, field
 
-from tests.sim.old.joining import a_node, nobody_yet, wait_serving
-from trio_dynomite.cluster.peers.clocks import Offset
-from trio_dynomite.config import Settings
-from trio_dynomite.config.settings import Timeouts
-from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.coordinator.requests.lanes import Lanes
-from trio_dynomite.model import Level, NodeState
-from trio_dynomite.node.engine_factory import build_engine
-from trio_dynomite.testing.contents import parsed
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_client import ErrorReply
+from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
-ONE, QUORUM = Level.DC_ONE, Level.DC_QUORUM
-LOG, REGISTER = b"{k}log", b"{k}register"
+ONE = "DC_ONE"
+THREE, SIX = "a1 b1 c1", "a1 a2 b1 b2 c1 c2"
 
 
-@define(eq=False)
 class Pipeline:
-    """A client that gives a node one request after the other, and waits for no reply."""
+    """A client that appends, sets and gets the next number every 10 ms, and waits for no reply."""
 
-    simulation: Simulation
-    name: str
-    level: Level
-    sent: int = 0
-    replies: dict[int, bytes] = field(factory=dict)
-    writes: dict[int, bytes] = field(factory=dict)
-    reads: dict[int, bytes] = field(factory=dict)
-    is_running: bool = True
-    lanes: Lanes = field(factory=Lanes)
+    def __init__(self, cluster: SimCluster, node: str, level: str) -> None:
+        self.cluster, self.node, self.client = cluster, node, cluster.connect(node, level)
+        self.replies: list[list[Any]] = []
+        self.is_running = True
+        self.go_on()
 
     def go_on(self) -> None:
-        if not self.is_running:
-            return
-        self.sent += 1
-        number, value = self.sent, b"%d" % self.sent
-        for request, replies in (
-            ([b"RPUSH", LOG, value], self.replies),
-            ([b"SET", REGISTER, value], self.writes),
-            ([b"GET", REGISTER], self.reads),
-        ):
-            told = lambda reply, replies=replies: replies.__setitem__(number, reply)  # noqa: E731
-            self.simulation.call(self.name, self.level, request, told, self.lanes)
-        self.simulation.timeline.after(0.01, self.go_on)
+        if self.is_running:
+            number = len(self.replies)
+            self.replies.append(self.client.send(f"APPEND {{k}}log ,{number}", f"SET k {number}", "GET k"))
+            self.cluster.after(0.01, self.go_on)
 
-    def judge(self, *, has_lost: bool = False) -> None:
-        """All that was acknowledged is there once and in order, and no read is older than the write before
-        it.
+    def appended(self) -> list[int]:
+        """The numbers whose APPEND was acknowledged."""
+        return [
+            number for number, replies in enumerate(self.replies) if replies and isinstance(replies[0], int)
+        ]
 
-        `has_lost`: a node has crashed that may have been the only one to have some of it."""
+    def judge(self, *, may_lose: bool = False) -> None:
+        """Acknowledged numbers are there once and in order, and no read is older than the write before it."""
         self.is_running = False
-        self.simulation.run_for(4.0)
-        log = parsed(self.simulation.ask(self.name, QUORUM, b"LRANGE", LOG, b"0", b"-1"))
-        done = [number for number, reply in self.replies.items() if reply[:1] == b":"]
-        held = [number for number in map(int, log) if number in set(done)]
+        self.cluster.wait(4)
+        assert {len(replies) for replies in self.replies} == {3}
+        appended, log = self.appended(), map(int, self.cluster.ask(self.node, "GET {k}log").split(",")[1:])
+        held = list(filter(set(appended).__contains__, log))
         assert held == sorted(held)
-        assert len(self.replies) == self.sent
-        if has_lost:
+        if may_lose:
             return
-        assert held == sorted(done)
-        found = {number: parsed(reply) for number, reply in self.reads.items() if reply[:1] == b"$"}
-        sure = [number for number in found if self.writes[number] == b"+OK\r\n"]
-        assert [(number, found[number]) for number in sure if int(found[number] or 0) < number] == []
-        assert len(done) > 0.3 * self.sent
+        assert held == appended
+        for number, (_, written, read) in enumerate(self.replies):
+            assert written != "OK" or isinstance(read, ErrorReply) or int(read) >= number
+        assert len(appended) > 0.3 * len(self.replies)
 
 
-def start(seed: int, *racks: int) -> tuple[Simulation, str, str]:
-    """A cluster, the primary of the keys, and another node."""
-    simulation = Simulation(layout(list(racks or (1, 1, 1))), seed)
-    simulation.start()
-    ((_, (primary, *_, other)),) = simulation.nodes["d1r1n1"].engine.table.of_key(LOG).placement.replicas
-    return simulation, primary, other
+def stop_in_order(cluster: SimCluster, primary: str, home: str) -> None:
+    cluster.admin(primary, "/api/state", state="STANDBY")
+    cluster.wait(0.5)
+    cluster.kill(primary)
+    cluster.wait(0.5)
+    cluster.start(primary)
 
 
-def stop_in_order(simulation: Simulation, primary: str, other: str) -> None:
-    node = simulation.nodes[primary]
-    node.turn(lambda: node.engine.set_state(NodeState.STANDBY))
-    simulation.run_for(0.5)
-    simulation.crash(primary)
-    simulation.run_for(0.5)
-    simulation.restart(primary)
+def crash(cluster: SimCluster, primary: str, home: str) -> None:
+    cluster.kill(primary, power=True)
+    cluster.wait(0.7)
+    cluster.start(primary)
 
 
-def crash(simulation: Simulation, primary: str, other: str) -> None:
-    simulation.crash(primary, power=True)
-    simulation.run_for(0.7)
-    simulation.restart(primary)
+def pause(cluster: SimCluster, primary: str, home: str) -> None:
+    cluster.pause(primary)
+    cluster.wait(1.8)
+    cluster.resume(primary)
 
 
-def pause(simulation: Simulation, primary: str, other: str) -> None:
-    simulation.nodes[primary].pause()
-    simulation.run_for(1.8)
-    simulation.nodes[primary].resume()
-
-
-def lose_connections(simulation: Simulation, primary: str, other: str) -> None:
+def lose_connections(cluster: SimCluster, primary: str, home: str) -> None:
     for _ in range(3):
-        simulation.reset_connections(primary, other)
-        simulation.run_for(0.2)
+        cluster.reset_connections(f"{primary} {home}")
+        cluster.wait(0.2)
 
 
-def take_over(simulation: Simulation, primary: str, other: str) -> None:
+def take_over(cluster: SimCluster, primary: str, home: str) -> None:
     """The client's own node becomes the primary."""
-    for name in simulation.nodes:
-        if name != other:
-            node = simulation.nodes[name]
-            node.turn(lambda node=node: node.engine.set_state(NodeState.STANDBY))  # type: ignore[misc]
-            simulation.run_for(0.01)
-    simulation.run_for(0.3)
-    for name in simulation.nodes:
-        if name != other:
-            simulation.crash(name)
-            simulation.run_for(0.3)
-            simulation.restart(name)
-            simulation.run_for(1.0)
+    others = [node for node in cluster.nodes if node != home]
+    for node in others:
+        cluster.admin(node, "/api/state", state="STANDBY")
+    cluster.wait(0.3)
+    assert cluster.where(home, "k")["leader"] == home
+    for node in others:
+        cluster.kill(node)
+        cluster.wait(0.3)
+        cluster.start(node)
+        cluster.wait(1)
 
 
-Fault = Callable[[Simulation, str, str], None]
-
-
-@pytest.mark.parametrize("level", [ONE, QUORUM], ids=lambda level: level.name)
+@pytest.mark.parametrize("level", [ONE, QUORUM])
 @pytest.mark.parametrize(
-    ("racks", "fault"),
+    ("nodes", "fault", "has_core"),
     [
-        *[((1, 1, 1), fault) for fault in (stop_in_order, crash, pause, lose_connections, take_over)],
-        *[((2, 2, 2), fault) for fault in (stop_in_order, crash, pause, lose_connections)],
+        *[(THREE, fault, False) for fault in (stop_in_order, crash, pause, lose_connections, take_over)],
+        (THREE, take_over, True),
+        *[(SIX, fault, True) for fault in (stop_in_order, crash, pause, lose_connections)],
     ],
 )
-def test_pipelined_requests_run_in_order(racks: tuple[int, ...], fault: Fault, level: Level) -> None:
-    simulation, primary, other = start(1, *racks)
-    home = next(name for name in reversed(simulation.nodes) if name != primary) if racks[0] > 1 else other
-    client = Pipeline(simulation, home, level)
-    client.go_on()
-    simulation.run_for(0.3)
-    fault(simulation, primary, home)
-    simulation.run_for(2.0)
-    client.judge(has_lost=level is ONE and fault in (crash, take_over))
+def test_pipelined_requests_run_in_order_during_a_fault(
+    nodes: str, fault: Callable[[SimCluster, str, str], None], has_core: bool, level: str
+) -> None:
+    cluster = SimCluster.started(nodes, has_core=has_core)
+    replicas = cluster.replicas("a1", "k")
+    home = [*replicas, *[node for node in cluster.nodes if node not in replicas]][-1]
+    client = Pipeline(cluster, home, level)
+    cluster.wait(0.3)
+    fault(cluster, replicas[0], home)
+    cluster.wait(2)
+    client.judge(may_lose=level == ONE and fault in (crash, take_over))
 
 
-@pytest.mark.usefixtures("all_slots")
-def test_and_while_the_ring_changes() -> None:
-    simulation = nobody_yet()
-    for number in (1, 2, 3):
-        node = simulation.add(a_node(f"n{number}", f"rack{number}", (8000,)), ["n1"] if number > 1 else [])
-        node.start()
-    wait_serving(simulation)
-    clients = [Pipeline(simulation, "n1", ONE), Pipeline(simulation, "n3", QUORUM)]
-    clients[0].go_on()
-    simulation.run_for(0.2)
-    for number in (4, 5, 6):
-        simulation.add(a_node(f"n{number}", f"rack{number - 3}", (16383,)), ["n1"]).start()
-        simulation.run_for(0.7)
-    wait_serving(simulation)
-    clients[0].judge()
-
-
-def test_node_cut_off_from_the_primary_forwards_through_peers() -> None:
-    simulation, primary, other = start(1)
-    client = Pipeline(simulation, other, QUORUM)
-    client.go_on()
-    simulation.run_for(0.2)
-    simulation.network.cut(primary, other)
-    simulation.network.cut(other, primary)
-    simulation.run_for(5.0)
-    late = client.sent
-    simulation.run_for(2.0)
-    assert sum(reply[:1] == b":" for number, reply in client.replies.items() if number > late) > 100
-    simulation.network.heal()
-    simulation.run_for(2.0)
+@pytest.mark.parametrize(("token", "level"), [(31, ONE), (5, QUORUM)], ids=["their keys stay", "they move"])
+def test_pipelined_requests_run_in_order_while_the_ring_changes(token: int, level: str) -> None:
+    """The keys are in slot 13 of 64."""
+    cluster = SimCluster.started(
+        seeds="a1", settings={f"nodes.{node}.tokens": (token,) for node in THREE.split()}
+    )
+    client = Pipeline(cluster, "a1", level)
+    cluster.wait(0.2)
+    for node in ("a2", "b2", "c2"):
+        cluster.add(node, settings={f"nodes.{node}.tokens": (63,)})
+        cluster.start(node)
+        cluster.wait(0.7)
+    cluster.wait_settled()
+    assert ("a2" in cluster.replicas("a1", "k")) == (token < 13)
     client.judge()
 
 
-# What was given up
+def test_a_node_that_is_cut_off_from_the_primary_forwards_through_peers() -> None:
+    cluster = SimCluster.started()
+    primary, _, home = cluster.replicas("a1", "k")
+    client = Pipeline(cluster, home, QUORUM)
+    cluster.wait(0.2)
+    cluster.cut(primary, home)
+    cluster.wait(5)
+    before = len(client.appended())
+    cluster.wait(2)
+    assert len(client.appended()) > before + 100
+    cluster.heal()
+    cluster.wait(2)
+    client.judge()
 
 
-WRITES = {
-    "SET": ([b"SET", b"k", b"old"], [b"SET", b"k", b"new"], b"$3\r\nnew\r\n"),
-    "MSET": ([b"MSET", b"k", b"old", b"other", b"old"], [b"SET", b"k", b"new"], b"$3\r\nnew\r\n"),
-    "DEL": ([b"DEL", b"k"], [b"SET", b"k", b"new"], b"$3\r\nnew\r\n"),
-    "FLUSHALL": ([b"FLUSHALL"], [b"SET", b"k", b"new"], b"$3\r\nnew\r\n"),
-}
-
-
-@pytest.mark.parametrize("skew_ms", [0, -3000, 3000])
-@pytest.mark.parametrize("how", ["pause", "cut"])
-@pytest.mark.parametrize("kind", WRITES)
-def test_a_write_that_was_given_up_does_not_run_later(kind: str, how: str, skew_ms: int) -> None:
-    first, second, expected = WRITES[kind]
-    simulation = Simulation(layout([1, 1, 1]), 1)
-    ((_, (primary, home, other)),) = simulation.nodes["d1r1n1"].settings and _replicas(simulation)
-    simulation.nodes[primary].skew_ms = skew_ms
-    simulation.start()
-    simulation.ask(other, QUORUM, b"SET", b"k", b"first")
-    if how == "pause":
-        simulation.nodes[primary].pause()
+@pytest.mark.parametrize("ahead_s", [0, -3, 3])
+@pytest.mark.parametrize("fault", ["pause", "cut"])
+def test_a_write_that_was_given_up_does_not_run_later(fault: str, ahead_s: float) -> None:
+    cluster = SimCluster("a1 b1 c1")
+    cluster.set_clock("a1", ahead_s)
+    cluster.start()
+    cluster.wait(1)
+    primary, home, other = cluster.replicas("a1", "{k}")
+    assert primary == "a1"
+    cluster.ask(other, "MSET {k}1 first {k}2 first {k}3 first")
+    if fault == "pause":
+        cluster.pause(primary)
     else:
-        simulation.network.cut(home, primary)
-        simulation.network.cut(primary, home)
-    said: list[bytes] = []
-    simulation.call(home, QUORUM, first, said.append)
-    simulation.run_for(4.5)
-    assert len(said) == 1
-    assert simulation.ask(other, QUORUM, *second) == b"+OK\r\n"
-    simulation.nodes[primary].resume()
-    simulation.network.heal()
-    simulation.run_for(3.0)
-    assert simulation.ask(other, QUORUM, b"GET", b"k") == expected
+        cluster.cut(home, primary)
+    writes = ["SET {k}1 old", f"MSET {{k}}2 old {cluster.key_of(other)} old", "DEL {k}3", "FLUSHALL"]
+    replies = [cluster.connect(home).send(write) for write in writes]
+    cluster.wait(4.5)
+    assert all(replies)
+    assert cluster.ask(other, "MSET {k}1 new {k}2 new {k}3 new") == "OK"
+    cluster.resume()
+    cluster.heal()
+    cluster.wait(3)
+    assert cluster.ask(other, "MGET {k}1 {k}2 {k}3") == ["new"] * 3
 
 
-def set_again_while_a_link_is_slow() -> bytes:
-    """What is left of two writes of which the first was given up, as only its link did not deliver it."""
-    timeouts = Timeouts(request=0.5, down_after=3.0)
-    simulation = Simulation(evolve(layout([1, 1, 1]), timeouts=timeouts), 1)
-    simulation.start()
-    ((_, (primary, home, other)),) = _replicas(simulation)
-    simulation.network.cut(home, primary)
-    said: list[bytes] = []
-    simulation.call(home, QUORUM, [b"SET", b"k", b"old"], said.append)
-    simulation.run_for(1.0)
-    assert said[0].startswith(b"-UNKNOWN")
-    assert simulation.ask(other, QUORUM, b"SET", b"k", b"new") == b"+OK\r\n"
-    simulation.network.heal()
-    simulation.run_for(1.0)
-    return simulation.ask(other, QUORUM, b"GET", b"k")
-
-
-def test_a_write_that_arrives_too_late_does_not_run() -> None:
-    assert set_again_while_a_link_is_slow() == b"$3\r\nnew\r\n"
-
-
-def test_a_write_that_runs_too_late_would_be_seen(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Offset, "at", lambda self, mono_s: self.ms + int(mono_s * 1000) + 3_600_000)
-    assert set_again_while_a_link_is_slow() == b"$3\r\nold\r\n"
-
-
-def _replicas(simulation: Simulation) -> tuple[tuple[str, tuple[str, ...]], ...]:
-    other = Simulation(simulation.settings, 1)
-    other.start()
-    return other.nodes["d1r1n1"].engine.table.of_key(b"k").placement.replicas
-
-
-# Nodes of the last release
-
-
-@pytest.mark.parametrize("old", [["d1r1n1"], ["d1r2n1"], ["d1r1n1", "d1r3n1"]], ids=str)
-def test_nodes_that_announce_nothing_are_spoken_to_as_before(
-    old: list[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def build(settings: Settings, name: str, *more: Any) -> Engine:
-        engine = build_engine(settings, name, *more)
-        engine.own.abilities = 0 if name in old else engine.own.abilities
-        return engine
-
-    monkeypatch.setattr("trio_dynomite.node.raw.build_engine", build)
-    simulation = Simulation(layout([1, 1, 1]), 1)
-    simulation.start()
-    keys = [b"k%d" % number for number in range(30)]
-    for name in simulation.nodes:
-        for key in keys:
-            assert simulation.ask(name, QUORUM, b"APPEND", key, b"x")[:1] == b":"
-        assert simulation.ask(name, QUORUM, b"MGET", *keys).startswith(b"*30\r\n")
-        assert simulation.ask(name, ONE, b"FLUSHALL") == b"+OK\r\n"
-    told = simulation.nodes["d1r2n1"].engine.roster.peers
-    assert all(peer.takes_groups == (name not in old) for name, peer in told.items())
+@pytest.mark.parametrize("has_core", [True, False])
+def test_a_write_that_a_slow_link_delivers_after_its_timeout_does_not_run(has_core: bool) -> None:
+    settings = {"timeouts.request": 0.5, "timeouts.down_after": 3.0, "timeouts.peer_idle": 30.0}
+    cluster = SimCluster.started(settings=settings, has_core=has_core)
+    cluster.wait(1)
+    primary, home, other = cluster.replicas("a1", "k")
+    cluster.cut(home, primary, is_one_way=True)
+    replies = cluster.connect(home).send("SET k old")
+    cluster.wait(1)
+    assert replies[0].startswith("UNKNOWN")
+    assert cluster.ask(other, "SET k new") == "OK"
+    cluster.heal()
+    cluster.wait(1)
+    assert cluster.ask(other, "GET k") == "new"

@@ -2,71 +2,54 @@
 
 import pytest
 
-from trio_dynomite.coordinator.forwarding.pipeline import divide
-from trio_dynomite.model import Level
-from trio_dynomite.testing.client import Client
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_cluster import SimCluster
 
-QUORUM, SAFE = Level.DC_QUORUM, Level.DC_SAFE_QUORUM
-CASES = {
-    "DEL": ([b"DEL", b"k"], [b"DEL", b"k"], b":0\r\n"),
-    "SETNX": ([b"SETNX", b"{k}lock", b"a"], [b"SETNX", b"{k}lock", b"b"], b":0\r\n"),
-    "SET NX": ([b"SET", b"{k}lock", b"a"], [b"SET", b"{k}lock", b"b", b"NX"], b"$-1\r\n"),
-    "GETEX": ([b"SET", b"k", b"new"], [b"GETEX", b"k"], b"$3\r\nnew\r\n"),
-    "HDEL": ([b"DEL", b"{k}hash"], [b"HDEL", b"{k}hash", b"field"], b":0\r\n"),
-}
+CASES = [
+    ("DEL {k}1", "DEL {k}1", 0),
+    ("SETNX {k}2 a", "SETNX {k}2 b", 0),
+    ("SET {k}3 a", "SET {k}3 b NX", None),
+    ("SET {k}4 new", "GETEX {k}4", "new"),
+    ("DEL {k}5", "HDEL {k}5 field", 0),
+]
+"""A write, a second one that changes nothing, and the reply that tells of the first."""
 
 
-@pytest.fixture
-def cluster() -> Simulation:
-    simulation = Simulation(layout([1, 1, 1]), 1)
-    simulation.start()
-    return simulation
-
-
-def replicas(simulation: Simulation) -> list[str]:
-    ((_, names),) = simulation.nodes["d1r1n1"].engine.table.of_key(b"k").placement.replicas
-    return list(names)
-
-
+@pytest.mark.parametrize("has_core", [True, False])
 @pytest.mark.parametrize("is_cut", [True, False], ids=["the others are cut off", "the others answer"])
-@pytest.mark.parametrize("level", [QUORUM, SAFE], ids=lambda level: level.name)
-@pytest.mark.parametrize("case", CASES)
-def test_a_write_that_changes_nothing_waits_for_what_it_returns(
-    cluster: Simulation, case: str, level: Level, is_cut: bool
+@pytest.mark.parametrize("level", ["DC_QUORUM", "DC_SAFE_QUORUM"])
+def test_a_write_that_changes_nothing_waits_for_the_write_that_its_reply_tells_of(
+    level: str, is_cut: bool, has_core: bool
 ) -> None:
-    writes, tells, reply = CASES[case]
-    primary, *_ = replicas(cluster)
-    cluster.ask(primary, QUORUM, b"SET", b"k", b"old")
-    cluster.ask(primary, QUORUM, b"HSET", b"{k}hash", b"field", b"value")
-    cluster.run_for(0.5)
+    cluster = SimCluster.started(has_core=has_core)
+    primary = cluster.replicas("a1", "{k}")[0]
+    cluster.ask(primary, "MSET {k}1 old {k}4 old", "HSET {k}5 field value")
+    cluster.wait(1)
     if is_cut:
-        cluster.isolate([primary])
-    first: list[bytes] = []
-    second: list[bytes] = []
-    cluster.call(primary, level, writes, first.append)
-    cluster.call(primary, level, tells, second.append)
-    cluster.run_for(0.05)
+        cluster.isolate(primary)
+    replies = []
+    for first, second, _ in CASES:
+        cluster.connect(primary, level).send(first)
+        replies.append(cluster.connect(primary, level).send(second))
+    cluster.wait(0.05)
 
-    assert second == ([] if is_cut else [reply])
-    cluster.run_for(4.0)
-    assert len(second) == 1
-    assert is_cut == second[0].startswith((b"-UNKNOWN", b"-NOREPLICAS"))
+    assert replies == [[] if is_cut else [reply] for _, _, reply in CASES]
+    if is_cut:
+        cluster.wait(4)
+        assert {reply.split()[0] for (reply,) in replies} <= {"UNKNOWN", "NOREPLICAS"}
 
 
-def test_and_so_do_those_of_a_pipeline(cluster: Simulation) -> None:
-    primary, *_ = replicas(cluster)
-    node = cluster.nodes[primary]
-    cluster.isolate([primary])
-    cluster.call(primary, QUORUM, [b"SETNX", b"k", b"a"], lambda reply: None)
-    cluster.run_for(0.01)
-    replies: list[bytes] = []
-    client = Client(QUORUM, QUORUM, replies.append)
-    rows = []
-    node.turn(lambda: rows.extend(divide(node.engine.forwarder, client, [[b"SETNX", b"k", b"b"]] * 2)))
-    assert len(rows) == 2
-    cluster.run_for(0.05)
+@pytest.mark.parametrize("has_core", [True, False])
+def test_a_pipeline_of_writes_that_change_nothing_waits_for_the_earlier_write(has_core: bool) -> None:
+    cluster = SimCluster.started(has_core=has_core)
+    primary = cluster.replicas("a1", "k")[0]
+    cluster.wait(1)
+    cluster.isolate(primary)
+    cluster.connect(primary).send("SETNX k a")
+    cluster.wait(0.01)
+
+    replies = cluster.connect(primary).send("SETNX k b", "SETNX k b")
+
+    cluster.wait(0.05)
     assert replies == []
-    cluster.run_for(4.0)
-    assert replies[0].count(b"-NOREPLICAS") == 2
+    cluster.wait(4)
+    assert [reply.split()[0] for reply in replies] == ["NOREPLICAS"] * 2

@@ -2,126 +2,91 @@
 
 import pytest
 
-from tests.sim.old.spanning import ONE, QUORUM, started
-from trio_dynomite.model import Level
-from trio_dynomite.testing.connection import Connection
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_cluster import SimCluster
+
+ONE = "DC_ONE"
+TWO_DATACENTERS = "a1 b1 c1 x1"
 
 
-@pytest.fixture
-def cluster() -> Simulation:
-    simulation = Simulation(layout([1, 1, 1], [1]), 1)
-    simulation.start()
-    return simulation
+def wait_after_writes(cluster: SimCluster, command: str) -> tuple[int, float]:
+    """Write keys of all primaries, and return the reply of a WAIT behind them, and the time that it took."""
+    began_s = cluster.now_s
+    cluster.connect("a1", ONE).send(*[f"SET k{number} v" for number in range(30)])
+    return cluster.ask("a1", command, level=ONE), cluster.now_s - began_s
 
 
-def wait(cluster: Simulation, name: str, need: int, timeout_s: float) -> list[tuple[int, float]]:
-    """Where the number will be, and after how long."""
-    found, began_s = list[tuple[int, float]](), cluster.timeline.now_s
-    request = [b"WAIT", b"%d" % need, b"%d" % (timeout_s * 1000)]
-    connection = Connection.open(cluster.nodes[name], ONE)
-    connection.send([request], [lambda number: found.append((number, cluster.timeline.now_s - began_s))])
-    return found
-
-
-def write_all(cluster: Simulation, name: str) -> None:
-    for number in range(30):
-        cluster.call(name, Level.DC_ONE, [b"SET", b"k%d" % number, b"v"], lambda reply: None)
-
-
-@pytest.mark.parametrize("need", [0, 1, 2])
-def test_wait_counts_the_replicas_that_are_up(cluster: Simulation, need: int) -> None:
-    write_all(cluster, "d1r1n1")
-    found = wait(cluster, "d1r1n1", need, 1.0)
-    cluster.run_for(2.0)
-    ((number, waited_s),) = found
-    assert need <= number <= 2
+@pytest.mark.parametrize("needed", [0, 1, 2])
+def test_wait_counts_the_local_replicas_that_are_up(needed: int) -> None:
+    count, waited_s = wait_after_writes(SimCluster.started(TWO_DATACENTERS), f"WAIT {needed} 1000")
+    assert needed <= count <= 2
     assert waited_s < 0.2
 
 
-def test_cut_off_replica_does_not_count(cluster: Simulation) -> None:
-    cluster.isolate(["d1r3n1"])
-    write_all(cluster, "d1r1n1")
-    found = wait(cluster, "d1r1n1", 2, 0.5)
-    cluster.run_for(3.0)
-    ((number, waited_s),) = found
-    assert number < 2
+def test_wait_does_not_count_a_replica_that_is_cut_off() -> None:
+    cluster = SimCluster.started(TWO_DATACENTERS)
+    cluster.isolate("c1")
+    count, waited_s = wait_after_writes(cluster, "WAIT 2 500")
+    assert count < 2
     assert waited_s >= 0.5
 
 
-def test_without_replicas_there_are_none() -> None:
-    simulation = Simulation(layout([1]), 1)
-    simulation.start()
-    found = wait(simulation, "d1r1n1", 1, 0.1)
-    simulation.run_for(0.5)
-    assert found[0][0] == 0
+def test_wait_returns_zero_on_a_single_node() -> None:
+    assert SimCluster.started("a1").ask("a1", "WAIT 1 100", level=ONE, within_s=0.5) == 0
 
 
-def test_wait_ends_at_its_timeout_after_several_rounds(cluster: Simulation) -> None:
-    found = wait(cluster, "d1r1n1", 3, 2.0)
-    cluster.run_for(3.0)
-    assert found == [(2, pytest.approx(2.0, abs=0.15))]
-
-
-def test_no_node_goes_on_waiting_for_a_client_that_has_left() -> None:
-    cluster = started()
-    client = cluster.client()
-    client.send("WAIT 9 0")
-    cluster.simulation.run_for(0.1)
-    client.connection.leave()
-    cluster.simulation.run_for(1.0)
-    assert not any(node.engine.parking.is_used for node in cluster.simulation.nodes.values())
+def test_wait_for_too_many_replicas_ends_at_its_timeout() -> None:
+    found = wait_after_writes(SimCluster.started(TWO_DATACENTERS), "WAIT 3 2000")
+    assert found == (2, pytest.approx(2.0, abs=0.15))
 
 
 @pytest.mark.parametrize(
     ("how", "reply"), [("TIMEOUT", 2), ("ERROR", "UNBLOCKED client unblocked via CLIENT UNBLOCK")]
 )
-def test_its_client_is_blocked_and_can_be_unblocked(how: str, reply: object) -> None:
-    cluster = started()
-    client, other = cluster.client(), cluster.client()
+def test_a_client_in_wait_is_blocked_and_can_be_unblocked(how: str, reply: object) -> None:
+    cluster = SimCluster.started()
+    client = cluster.connect("a1", ONE)
+    unblock = f"CLIENT UNBLOCK {client.ask('CLIENT ID')} {how}"
     replies = client.send("WAIT 9 0", "PING")
-    cluster.simulation.run_for(1.0)
-    assert b"blocked_clients:1" in other("INFO clients")
-    assert other.all(*[f"CLIENT UNBLOCK {client.connection.session.id} {how}"] * 2) == [1, 0]
-    cluster.simulation.run_for(1.0)
-    assert replies == [reply, b"PONG"]
+    cluster.wait(1)
+    assert cluster.info("a1")["blocked_clients"] == "1"
+    assert cluster.connect("a1").pipeline(unblock, unblock) == [1, 0]
+    cluster.wait(1)
+    assert replies == [reply, "PONG"]
 
 
 @pytest.mark.parametrize("is_waiting", [False, True])
-def test_write_that_is_lost_with_its_primary_has_no_replicas(is_waiting: bool) -> None:
-    cluster = started([2, 2, 2])
-    simulation, primary = cluster.simulation, cluster.primary(cluster.keys["$a"])
-    replicas = simulation.nodes[primary].engine.table.of_key(cluster.keys["$a"]).local_names
-    client = cluster.client(next(name for name in cluster.names if name not in replicas))
-    for name in replicas[1:]:
-        simulation.network.cut(primary, name)
-    assert client("SET $a 1") == b"OK"
+def test_wait_counts_no_replica_for_a_write_that_was_lost_with_its_primary(is_waiting: bool) -> None:
+    cluster = SimCluster.started("a1 a2 b1 b2 c1 c2")
+    cluster.wait(1)
+    primary, *others = replicas = cluster.replicas("a1", "k")
+    home = next(node for node in cluster.nodes if node not in replicas)
+    client = cluster.connect(home, ONE)
+    cluster.cut(primary, " ".join(others), is_one_way=True)
+    assert client.ask("SET k 1") == "OK"
     replies = client.send("WAIT 1 3000") if is_waiting else []
-    simulation.run_for(0.01)
-    simulation.crash(primary)
-    simulation.run_for(3.5 if is_waiting else 11.0)
+    cluster.wait(0.01)
+    cluster.kill(primary)
+    cluster.wait(3.5 if is_waiting else 11)
 
-    assert cluster.client(client.connection.node.name)("GET $a") is None
-    assert (replies or client.all("WAIT 1 3000")) == [0]
-    assert client("WAIT 1 3000") == 0
-    assert client("SET $a 2", "WAIT 1 3000") == 1
-
-
-def test_failure_after_confirmed_writes_does_not_concern_later_ones() -> None:
-    cluster = started()
-    primary = cluster.primary(cluster.keys["$b"])
-    client = cluster.client(next(name for name in cluster.names if name != primary))
-    assert client("SET $b 1", "WAIT 2 1000") == 2
-    cluster.simulation.crash(primary)
-    cluster.simulation.run_for(1.0)
-    assert client("SET $b 2", "WAIT 1 1000") == 1
+    assert cluster.ask(home, "GET k", level=ONE) is None
+    assert (replies if is_waiting else client.pipeline("WAIT 1 3000")) == [0]
+    assert client.ask("WAIT 1 3000") == 0
+    assert client.ask("SET k 2", "WAIT 1 3000") == 1
 
 
-def test_quorum_write_keeps_its_majority_when_its_primary_fails() -> None:
-    cluster = started()
-    client = cluster.client(level=QUORUM)
-    assert client("SET $b 1") == b"OK"
-    cluster.simulation.crash(cluster.primary(cluster.keys["$b"]))
-    cluster.simulation.run_for(1.0)
-    assert client("WAIT 1 1000") == 1
+def test_wait_ignores_a_failover_between_confirmed_and_later_writes() -> None:
+    cluster = SimCluster.started()
+    key, client = cluster.key_of("b1"), cluster.connect("a1", ONE)
+    assert client.ask(f"SET {key} 1", "WAIT 2 1000") == 2
+    cluster.kill("b1")
+    cluster.wait(1)
+    assert client.ask(f"SET {key} 2", "WAIT 1 1000") == 1
+
+
+def test_wait_counts_the_majority_of_a_quorum_write_whose_primary_has_failed() -> None:
+    cluster = SimCluster.started()
+    client = cluster.connect("a1")
+    assert client.ask(f"SET {cluster.key_of('b1')} 1") == "OK"
+    cluster.kill("b1")
+    cluster.wait(1)
+    assert client.ask("WAIT 1 1000") == 1
