@@ -35,6 +35,7 @@ class Clients:
     lines_seen: int = 0
 
     def begin(self):
+        self.hurry_until_s, self.lines_seen = self.cluster.now_s + 0.07, len(self.cluster.log)
         for node in THREE.split() * 2:
             self.running += 1
             self.send(self.cluster.connect(node))
@@ -65,7 +66,7 @@ class Clients:
     def pause_s(self):
         """There is none while a switch may come. The time before that would take too long to simulate."""
         log, now_s = self.cluster.log, self.cluster.now_s
-        if not self.lines_seen or any([" plan." in line for line in log[self.lines_seen :]]):
+        if any([" plan." in line for line in log[self.lines_seen :]]):
             self.hurry_until_s = now_s + STEP_S
         self.lines_seen = len(log)
         return 0.0 if now_s < self.hurry_until_s else 0.03
