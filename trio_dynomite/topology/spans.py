@@ -1,5 +1,6 @@
 """Spans: sets of positions. Unlike routes and placements, they mean the same keys in every ring."""
 
+from bisect import bisect_right
 from collections.abc import Iterable
 
 Spans = tuple[tuple[int, int], ...]
@@ -15,6 +16,17 @@ def union(stretches: Iterable[tuple[int, int]]) -> Spans:
         else:
             joined.append((first, last))
     return tuple(joined)
+
+
+def spans_of(positions: Iterable[int]) -> Spans:
+    """Return these positions as spans. It takes a step for each stretch, not for each position."""
+    ordered, found, at = sorted({*positions}), [], 0
+    while at < len(ordered):
+        # Within a stretch, a position minus its place in the list stays the same.
+        end = bisect_right(range(len(ordered)), ordered[at] - at, key=lambda place: ordered[place] - place)
+        found.append((ordered[at], ordered[end - 1]))
+        at = end
+    return tuple(found)
 
 
 def common(ours: Spans, theirs: Spans) -> Spans:

@@ -31,7 +31,7 @@ from trio_dynomite.membership.member import Member, decode_member, encode_member
 from trio_dynomite.membership.ring import is_on_ring, nodes_of
 from trio_dynomite.membership.stored import decode_members, former_ranges_of, saved_syncs_of
 from trio_dynomite.model import FormerRange, Node
-from trio_dynomite.topology.spans import Spans, are_covered, common, union
+from trio_dynomite.topology.spans import Spans, are_covered, common, spans_of, union
 from trio_dynomite.topology.view import Placement, View
 
 if TYPE_CHECKING:
@@ -350,7 +350,7 @@ class Holdings:
             formers = [names for _, names in _holders(self.former_ranges) if self.me in names]
             has_formers = bool(formers) and all([names & (self.read - self.no_sources) for names in formers])
             self.first_ring = 0 if has_formers else view.ring
-            self.held = union([(slot, slot) for slot in self.lost_for_others()]) if has_formers else ()
+            self.held = spans_of(self.lost_for_others()) if has_formers else ()
         elif view.ring != self.first_ring:
             self.first_ring = 0
         self._hold(view)

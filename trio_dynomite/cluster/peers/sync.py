@@ -29,7 +29,7 @@ from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
 from trio_dynomite.storage.store import OUTDATED
 from trio_dynomite.storage.tombstones import copy_afresh, drop_until
 from trio_dynomite.topology.divided import is_divided
-from trio_dynomite.topology.spans import Spans, common, union
+from trio_dynomite.topology.spans import Spans, common, spans_of
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -121,7 +121,7 @@ class Sync:
 
     def note_read(self) -> None:
         """Tell the holdings what this sync has brought, after it has ended."""
-        slots = () if self.roster.own.has_all_data else union([(slot, slot) for slot in self.slots])
+        slots = () if self.roster.own.has_all_data else spans_of(self.slots)
         self.roster.holdings.note_read(self.peer.name, self.withheld, common(self._held, slots))
 
     def void(self) -> None:

@@ -160,6 +160,8 @@ class SyncPage:
         """Return the cutoffs of the first slots that are equal, each with its slots.
 
         A cutoff proves nothing without the slot's records, so the slots that may lack some are left out."""
+        if self.store.cutoffs.count(0) == len(self.store.cutoffs):  # as in a new cluster
+            return ()
         differing, found = set(self._differing()), dict[int, list[int]]()
         for at, slot in enumerate(self.asked.slots[:compared]):
             if (cutoff := self.store.cutoffs[slot]) and at not in differing and slot not in lacking:
@@ -169,8 +171,10 @@ class SyncPage:
     def _differing(self) -> Iterator[int]:
         """Iterate over the places of the slots that differ."""
         asked = self.asked
-        both = zip(self.store.slot_digests(asked.slots, is_mixed=asked.is_mixed), asked.digests, strict=True)
-        return compress(count(), starmap(ne, both))
+        ours = self.store.slot_digests(asked.slots, is_mixed=asked.is_mixed)
+        if ours == asked.digests:  # as in most pages, and ten times as quick
+            return iter(())
+        return compress(count(), starmap(ne, zip(ours, asked.digests, strict=True)))
 
     def _parts_for(self, at: int) -> int:
         """Like `parts_for`. A slot is also divided if its records would make a page too long."""
