@@ -1,6 +1,7 @@
 """What holds for every ring, whatever the racks and tokens."""
 
 from collections import defaultdict
+from functools import cache
 from itertools import pairwise
 from random import Random
 
@@ -21,11 +22,16 @@ def _node(name: str, datacenter: str, rack: str, tokens: tuple[int, ...]) -> Nod
     )  # fmt: skip
 
 
-@st.composite
+@cache
+def _owners(ring_size: int) -> st.SearchStrategy[dict[int, int]]:
+    """The owner of each token. To make a strategy takes longer than to draw from it."""
+    position = st.integers(0, ring_size - 1) | st.integers(0, 12) | st.integers(ring_size - 12, ring_size - 1)
+    return st.dictionaries(position, st.integers(0, 3), min_size=1, max_size=12)
+
+
 def _rack(draw: st.DrawFn, datacenter: str, rack: str, ring_size: int) -> list[Node]:
     """A rack of one to four nodes; tokens anywhere, at the ends or crowded together."""
-    position = st.integers(0, ring_size - 1) | st.integers(0, 12) | st.integers(ring_size - 12, ring_size - 1)
-    owner_of = draw(st.dictionaries(position, st.integers(0, 3), min_size=1, max_size=12))
+    owner_of = draw(_owners(ring_size))
     tokens: dict[int, list[int]] = defaultdict(list)
     for token, owner in owner_of.items():
         tokens[owner].append(token)
@@ -38,7 +44,7 @@ def _clusters(draw: st.DrawFn) -> tuple[Partitioner, list[Node]]:
     nodes: list[Node] = []
     for datacenter in range(draw(st.integers(1, 3))):
         for rack in range(draw(st.integers(1, 5))):
-            nodes += draw(_rack(f"dc{datacenter}", f"r{rack}", partitioner.ring_size))
+            nodes += _rack(draw, f"dc{datacenter}", f"r{rack}", partitioner.ring_size)
     return partitioner, nodes
 
 

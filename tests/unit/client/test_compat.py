@@ -18,7 +18,7 @@ compat = pytest.importorskip("trio_dynomite.client.compat", exc_type=ImportError
 
 
 @pytest.fixture
-def cluster() -> Iterator[FakeCluster]:
+def cluster(few_slots: None) -> Iterator[FakeCluster]:
     with FakeCluster() as cluster:
         yield cluster
         for pool in list(POOLS):

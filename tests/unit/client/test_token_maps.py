@@ -17,6 +17,8 @@ from trio_dynomite.client.options import Options
 from trio_dynomite.client.testing import FakeCluster
 from trio_dynomite.client.token_maps import read
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 MANAGER = "/REST/v1/admin/cluster_describe"
 
 

@@ -1,6 +1,7 @@
 """Commands whose keys live apart, and transactions, on simulated clusters."""
 
 from collections.abc import Callable
+from functools import partial
 
 import pytest
 
@@ -81,8 +82,10 @@ def test_client_reads_the_result_that_it_has_stored(cluster: Simulation) -> None
                         (reply, engine.executor.execute(lookup([b"SCARD", key]), [b"SCARD", key], 2))
                     )
 
+                before = len(found)
                 cluster.call(name, ONE, args, look)
-                cluster.run_for(0.2)
+                while len(found) == before:
+                    cluster.run_for(0.002)
     assert len(found) >= 60
     assert [pair for pair in found if pair[0] != pair[1]] == []
 
@@ -225,8 +228,7 @@ def test_a_key_that_came_and_went_has_changed(cluster: Simulation) -> None:
             before = after
 
 
-@pytest.mark.parametrize("command", [[b"MGET"], [b"MSET"], [b"DEL"]])
-def test_misrouted_request_of_a_peer_goes_back_undone(command: list[bytes]) -> None:
+def test_misrouted_request_of_a_peer_goes_back_undone() -> None:
     """It is asked for keys of two primaries, and leads neither."""
     simulation = Simulation(layout([3, 3, 3]), 1)
     simulation.start()
@@ -238,8 +240,8 @@ def test_misrouted_request_of_a_peer_goes_back_undone(command: list[bytes]) -> N
         if not route.is_replica:
             elsewhere.setdefault(route, b"k%d" % number)
     keys = list(elsewhere.values())[:2]
-    args = [*command, *[part for key in keys for part in ([key, b"v"] if command == [b"MSET"] else [key])]]
-    answers: list[bytes | None] = []
-    request = Request(lookup(args), args, ONE, ONE, 2, None, ReplyTo(answers.append))
-    node.turn(lambda: node.engine.submit(request.row, args, request))
-    assert answers == [None]
+    for args in ([b"MGET", *keys], [b"MSET", keys[0], b"v", keys[1], b"v"], [b"DEL", *keys]):
+        answers: list[bytes | None] = []
+        request = Request(lookup(args), args, ONE, ONE, 2, None, ReplyTo(answers.append))
+        node.turn(partial(node.engine.submit, request.row, args, request))
+        assert answers == [None], args

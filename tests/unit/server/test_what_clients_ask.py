@@ -64,6 +64,7 @@ def test_stackexchange_redis_finds_one_mode_at_each_port(cluster: Cluster, words
     assert flags == [b"myself,master"] + [b"master"] * 5
 
 
+@pytest.mark.usefixtures("few_slots")
 def test_info_shows_as_many_replicas_as_wait_can_count() -> None:
     """Redisson waits for that many after it has taken a lock."""
     cluster = make_cluster()
@@ -78,6 +79,7 @@ def test_info_shows_as_many_replicas_as_wait_can_count() -> None:
         cluster.pass_time(5)
 
 
+@pytest.mark.usefixtures("few_slots")
 def test_info_of_a_minority_always_shows_a_replica() -> None:
     """With none, Redisson would take locks on a node that is cut off."""
     cluster = Cluster()
@@ -89,6 +91,7 @@ def test_info_of_a_minority_always_shows_a_replica() -> None:
     assert ask(cluster.client(name), "WAIT", "1", "1000") == 0
 
 
+@pytest.mark.usefixtures("few_slots")
 def test_info_of_two_racks_shows_a_silent_replica_for_a_minute_but_no_stopped_one() -> None:
     cluster = Cluster(settings=layout([1, 1]))
     name, other = cluster.names
@@ -107,6 +110,7 @@ def test_info_of_two_racks_shows_a_silent_replica_for_a_minute_but_no_stopped_on
     assert info(cluster.client(name), "replication")["connected_slaves"] == "0"
 
 
+@pytest.mark.usefixtures("few_slots")
 def test_client_list_has_all_nodes_and_a_kill_reaches_them_only_by_id() -> None:
     cluster = make_cluster()
     workers = [cluster.client(name) for name in cluster.names]
@@ -146,6 +150,7 @@ def events(writer: ClusterClient, subscribers: list[ClusterClient]) -> list[byte
     return sorted(heard)
 
 
+@pytest.mark.usefixtures("few_slots")
 def test_subscriber_of_every_primary_gets_each_event_once_also_around_a_restart() -> None:
     cluster = make_cluster()
     writer, victim = cluster.client(cluster.names[0]), cluster.names[-1]

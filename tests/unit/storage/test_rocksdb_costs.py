@@ -4,8 +4,11 @@ The collections have 30,000 elements; TRIO_DYNOMITE_ELEMENTS=1000000 makes it a 
 from disk first, so nothing of them is in memory."""
 
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from functools import cache
 from random import Random
+from shutil import copytree
 
 import pytest
 
@@ -95,22 +98,45 @@ class Subject:
                 self.run([command, kind.encode(), *pairs])
             self.store.commit()
 
+    def deliver(self) -> None:
+        """Half of the stream's entries are delivered, and not acknowledged."""
+        for group in (b"g", b"idle"):
+            self.run([b"XGROUP", b"CREATE", b"stream", group, b"0"])
+        for _ in range(ELEMENTS // A_TURN // 2):
+            self.run([*GROUPED["XREADGROUP"][:5], b"%d" % A_TURN, b"STREAMS", b"stream", b">"])
+            self.store.commit()
+
+
+@pytest.fixture(scope="module")
+def filled() -> Iterator[Callable[[str], str]]:
+    """Gives the folder of a closed store with one large collection, which is filled once."""
+
+    @cache
+    def path_of(kind: str) -> str:
+        path = stack.enter_context(folder())
+        if kind == "groups":
+            copytree(path_of("stream"), path, dirs_exist_ok=True)
+        subject = Subject(path)
+        subject.deliver() if kind == "groups" else subject.fill(kind)
+        subject.store.close()
+        return path
+
+    with ExitStack() as stack:
+        yield path_of
+
 
 @pytest.fixture
-def subject() -> Iterator[Subject]:
-    """A new store for each test: the counters also include steps over keys that other tests have deleted."""
+def subject(filled: Callable[[str], str], kind: str) -> Iterator[Subject]:
+    """A copy for each test: the counters also include steps over keys that other tests have deleted."""
     with folder() as path:
-        subject = Subject(path)
+        subject = Subject(copytree(filled(kind), path, dirs_exist_ok=True))
         yield subject
         subject.store.close()
 
 
-@pytest.mark.parametrize("name", OPERATIONS)
-def test_a_write_to_a_large_collection_costs_little(subject: Subject, name: str) -> None:
-    kind, words = OPERATIONS[name]
-    subject.fill(kind)
-    subject.store.close()
-    subject.open()
+@pytest.mark.parametrize(("name", "kind"), [(name, one[0]) for name, one in OPERATIONS.items()])
+def test_a_write_to_a_large_collection_costs_little(subject: Subject, name: str, kind: str) -> None:
+    _, words = OPERATIONS[name]
     before = counters(subject.store.disk)
     for number in range(1, OPS + 1):
         args = [words[0], kind.encode(), *[word.replace(b"%d", b"%d" % number) for word in words[2:]]]
@@ -133,27 +159,14 @@ GROUPED: dict[str, list[bytes]] = {
 }
 
 
-@pytest.fixture
-def grouped(subject: Subject) -> Subject:
-    """Of the stream half of the entries are delivered, and not acknowledged."""
-    subject.fill("stream")
-    for group in (b"g", b"idle"):
-        subject.run([b"XGROUP", b"CREATE", b"stream", group, b"0"])
-    for _ in range(ELEMENTS // A_TURN // 2):
-        subject.run([*GROUPED["XREADGROUP"][:5], b"%d" % A_TURN, b"STREAMS", b"stream", b">"])
-        subject.store.commit()
-    return subject
-
-
+@pytest.mark.parametrize("kind", ["groups"])
 @pytest.mark.parametrize("name", GROUPED)
-def test_a_change_of_a_group_with_much_pending_costs_little(grouped: Subject, name: str) -> None:
-    grouped.store.close()
-    grouped.open()
-    before = counters(grouped.store.disk)["rocksdb.bytes.written"]
+def test_a_change_of_a_group_with_much_pending_costs_little(subject: Subject, name: str) -> None:
+    before = counters(subject.store.disk)["rocksdb.bytes.written"]
     for number in range(1, OPS + 1):
-        grouped.run([word.replace(b"%d", b"%d" % number) for word in GROUPED[name]])
-        grouped.store.commit()
-    written = counters(grouped.store.disk)["rocksdb.bytes.written"] - before
+        subject.run([word.replace(b"%d", b"%d" % number) for word in GROUPED[name]])
+        subject.store.commit()
+    written = counters(subject.store.disk)["rocksdb.bytes.written"] - before
     assert written / OPS < WRITTEN_MAX
 
 
@@ -171,7 +184,6 @@ def test_a_change_of_a_group_with_much_pending_costs_little(grouped: Subject, na
 def test_a_queue_is_not_looked_for_behind_all_that_was_taken(
     subject: Subject, kind: str, take: list[bytes], look: list[bytes]
 ) -> None:
-    subject.fill(kind)
     subject.run(take)
     subject.store.commit()
     subject.run(look)

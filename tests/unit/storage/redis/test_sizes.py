@@ -5,11 +5,17 @@ import pytest
 from tests.unit.storage.redis.looks import expected, seen
 from tests.unit.storage.redis.node import RemoteNode
 from tests.unit.storage.redis.sync_connection import SyncConnection
+from trio_dynomite.commands.table import lookup
 
 pytestmark = pytest.mark.usefixtures("few_slots")
 
 MANY = 5000
 BYTES_MAX = 1000
+
+
+def in_one_turn(node: RemoteNode, requests: list[list[bytes]]) -> None:
+    """Writes to the key `k`. `node.run` would ask the server for each of their words, as if it were a key."""
+    node.turn(lambda: [lookup(args).handler(node.ks, args) for args in requests], {b"k"})
 
 
 def filled(node: RemoteNode, *head: bytes, pair: bool = False, score: bool = False) -> None:
@@ -20,7 +26,7 @@ def filled(node: RemoteNode, *head: bytes, pair: bool = False, score: bool = Fal
             words += [b"%d" % number] if score else []
             words += [b"element %d" % number]
             words += [b"value %d" % number] if pair else []
-        node.run(*head, *words)
+        in_one_turn(node, [[*head, *words]])
 
 
 CHANGES = {
@@ -62,8 +68,11 @@ CHANGES = {
 
 def fill(node: RemoteNode, kind: str) -> None:
     if kind == "stream":
-        for number in range(1, MANY):
-            node.run(b"XADD", b"k", b"%d-1" % number, b"field", b"value %d" % number)
+        adds = [
+            [b"XADD", b"k", b"%d-1" % number, b"field", b"value %d" % number] for number in range(1, MANY)
+        ]
+        for start in range(0, MANY, 500):
+            in_one_turn(node, adds[start : start + 500])
     else:
         command = {"hash": b"HSET", "set": b"SADD", "zset": b"ZADD", "list": b"RPUSH"}[kind]
         filled(node, command, b"k", pair=kind == "hash", score=kind == "zset")
