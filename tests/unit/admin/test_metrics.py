@@ -45,6 +45,7 @@ def test_requests_are_counted_by_how_long_they_took() -> None:
     assert buckets[(("le", "0.000512"),)] == buckets[(("le", "+Inf"),)] == 1
 
 
+@pytest.mark.slow
 def test_only_transactions_across_primaries_are_counted_with_their_time() -> None:
     cluster = Cluster()
     here, there, _ = cluster.names

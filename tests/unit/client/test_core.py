@@ -28,7 +28,7 @@ from trio_dynomite.coordinator.requests.announcements import refusal_after
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 ADDRESSES = [("10.0.0.1", 1), ("10.0.0.2", 1), ("10.0.0.3", 1)]
 NAMES = ["node1", "node2", "node3"]

@@ -25,6 +25,7 @@ def cluster() -> Iterator[FakeCluster]:
         yield cluster
 
 
+@pytest.mark.slow
 @every_driver
 def test_the_client_runs_commands_pipelines_and_transactions(cluster: FakeCluster, driver: str) -> None:
     async def program(db: Any) -> None:
@@ -110,6 +111,7 @@ def test_messages_reach_their_subscribers(cluster: FakeCluster, driver: str) -> 
     run(driver, cluster.url, program, decode_responses=True)
 
 
+@pytest.mark.slow
 @every_driver
 def test_a_lock_is_held_by_one_and_renewed(cluster: FakeCluster, driver: str, clock: Clock) -> None:
     async def program(db: Any) -> None:

@@ -21,6 +21,8 @@ from trio_dynomite.client.testing import FakeCluster
 from trio_dynomite.client.transport import failure
 from trio_dynomite.testing.local import wait_until
 
+pytestmark = pytest.mark.slow
+
 TEXT = "café " * 100
 
 

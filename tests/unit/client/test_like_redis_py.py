@@ -168,6 +168,7 @@ def clients() -> Iterator[tuple[Any, ...]]:
             client.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("decodes", [False, True])
 def test_results_are_redis_pys(clients: tuple[Any, ...], decodes: bool) -> None:
     client, model = clients[2 * decodes : 2 * decodes + 2]

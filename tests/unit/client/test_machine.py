@@ -286,6 +286,7 @@ def _trio_task() -> object:
     return trio.lowlevel.current_task() if trio.lowlevel.in_trio_task() else None
 
 
+@pytest.mark.slow
 @every_driver
 @pytest.mark.parametrize("seed", range(ceil(TIMES)))
 def test_calls_get_their_own_replies_and_writes_run_once(driver: str, seed: int, clock: Clock) -> None:
@@ -349,6 +350,7 @@ def test_asyncio_client_ends_after_an_interruption_while_it_started_a_task(steps
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_trio_client_ends_after_interrupt_at_any_closing_step() -> None:
     def ring() -> None:
         raise TimeLimit

@@ -3,12 +3,14 @@
 import textwrap
 from typing import Any
 
+import pytest
 import trio
 
 from tests.tidy.source import ROOT
 from trio_dynomite.client.testing import FakeCluster
 
 
+@pytest.mark.slow
 def test_the_first_example_runs() -> None:
     page = (ROOT / "docs" / "client.md").read_text(encoding="utf-8")
     lines = page.split("```python\n")[1].partition("```")[0]

@@ -15,6 +15,7 @@ def cut_off(cluster: FakeCluster, name: str) -> None:
     cluster._run_in_thread(lambda: (cluster._cluster.simulation.isolate([name]), cluster._cluster.run_for(5)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("is_connected", "region"), [(True, ""), (False, ""), (True, "us-east-1")])
 def test_client_leaves_its_nearest_node_when_that_is_cut_off(
     is_connected: bool, region: str, monkeypatch
@@ -32,6 +33,7 @@ def test_client_leaves_its_nearest_node_when_that_is_cut_off(
             assert all([db.set(f"k{number}", "v") for number in range(10)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("datacenter", ["dc1", "dc2"])
 def test_client_writes_only_to_the_primaries_of_its_datacenter(datacenter: str, monkeypatch) -> None:
     monkeypatch.setattr(simulated, "layout", lambda racks, **more: layout([1, 1, 1], [1, 1, 1], **more))

@@ -61,6 +61,7 @@ def rows(cluster: FakeCluster, *names: str) -> list[dict[str, str]]:
     ]
 
 
+@pytest.mark.slow
 @every_driver
 @pytest.mark.parametrize("partitioner", ["slots", "murmur"])
 def test_a_token_map_is_as_good_as_an_address(driver: str, partitioner: str) -> None:

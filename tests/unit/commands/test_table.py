@@ -25,6 +25,7 @@ ABOUT_KEYS = {"watch", "move", "migrate", "ssubscribe", "sunsubscribe", "spublis
 """Commands that name keys, or what is placed like keys, and are answered by the session."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row", EVERY_ROW, ids=lambda row: row.name)
 def test_table_finds_rows_by_any_case_and_by_subcommand(row) -> None:  # type: ignore[no-untyped-def]
     answered_elsewhere = row.spread in (Spread.SESSION, Spread.KEYSPACE)

@@ -46,6 +46,7 @@ def primary_of(cluster: Simulation, key: bytes) -> str:
     return next(name for name in NODES if cluster.nodes[name].engine.table.of_key(key).is_primary)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("waiter", NODES)
 @pytest.mark.parametrize("writer", NODES)
 def test_a_write_through_any_node_wakes_a_client_of_any_other(
@@ -78,6 +79,7 @@ def test_a_push_of_several_elements_serves_several_clients(cluster: Simulation) 
     assert cluster.ask(NODES[1], QUORUM, b"LLEN", b"k") == b":1\r\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NODES)
 def test_a_wait_ends_at_its_timeout(cluster: Simulation, name: str) -> None:
     replies = wait(cluster, name, b"BLPOP", b"k", b"0.5")
@@ -130,6 +132,7 @@ def by_turns(cluster: Simulation, count: int) -> list[bytes]:
     return [next(key for key in keys if primary_of(cluster, key) == NODES[at % 3]) for at in range(count)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("push", "pop"),
     [
@@ -168,6 +171,7 @@ def test_later_keys_wait_for_the_failover_of_an_earlier_one(cluster: Simulation)
     assert parsed(cluster.ask(NODES[1], QUORUM, b"BLPOP", *keys, b"0"))[0] == keys[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("resp", [2, 3])
 @pytest.mark.parametrize("level", [Level.DC_ONE, QUORUM])
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ from trio_dynomite.protocol.calls import Apply, Borrow, GiveBack, Recall
 from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.storage import undo
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 JOBS, WINDOW = 60, 8
 CLEAN = [
     "EVAL",

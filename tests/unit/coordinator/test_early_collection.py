@@ -20,7 +20,7 @@ from trio_dynomite.testing.server import SimServer
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.testing.storms.judge import are_alike
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 A, B, C = "d1r1n1", "d1r2n1", "d1r3n1"
 ONE, QUORUM = Level.DC_ONE, Level.DC_QUORUM

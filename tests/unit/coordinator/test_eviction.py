@@ -11,7 +11,7 @@ from trio_dynomite.native import why_missing
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 LIMIT = 60_000 if why_missing() else 27_000
 """Room for about 150 keys."""

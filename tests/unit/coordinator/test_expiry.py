@@ -13,6 +13,8 @@ from trio_dynomite.native import why_missing
 from trio_dynomite.storage import expiry
 from trio_dynomite.storage.memory import MemoryStore, memory_store
 
+pytestmark = pytest.mark.slow
+
 MANY = 3 * expiry.FIELDS_A_SLICE
 ENGINES = pytest.mark.parametrize("make", [MemoryStore, memory_store, rocks_store])
 

@@ -47,6 +47,7 @@ def test_node_without_loans_is_accepted_when_the_last_has_ended() -> None:
     assert replies[-1].startswith("CROSSSLOT")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_known", [True, False])
 def test_node_without_loans_waits_while_a_commit_has_no_majority(is_known: bool) -> None:
     cluster = started()

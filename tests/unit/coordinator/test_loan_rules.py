@@ -84,6 +84,7 @@ def test_key_is_lent_until_a_majority_has_its_effects() -> None:
     assert replies == [b"1"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cut_off", ["borrower", "lender"])
 def test_journal_and_loan_stay_while_effects_have_no_majority(cut_off: str) -> None:
     cluster = started([2, 2, 2])
@@ -104,6 +105,7 @@ def test_journal_and_loan_stay_while_effects_have_no_majority(cut_off: str) -> N
     assert engine.borrower.ledger.loans[key].effects
 
 
+@pytest.mark.slow
 def test_write_waiting_for_a_lent_key_never_starts_after_unknown() -> None:
     cluster = without_waves(started([2, 2, 2]))
     simulation, key = cluster.simulation, cluster.keys["$a"]

@@ -12,6 +12,7 @@ def far_client(cluster: Cluster) -> Client:
     return cluster.client(next(name for name in cluster.names if name != cluster.borrower), QUORUM)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first", [1200, 2300, 3100])
 def test_search_for_the_first_existing_key_fails_only_beyond_the_limit(
     first: int, monkeypatch: pytest.MonkeyPatch

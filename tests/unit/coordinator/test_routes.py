@@ -184,6 +184,7 @@ def test_view_number_grows_only_with_a_change_of_primary(cluster: Cluster) -> No
     assert not any(peer.synced for peer in cluster.engine.roster.peers.values()), "all have to agree anew"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", [b"k", b"", b"{tag}k", b"k{tag}", b"{}k", b"{", b"\xff" * 50])
 def test_locating_a_key_gives_the_keyspace_its_slot(cluster: Cluster, key: bytes) -> None:
     table, keyspace = cluster.engine.table, cluster.engine.keyspace

@@ -33,6 +33,7 @@ def fill(lone: Lone, keys: list[bytes]) -> None:
         assert lone.ask(b"SET", key, b"v") == b"OK"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("partitioner", PARTITIONERS)
 @pytest.mark.parametrize("count", [b"1", b"7", b"10", b"1000", b"1000000000"])
 def test_every_key_comes_once(partitioner: str, count: bytes) -> None:
@@ -221,6 +222,7 @@ def test_mistakes_are_reported_as_redis_does(options: tuple[bytes, ...], mistake
     assert str(lone_node().ask(b"SCAN", b"0", *options)) == mistake
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("partitioner", PARTITIONERS)
 def test_a_scan_covers_all_nodes_and_may_continue_at_any_of_them(partitioner: str) -> None:
     simulation = Simulation(layout([2, 1, 2], partitioner=partitioner), 7)

@@ -46,6 +46,7 @@ def found(lone: Lone, *options: bytes) -> list[bytes]:
     return sorted(key for page in scan(lone.ask, *options) for key in page)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("partitioner", PARTITIONERS)
 @pytest.mark.parametrize("is_on_disk", [False, True])
 def test_a_huge_slot_is_read_a_few_times(partitioner: str, is_on_disk: bool, passes: list[int]) -> None:

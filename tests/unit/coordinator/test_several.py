@@ -17,7 +17,7 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 ONE, QUORUM = Level.DC_ONE, Level.DC_QUORUM
 

@@ -91,6 +91,7 @@ ELEMENTS = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(st.lists(ELEMENTS, max_size=12), st.lists(st.integers(0, 3000), max_size=4))
 def test_replies_are_split_at_their_ends(replies: list[bytes], places: list[int]) -> None:
     data = b"".join(replies)

@@ -14,6 +14,7 @@ def cluster() -> Cluster:
 ONE, TWO, THREE = "d1r1n1", "d1r2n1", "d1r3n1"
 
 
+@pytest.mark.slow
 def test_a_message_reaches_the_subscribers_of_all_nodes_once_and_counts_them(cluster: Cluster) -> None:
     listeners = [cluster.client(name) for name in cluster.names]
     for listener in listeners:
@@ -71,6 +72,7 @@ def test_notifications_are_enabled_and_published_on_all_nodes(cluster: Cluster) 
     listener.wire.close()
 
 
+@pytest.mark.slow
 def test_shared_settings_reach_a_node_that_was_down() -> None:
     cluster = Cluster()
     one, three = cluster.client(ONE), cluster.client(THREE)
@@ -165,6 +167,7 @@ def test_a_transaction_over_several_primaries_runs_whole(cluster: Cluster) -> No
     assert [client("GET", key) for key in keys] == [b"v", b"v"]
 
 
+@pytest.mark.slow
 def test_publish_is_answered_while_a_node_dies(cluster: Cluster) -> None:
     others = Cluster(seed=2)
     listener = others.client(TWO)

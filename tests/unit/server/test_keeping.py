@@ -17,6 +17,7 @@ def definitions(users: Users) -> dict[bytes, object]:
     return {user.name: user.definition for user in users.everybody()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("commands", "written"),
     [

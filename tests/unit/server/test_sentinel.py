@@ -12,7 +12,7 @@ from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 FIRST, SECOND, THIRD = "d1r1n1", "d1r2n1", "d1r3n1"
 

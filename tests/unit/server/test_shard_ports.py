@@ -10,6 +10,8 @@ from tests.unit.server.cluster_subject import Cluster, ClusterClient
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import Ability
 
+pytestmark = pytest.mark.slow
+
 KEYS = {f"key:{number}".encode() for number in range(100)}
 LIBRARY = "#!lua name=lib\nserver.register_function('f', function() return 2 end)"
 

@@ -16,6 +16,8 @@ from trio_dynomite.cli.migration.rdb_file import RdbFile, verify
 from trio_dynomite.commands.dump import export
 from trio_dynomite.commands.dump.dump import decode
 
+pytestmark = pytest.mark.slow
+
 LATER_MS = "4102444800000"
 NUMBERS = [str(number) for number in range(12)]
 WRITES = [

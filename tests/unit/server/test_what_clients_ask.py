@@ -14,6 +14,8 @@ from trio_dynomite.server.client_ids import node_numbers
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.topology.partitioner import redis_slot
 
+pytestmark = pytest.mark.slow
+
 KEYS = sorted(f"key:{number}".encode() for number in range(60))
 
 

@@ -53,6 +53,7 @@ def test_key_planned_during_a_pass_waits_for_the_next() -> None:
     assert 2_000 < deadlines.next_ms <= 2_100
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keys_a_moment", [1, 1000])
 def test_keys_that_leave_before_their_time_leave_no_memory(keys_a_moment: int) -> None:
     deadlines, staying = ExpiryIndex(), []

@@ -209,6 +209,7 @@ def test_idle_time_counts_from_the_last_write_or_touch(ks: StoreKeyspace) -> Non
     assert ks.get(b"k") == b"v"
 
 
+@pytest.mark.slow
 def test_touch_has_no_effect_and_is_remembered_within_a_bound(ks: StoreKeyspace) -> None:
     for number in range(5000):
         ks.put(b"%d" % number, b"v")

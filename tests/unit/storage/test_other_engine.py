@@ -94,6 +94,7 @@ def test_a_node_remembers_that_its_data_is_in_an_external_redis(tmp_path: Path, 
     assert store.is_superseded
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("database", "port"), [(1, 6379), (0, 6380)])
 def test_a_node_remembers_in_which_external_redis_its_data_is(
     tmp_path: Path, database: int, port: int
@@ -134,6 +135,7 @@ def test_switch_back_to_an_engine_with_older_files_is_noticed(tmp_path: Path) ->
     assert store.start.may_lack_writes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("engine", "durability", "ending", "may_lack_writes"),
     [
@@ -283,6 +285,7 @@ def test_damage_of_a_rocksdb_is_remembered_after_a_restart(tmp_path: Path) -> No
     assert found == ["", "Corruption"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("durability", ["always", "none"])
 @pytest.mark.parametrize("fault", ["none", "torn end", "flipped bit", "cut", "deleted"])
 def test_store_notices_what_its_log_has_lost(tmp_path: Path, durability: str, fault: str) -> None:

@@ -117,6 +117,7 @@ READERS: dict[str, Callable[[RocksStore], object]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", READERS)
 def test_the_values_of_a_slot_are_not_in_memory_together(name: str) -> None:
     store = filled(1, 1000, bytes(30_000))

@@ -19,6 +19,8 @@ from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.opening import Tuning, open_database
 from trio_dynomite.storage.rocksdb.shelf import DiskShelf
 
+pytestmark = pytest.mark.slow
+
 numbers = count(1)
 sizes = st.sampled_from([3, 40, 700])
 seeds = st.integers(0, 1 << 32)

@@ -20,6 +20,8 @@ from trio_dynomite.storage.rocksdb.figures import counters
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.topology.partitioner import redis_slot
 
+pytestmark = pytest.mark.slow
+
 ELEMENTS = int(os.environ.get("TRIO_DYNOMITE_ELEMENTS", "30000"))
 A_TURN = 2000
 """Elements that are put in one turn."""

@@ -122,6 +122,7 @@ def test_a_node_that_ends_meanwhile_has_what_was_written_before(subject: Subject
     assert subject.values() == {b"a": b"1"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [3, MANY])
 @pytest.mark.parametrize("is_full_before", [True, False])
 def test_a_flush_hides_what_it_killed_and_not_what_comes_after(

@@ -63,6 +63,7 @@ def told(store: RocksStore) -> dict[bytes, Any]:
     return {key: record[COUNTS].pack() for key, record in records.items() if record and record[COUNTS]}
 
 
+@pytest.mark.slow
 @settings(max_examples=15, deadline=None)
 @given(st.integers(0, 2**32))
 def test_consumer_groups_survive_a_restart(seed: int) -> None:

@@ -19,6 +19,8 @@ from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.rocksdb.summaries import columns_of, packed, unpacked
 from trio_dynomite.topology.partitioner import redis_slot
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def path() -> Iterator[str]:

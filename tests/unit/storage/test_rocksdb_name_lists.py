@@ -21,6 +21,7 @@ def little_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(name_lists, "_MEMORY_BYTES", 100_000)
 
 
+@pytest.mark.slow
 def test_the_parts_of_a_slot_have_all_names_and_take_little_memory(tmp_path: Path) -> None:
     store = rocks_store(lambda key: 0)
     store.name_lists = lambda: name_lists.DiskNameLists(str(tmp_path))

@@ -29,6 +29,8 @@ from trio_dynomite.storage.undo import Undo
 from trio_dynomite.testing.storms.soundness import plain
 from trio_dynomite.topology.partitioner import redis_slot
 
+pytestmark = pytest.mark.slow
+
 PACKINGS = [Packing()] if why_missing() else [Packing(), NativePacking(NativeBodies())]
 KINDS = ("hash", "set", "zset", "list")
 USUAL = Tuning()

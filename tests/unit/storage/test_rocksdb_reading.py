@@ -73,6 +73,7 @@ ctypes.CDLL(None).malloc_stats()
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="this needs the GNU C library")
 @pytest.mark.parametrize(("chosen", "arenas"), [({}, 1), ({"MALLOC_ARENA_MAX": "4"}, 2)])
 def test_threads_share_free_memory_unless_the_operator_objects(chosen: dict[str, str], arenas: int) -> None:

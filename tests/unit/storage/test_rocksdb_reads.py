@@ -54,6 +54,7 @@ def test_a_walk_does_not_end_silently_at_a_damaged_block(store: RocksStore) -> N
             list(read())
 
 
+@pytest.mark.slow
 def test_background_work_reports_damage_and_goes_on(store: RocksStore) -> None:
     errors: list[UnreadableError] = []
     store.on_unreadable, total = errors.append, store.sums[SLOT]

@@ -23,6 +23,7 @@ def store(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[RocksStore
     store.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [1000, 2 * CACHE])
 def test_cells_count_for_the_cache(store: RocksStore, size: int) -> None:
     ks = keyspace(store)

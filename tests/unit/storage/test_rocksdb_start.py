@@ -22,6 +22,8 @@ from trio_dynomite.storage.rocksdb.store import open_store
 from trio_dynomite.storage.rocksdb.summaries import ROW, SUMMARIES, unpacked
 from trio_dynomite.storage.verify import complete_sums
 
+pytestmark = pytest.mark.slow
+
 SLOTS_USED = 50
 T0 = 1_700_000_000_000
 

@@ -29,6 +29,7 @@ def path() -> Iterator[str]:
         yield name
 
 
+@pytest.mark.slow
 @settings(max_examples=20, deadline=None)
 @given(st.integers(0, 2**32))
 def test_all_records_survive_a_restart(seed: int) -> None:
@@ -145,6 +146,7 @@ def test_cached_records_are_weighed_once_each(path: str, has_core: bool) -> None
     store.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_core", [False, True])
 def test_memory_does_not_grow_with_the_keys(path: str, has_core: bool) -> None:
     store = open_store(path, redis_slot, "slots", cache_bytes=50_000, has_core=has_core)
@@ -188,6 +190,7 @@ COSTS: dict[str, tuple[Write, int]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", COSTS)
 def test_a_write_costs_the_same_however_large_the_collection(store: RocksStore, name: str) -> None:
     write, keys = COSTS[name]

@@ -48,6 +48,7 @@ def delete_and_collect(ks: StoreKeyspace) -> None:
     raise_cutoff(ks.store, slot, ks.clock.last | (1 << NODE_BITS) - 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fill", "empty", "least"),
     [(many_keys, flush, KEYS * VALUE_BYTES), (large_set, delete_and_collect, ELEMENTS * 40)],

@@ -22,6 +22,8 @@ from trio_dynomite.storage.tombstones import raise_cutoff
 from trio_dynomite.testing.storms.soundness import unsound
 from trio_dynomite.testing.storms.storm import FlushedStorm
 
+pytestmark = pytest.mark.slow
+
 FACTS = {"node": "n1", "time_ms": 5, "partitioner": PARTITIONER.fingerprint}
 
 

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+import pytest
 import xxhash
 from hypothesis import settings
 from hypothesis import strategies as st
@@ -114,6 +115,7 @@ class StoreMachine(RuleBasedStateMachine):
         assert not self.store.expiry_index.all_keys(), "and the schedule is empty in the end"
 
 
+@pytest.mark.slow
 def test_a_stores_counts_stay_right_after_any_sequence_of_operations(make_store: MakeStore) -> None:
     run_state_machine_as_test(  # type: ignore[no-untyped-call]
         lambda: StoreMachine(make_store), settings=settings(examples(make_store, 60), stateful_step_count=40)

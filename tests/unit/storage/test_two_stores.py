@@ -121,6 +121,7 @@ def test_effects_in_order_leave_no_gap(make_store: MakeStore) -> None:
     check()
 
 
+@pytest.mark.slow
 def test_effects_in_any_order_and_doubled_make_equal_stores(make_store: MakeStore) -> None:
     @examples(make_store, 300)
     @given(steps, st.randoms(use_true_random=False))

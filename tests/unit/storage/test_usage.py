@@ -181,6 +181,7 @@ def test_the_cheap_size_is_near_the_one_of_memory_usage(requests: list[str]) -> 
 BOTH = pytest.mark.parametrize("has_core", [False, True], ids=["python", "core"])
 
 
+@pytest.mark.slow
 @BOTH
 @pytest.mark.parametrize("place", [0, 50], ids=["first", "later"])
 @pytest.mark.parametrize(

@@ -140,6 +140,7 @@ def test_ranks_draws_and_cursors_work_in_small_and_large_collections(ks: StoreKe
     assert {member for member, _ in view.random(20, distinct=False)} <= set(kept)
 
 
+@pytest.mark.slow
 def test_choices_are_fair(ks: StoreKeyspace) -> None:
     view = ks.set_at(b"k")
     view.add([b"%d" % number for number in range(500)])

@@ -117,6 +117,7 @@ def test_a_view_cannot_be_changed() -> None:
         view.epoch = 5  # type: ignore[misc]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "said"),
     [

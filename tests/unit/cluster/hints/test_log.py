@@ -219,6 +219,7 @@ EVENTS = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(EVENTS)
 @settings(max_examples=300, deadline=None)
 def test_crash_at_any_point_keeps_all_written_hints(

@@ -44,6 +44,7 @@ def values(simulation: Simulation, name: str) -> list[bytes]:
     return [simulation.ask(name, Level.DC_ONE, *request) for both in asked for request in both]
 
 
+@pytest.mark.slow
 def test_logs_that_are_delivered_twice_count_nothing_twice() -> None:
     simulation = a_cluster()
     simulation.crash(AWAY)

@@ -22,6 +22,8 @@ from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.storms.soundness import plain
 from trio_dynomite.topology.partitioner import redis_slot
 
+pytestmark = pytest.mark.slow
+
 KEY, SLOT, SIZE = b"k", redis_slot(b"k"), 3000
 Pair = tuple[StoreKeyspace, StoreKeyspace]
 

@@ -118,6 +118,7 @@ def test_a_peer_that_moved_is_looked_for_there() -> None:
     assert called == [peer_of(pair)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("happening", set(EventKind) - {EventKind.CHANGED})
 def test_gossip_events_are_logged(happening: EventKind) -> None:
     pair, _, _, gossip = gossiping()

@@ -79,6 +79,7 @@ def test_a_replica_that_missed_the_cutoff_adopts_it_in_a_comparison() -> None:
     assert all_dead(simulation) == [0, 0, 0]
 
 
+@pytest.mark.slow
 def test_counts_on_a_tombstone_and_on_a_cutoff_add_up(monkeypatch: pytest.MonkeyPatch) -> None:
     simulation = a_cluster([1], [1])
     do(simulation, [b"INCRBY", b"n", b"5"], [b"HINCRBY", b"h", b"f", b"5"], [b"HSET", b"h", b"g", b"1"])
@@ -103,6 +104,7 @@ def test_counts_on_a_tombstone_and_on_a_cutoff_add_up(monkeypatch: pytest.Monkey
     assert do(simulation, [b"GET", b"n"], [b"HGET", b"h", b"f"]) == [b"$1\r\n6\r\n"] * 2
 
 
+@pytest.mark.slow
 def test_the_higher_cutoff_of_a_replica_that_was_down_drops_no_counts_of_an_earlier_run() -> None:
     simulation = Simulation(layout([1, 1, 1], repair=Repair(interval=0.2, tombstone_grace=1.0)), seed=1)
     simulation.give_disks()

@@ -21,7 +21,7 @@ from trio_dynomite.storage import store, tombstones, verify
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 STEP = 40
 KEYS = [b"{queue}%d" % number for number in range(10 * STEP)]

@@ -45,6 +45,7 @@ ENDLESS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("script", ENDLESS)
 def test_an_endless_script_is_stopped(make_node: Callable[..., Node], clock: Clock, script: str) -> None:
     clock.step_s = 0.1
@@ -148,6 +149,7 @@ def test_a_script_that_steers_the_collector_gets_small_steps(node: Node) -> None
     assert node.eval("collectgarbage('setpause', 100) return collectgarbage('setstepmul', 1)") == b":200\r\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("script", GREEDY)
 def test_a_greedy_script_gets_no_memory(make_node: Callable[..., Node], script: str) -> None:
     node = make_node(memory_max=4 << 20)
@@ -171,6 +173,7 @@ CATCHERS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("catcher", CATCHERS)
 @pytest.mark.parametrize("growth", ["t = {t}", "t = t .. t"])
 def test_a_script_cannot_catch_its_lack_of_memory(
@@ -217,6 +220,7 @@ CROSSINGS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(40))
 def test_calls_to_python_survive_a_full_lua_memory(make_node: Callable[..., Node], seed: int) -> None:
     """A refusal there would end the process: the filled memory is put to everything that crosses."""

@@ -39,6 +39,7 @@ def test_a_script_lists_any_keys_where_one_node_is_primary(script: bytes) -> Non
     assert sorted(parsed(reply)) == sorted(TAGGED + OTHERS[:3])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("racks", [(1, 2, 2), (1, 1, 1, 1)], ids=["several routes", "four racks"])
 def test_a_script_lists_keys_that_it_borrows_from_its_own_node(racks: tuple[int, ...]) -> None:
     cluster = start("one rack", racks)

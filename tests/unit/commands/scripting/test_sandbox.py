@@ -58,6 +58,7 @@ TAMPERING = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("script", TAMPERING)
 def test_the_next_script_finds_everything_as_it_was(node: Node, script: str) -> None:
     before = node.eval(PROBE)

@@ -12,6 +12,8 @@ from trio_dynomite.protocol.calls import Flush
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
+pytestmark = pytest.mark.slow
+
 NAMES = ("d1r1n1", "d1r2n1", "d1r3n1")
 KEYS = [b"k%d" % number for number in range(12)]
 

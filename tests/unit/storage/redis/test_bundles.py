@@ -52,6 +52,7 @@ class BlindNode(RemoteNode):
         return replies
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("then", THEN.values(), ids=THEN)
 @pytest.mark.parametrize("made", MADE.values(), ids=MADE)
 def test_string_replaces_a_key_that_was_not_fetched(

@@ -99,6 +99,7 @@ def memory(used: int, freeing: int = 0) -> bytes:
     return (facts % (used, freeing)).replace(b" ", b"\r\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("used", "room_for"), [(0, len(KEYS)), (13_700, 2), (14_500, 0)])
 def test_a_new_session_rebuilds_the_calendar_from_the_heads(
     node: Dating, used: int, room_for: int, monkeypatch: pytest.MonkeyPatch

@@ -150,6 +150,7 @@ def rounded(what: Any) -> Any:
     return kind, inside, expires_ms
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("family", FAMILIES)
 def test_a_node_on_a_server_is_like_one_in_memory(wire: SyncConnection, family: str) -> None:
     @settings(max_examples=8, deadline=None)

@@ -15,7 +15,7 @@ from trio_dynomite.storage.redis.layout import NOTES
 from trio_dynomite.storage.redis.room import Room
 from trio_dynomite.storage.remote.listed import ListedStore
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 LIMIT = 160_000
 """Less than an empty server uses."""
 

@@ -49,6 +49,7 @@ def read_again(node: RemoteNode) -> float:
     return work_s
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", FILLS)
 def test_a_large_collection_has_more_time_to_be_written_and_read(wire: SyncConnection, kind: str) -> None:
     node = RemoteNode(wire)
@@ -67,6 +68,7 @@ def test_small_requests_do_not_delay_the_notice_of_a_hang(wire: SyncConnection) 
     assert read_again(node) == 0
 
 
+@pytest.mark.slow
 def test_a_slot_with_many_keys_has_more_time_to_be_flushed(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     for word in WORDS:

@@ -78,6 +78,7 @@ def fill(node: RemoteNode, kind: str) -> None:
         filled(node, command, b"k", pair=kind == "hash", score=kind == "zset")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", CHANGES)
 def test_one_change_sends_a_few_bytes(wire: SyncConnection, kind: str) -> None:
     node = RemoteNode(wire)

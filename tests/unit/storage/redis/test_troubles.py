@@ -261,6 +261,7 @@ def test_large_collections_are_written_whole_and_wiped(wire: SyncConnection) -> 
     assert wire.ask("KEYS", b"*") == [b"foreign"]
 
 
+@pytest.mark.slow
 def test_a_stream_entry_with_more_fields_than_lua_can_pass_is_stored(wire: SyncConnection) -> None:
     node, like = RemoteNode(wire), Node()
     wide = [b"%d" % number for number in range(20_000)]

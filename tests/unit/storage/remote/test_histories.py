@@ -112,6 +112,7 @@ def figures_of(store):
     return store.slot_digests(slots), store.key_count(*whole), store.expiring([whole], NOW_MS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_core", [True, False], ids=["core", "Python"])
 def test_server_has_all_confirmed_writes_and_correct_counts(has_core):
     for seed in range(int(300 * TIMES)):

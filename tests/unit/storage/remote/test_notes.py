@@ -7,6 +7,8 @@ from tests.unit.storage.remote.test_refusals import full, recover
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.storage.contract import SLOTS
 
+pytestmark = pytest.mark.slow
+
 CUTOFF = b"C" + SLOT.to_bytes(2)
 
 

@@ -127,6 +127,7 @@ def test_refused_write_is_retried_with_pauses_and_one_request() -> None:
     assert at_server(server) == at_server(server, b"other") == packed((STAMP + TICK, b"2", 0, 0, None))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_late_change", [False, True])
 @pytest.mark.parametrize("writes_left", range(4))
 def test_a_server_that_refuses_now_and_then_never_has_a_part_of_a_turn(
@@ -188,6 +189,7 @@ def test_a_string_that_was_put_over_the_unknown_is_counted_once() -> None:
     assert at_server(server) == packed(new)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_older", [True, False])
 def test_a_flush_that_is_refused_hides_what_it_killed(is_older: bool) -> None:
     store, server = full()

@@ -22,6 +22,8 @@ from trio_dynomite.storage.remote import batched
 from trio_dynomite.storage.remote.cache import NotFetchedError
 from trio_dynomite.topology.partitioner import redis_slot
 
+pytestmark = pytest.mark.slow
+
 
 def test_unfetched_key_gives_a_clear_error() -> None:
     store, _ = connected()
