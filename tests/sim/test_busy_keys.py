@@ -69,13 +69,17 @@ def test_background_comparisons_of_a_growing_set_repair_nothing(reader: str) -> 
     assert list(map(cluster.total, fields)) == [ROUNDS, 0, 0]
 
 
-def test_a_write_every_100_microseconds_does_not_starve_a_quorum_read() -> None:
-    cluster = with_large_set()
+@pytest.mark.parametrize("has_core", [True, False])
+def test_a_write_in_every_turn_does_not_starve_a_quorum_read(has_core: bool) -> None:
+    cluster = with_large_set(has_core=has_core)
     writer, members = cluster.connect(PRIMARY), iter(range(SIZE, 1 << 30))
 
     def write() -> None:
+        """A busy node handles all that has arrived in one turn, and this write comes last."""
         writer.send(f"SADD k {next(members)}")
-        cluster.after(0.0001, write)
+        cluster.resume(PRIMARY)
+        cluster.pause(PRIMARY)
+        cluster.after(0.001, write)
 
     write()
     assert cluster.ask(PRIMARY, "SCARD k", within_s=0.1) > SIZE
@@ -85,8 +89,11 @@ def test_a_write_every_100_microseconds_does_not_starve_a_quorum_read() -> None:
 
 @pytest.mark.parametrize("stale", REPLICAS)
 @pytest.mark.parametrize("reader", REPLICAS)
-def test_a_quorum_read_finds_a_member_that_one_replica_has_lost(stale: str, reader: str) -> None:
-    cluster = with_large_set()
+@pytest.mark.parametrize("has_core", [True, False])
+def test_a_quorum_read_finds_a_member_that_one_replica_has_lost(
+    stale: str, reader: str, has_core: bool
+) -> None:
+    cluster = with_large_set(has_core=has_core)
     add_member_but_on(cluster, stale)
     assert cluster.ask(reader, "SCARD k") == SIZE + 1
 

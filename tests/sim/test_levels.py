@@ -35,10 +35,12 @@ def write_and_read(cluster: SimCluster, node: str, level: str, reason: str, surv
         assert (write, read, kept) == ("OK", value, [value] * len(survivors))
 
 
-@pytest.mark.parametrize("racks", [1, 2, 3, 5])
-def test_each_level_needs_its_number_of_replicas_in_one_datacenter(racks: int) -> None:
+@pytest.mark.parametrize(("racks", "has_core"), [(1, True), (2, False), (3, True), (3, False), (5, True)])
+def test_each_level_needs_its_number_of_replicas_in_one_datacenter(racks: int, has_core: bool) -> None:
     # The first rack has two nodes, so that one is left that can be asked when no replica is.
-    cluster = SimCluster.started(" ".join(["a2", *[f"{rack}1" for rack in "abcde"[:racks]]]))
+    cluster = SimCluster.started(
+        " ".join(["a2", *[f"{rack}1" for rack in "abcde"[:racks]]]), has_core=has_core
+    )
     replicas = cluster.replicas("a1", "key")
     (forwarder,) = set(cluster.nodes) - set(replicas)
     for dead in range(racks + 1):
@@ -50,9 +52,9 @@ def test_each_level_needs_its_number_of_replicas_in_one_datacenter(racks: int) -
                 write_and_read(cluster, node, level, why_refused(level, racks, racks - dead), replicas[dead:])
 
 
-@pytest.mark.parametrize("dead_here", range(3))
-def test_only_the_highest_level_needs_replicas_in_another_datacenter(dead_here: int) -> None:
-    cluster = SimCluster.started("a1 b1 c1 x1 y1 z1")
+@pytest.mark.parametrize(("dead_here", "has_core"), [(0, True), (1, False), (2, True)])
+def test_only_the_highest_level_needs_replicas_in_another_datacenter(dead_here: int, has_core: bool) -> None:
+    cluster = SimCluster.started("a1 b1 c1 x1 y1 z1", has_core=has_core)
     replicas = cluster.replicas("a1", "key")
     for dead_there, victims in enumerate([replicas[:dead_here], ["x1"], ["y1"], ["z1"]]):
         for victim in victims:

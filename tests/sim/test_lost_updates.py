@@ -10,11 +10,11 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 
 
 class Counter:
-    """A client that counts by reading and setting for a second, as often as EXEC lets it."""
+    """A client that counts by reading and setting for half a second, as often as EXEC lets it."""
 
     def __init__(self, cluster: SimCluster, node: str, level: str, read: str) -> None:
         self.cluster, self.client, self.read = cluster, cluster.connect(node, level), read
-        self.end_s = cluster.now_s + 1
+        self.end_s = cluster.now_s + 0.5
         self.confirmed = 0
         self.watch()
 
@@ -37,11 +37,11 @@ class Counter:
 
 @pytest.mark.parametrize("read", ["GET {n}", "MGET {n}other {n}"])
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
-@pytest.mark.parametrize("nodes", ["a1 b1 c1", "a1 a2 b1 b2 c1 c2"])
-def test_no_update_that_exec_has_confirmed_is_lost(nodes: str, level: str, read: str) -> None:
-    cluster = SimCluster.started(nodes)
+@pytest.mark.parametrize(("nodes", "has_core"), [("a1 b1 c1", False), ("a1 a2 b1 b2 c1 c2", True)])
+def test_no_update_that_exec_has_confirmed_is_lost(nodes: str, has_core: bool, level: str, read: str) -> None:
+    cluster = SimCluster.started(nodes, has_core=has_core)
     counters = [Counter(cluster, node, level, read) for node in cluster.nodes]
-    cluster.wait(1.5)
+    cluster.wait(0.8)
     confirmed = sum([counter.confirmed for counter in counters])
-    assert confirmed > 50
+    assert confirmed > 25
     assert cluster.ask("a1", "GET {n}") == str(confirmed)

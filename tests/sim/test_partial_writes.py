@@ -42,11 +42,13 @@ def test_a_write_of_many_keys_that_a_partition_interrupts_gets_unknown(name: str
         replies = cluster.connect("a1").send(WRITES[name])
         cluster.wait(after_ms / 1000)
         cluster.isolate(lost)
-        cluster.wait(4)
+        cluster.wait_until(replies.copy)
         reply = str(replies[0])
         if "nothing was" in reply:
+            cluster.wait(2)  # until the reads avoid the lost nodes
             assert unchanged(cluster) == len(KEYS), f"{after_ms} ms: {reply}"
         elif reply in ("OK", str(len(KEYS))):
+            cluster.wait(2)
             assert unchanged(cluster) == 0
             break  # a later partition comes too late as well
         words.add(reply.split()[0])

@@ -36,8 +36,8 @@ class Pipeline:
     def judge(self, *, may_lose: bool = False) -> None:
         """Acknowledged numbers are there once and in order, and no read is older than the write before it."""
         self.is_running = False
-        self.cluster.wait(4)
-        assert {len(replies) for replies in self.replies} == {3}
+        self.cluster.wait_until(lambda: all([len(replies) == 3 for replies in self.replies]), within_s=4)
+        self.cluster.wait_settled()
         appended, log = self.appended(), map(int, self.cluster.ask(self.node, "GET {k}log").split(",")[1:])
         held = list(filter(set(appended).__contains__, log))
         assert held == sorted(held)
@@ -107,7 +107,8 @@ def test_pipelined_requests_run_in_order_during_a_fault(
     client = Pipeline(cluster, home, level)
     cluster.wait(0.3)
     fault(cluster, replicas[0], home)
-    cluster.wait(2)
+    cluster.wait_settled()
+    cluster.wait(0.5)
     client.judge(may_lose=level == ONE and fault in (crash, take_over))
 
 
@@ -143,10 +144,10 @@ def test_a_node_that_is_cut_off_from_the_primary_forwards_through_peers() -> Non
     client.judge()
 
 
-@pytest.mark.parametrize("ahead_s", [0, -3, 3])
+@pytest.mark.parametrize(("ahead_s", "has_core"), [(0, True), (-3, False), (3, False), (3, True)])
 @pytest.mark.parametrize("fault", ["pause", "cut"])
-def test_a_write_that_was_given_up_does_not_run_later(fault: str, ahead_s: float) -> None:
-    cluster = SimCluster("a1 b1 c1")
+def test_a_write_that_was_given_up_does_not_run_later(fault: str, ahead_s: float, has_core: bool) -> None:
+    cluster = SimCluster(has_core=has_core)
     cluster.set_clock("a1", ahead_s)
     cluster.start()
     cluster.wait(1)
