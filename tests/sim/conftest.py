@@ -21,9 +21,7 @@ def _slots(request: pytest.FixtureRequest) -> None:
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Storms take longest. They come first, so that all workers end together."""
-    items.sort(
-        key=lambda item: not item.nodeid.startswith(("tests/sim/test_storms", "tests/sim/planted"))
-    )
+    items.sort(key=lambda item: not item.nodeid.startswith(("tests/sim/test_storms", "tests/sim/planted")))
 
 
 @pytest.fixture(autouse=True)

@@ -112,9 +112,9 @@ def test_pipelined_requests_run_in_order_during_a_fault(
     client.judge(may_lose=level == ONE and fault in (crash, take_over))
 
 
-@pytest.mark.parametrize(("token", "level"), [(31, ONE), (5, QUORUM)], ids=["their keys stay", "they move"])
+@pytest.mark.parametrize(("token", "level"), [(31, ONE), (5, ONE), (5, QUORUM)])
 def test_pipelined_requests_run_in_order_while_the_ring_changes(token: int, level: str) -> None:
-    """The keys are in slot 13 of 64."""
+    """The keys are in slot 13 of 64, so they move if the old nodes have the token 5."""
     cluster = SimCluster.started(
         seeds="a1", settings={f"nodes.{node}.tokens": (token,) for node in THREE.split()}
     )

@@ -366,7 +366,7 @@ class SimCluster:
 
     def replicas(self, node: str, key: str) -> list[str]:
         """A key's replicas in the node's datacenter, in the order in which they become primary."""
-        return list(self._node(node).engine.table.of_key(key.encode()).local_names)
+        return list(self._node(node).engine.table.of_key(key.encode(errors="surrogateescape")).local_names)
 
     def key_of(self, node: str, prefix: str = "k") -> str:
         """A key of which this node is the primary while all nodes serve."""

@@ -424,7 +424,8 @@ class Route:
     def nearest_reader(self, rack: str, tried: Sequence[Peer] = ()) -> Peer | None:
         """Return the peer for a read: the nearest copy, or the primary while only that may have a write."""
         if self.is_read_at_primary and self.primary is not None:
-            if self.primary in self.readers() and self.primary not in tried:
+            # A new owner runs writes before this node has heard that it has all data. If not, it refuses.
+            if self.primary.is_serving and self.primary not in tried:
                 return self.primary
             if self.primary.is_presumed:
                 return None  # until it is connected
