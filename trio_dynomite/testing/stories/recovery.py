@@ -25,9 +25,9 @@ _MISTAKES = (
     "name_taken",
 )
 """Log texts that no fault may cause."""
-_INCIDENTS = ("requests_fail", "disk_lost_data", "server_lost_data", "writes_unsaved", "range_lost")
-_HARMLESS = (*_INCIDENTS, "seeds_unmet", "seeds_lack_others", "seeds_silent", "loss_accepted")
-"""Problems that tell of the past, or of a file that could be better."""
+_INCIDENTS = ("requests_fail", "writes_discarded", "disk_lost_data", "server_lost_data", "range_lost")
+_HARMLESS = (*_INCIDENTS, "seeds_unmet", "seeds_silent", "loss_accepted")
+"""Warnings that tell of the past, or of a file that could be better."""
 
 
 def settle(stage: Stage) -> None:
@@ -92,7 +92,8 @@ def _why_not_recovered(stage: Stage) -> str:
     status = cluster.status(staying[0])
     if reason := _why_other_members(stage, status) or cluster.why_unsettled(" ".join(stage.members)):
         return reason
-    if problems := [one["text"] for one in status["problems"] if one["kind"] not in _HARMLESS]:
+    serious = [one for one in status["problems"] if one["severity"] != "notice"]
+    if problems := [one["text"] for one in serious if one["kind"] not in _HARMLESS]:
         return f"status shows {problems}"
     if differences := cluster.differences(" ".join(stage.members)):
         return differences[0]
