@@ -181,6 +181,7 @@ def test_unrestricted_commands_need_no_check_of_arguments() -> None:
     }
 
 
+@pytest.mark.slow
 @settings(derandomize=True, deadline=None, max_examples=100)
 @given(rules=GOOD_RULES, more=RULES)
 def test_a_definition_makes_the_same_user(rules: list[bytes], more: list[bytes]) -> None:

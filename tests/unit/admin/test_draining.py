@@ -7,7 +7,7 @@ from trio_dynomite.cluster.peers.delivery import HINTS_A_FRAME
 from trio_dynomite.model import NodeState
 from trio_dynomite.testing.sim_cluster import SimCluster
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 KEYS = [str(number) for number in range(100)]
 

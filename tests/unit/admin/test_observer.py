@@ -29,7 +29,7 @@ from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 NAMES = A, B, C = "d1r1n1", "d1r2n1", "d1r3n1"
 FAR = "d2r1n1"

@@ -183,6 +183,7 @@ def test_large_values_are_compressed(cluster: FakeCluster, driver: str) -> None:
     run(driver, cluster.url, program, decode_responses=True, compress=1000)
 
 
+@pytest.mark.slow
 @every_driver
 def test_writes_go_to_a_second_cluster_too(cluster: FakeCluster, driver: str) -> None:
     async def program(db: Any) -> None:

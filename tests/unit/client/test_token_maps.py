@@ -97,6 +97,7 @@ def test_the_admin_token_is_sent_and_never_shown() -> None:
     assert "hunter" not in repr(options)
 
 
+@pytest.mark.slow
 @every_driver
 def test_a_missing_or_invalid_token_map_gives_an_error_with_the_reason(driver: str) -> None:
     async def program(db: Any) -> None: ...

@@ -36,6 +36,7 @@ def test_keys_become_names(line: str, args: list[bytes]) -> None:
     assert named(lookup(request), request, 1, int)[1] == args
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "row",
     [row for rows in (ROWS, *SUBCOMMANDS.values()) for row in rows.values() if row.spread is Spread.KEY],

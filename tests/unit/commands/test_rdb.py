@@ -108,6 +108,7 @@ def test_every_form_of_length_comes_back(size: int) -> None:
     assert Reader(string_bytes(b"x" * size)).string() == b"x" * size
 
 
+@pytest.mark.slow
 @given(
     st.sampled_from(EVERYTHING),
     st.lists(

@@ -16,7 +16,7 @@ from trio_dynomite.storage.remote.batched import BatchedStore
 from trio_dynomite.testing import slow_disk
 from trio_dynomite.testing.simulation import Simulation
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 
 @pytest.mark.parametrize("is_overruled", [False, True])

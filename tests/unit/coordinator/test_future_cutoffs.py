@@ -30,6 +30,7 @@ def test_a_clock_that_leaps_ahead_makes_no_cutoff_of_that_time() -> None:
     assert milliseconds(collection.round.cutoff) < other.wall_ms()
 
 
+@pytest.mark.slow
 def test_a_cutoff_from_a_peer_is_older_than_all_later_writes() -> None:
     simulation = Simulation(layout([1, 1, 1], [1, 1], drift_s=1.0), seed=5)
     simulation.give_disks()

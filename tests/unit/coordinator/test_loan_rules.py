@@ -53,6 +53,7 @@ def test_replica_that_has_missed_the_loan_returns_no_old_value_at_a_quorum() -> 
     assert replies == [b"1"]
 
 
+@pytest.mark.slow
 def test_borrower_without_a_majority_neither_answers_nor_sends_effects() -> None:
     cluster = without_waves(started([2, 2, 2]))
     simulation, borrower = cluster.simulation, cluster.borrower

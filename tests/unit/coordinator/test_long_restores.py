@@ -51,6 +51,7 @@ def obstacle(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
     return blocks
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_core", [True, False])
 def test_every_type_replaces_another_and_is_equal_on_all_replicas(has_core: bool) -> None:
     simulation = started(has_core=has_core)
@@ -104,6 +105,7 @@ def test_pending_entries_are_built_in_steps_on_every_node(monkeypatch: pytest.Mo
     assert {payload_of(node.engine.keyspace, b"k") for node in simulation.nodes.values()} == {payload}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["d1r1n1", "d1r2n1", "d1r3n1"])
 def test_restore_keeps_its_place_and_outlasts_the_request_timeout(name: str, obstacle: list[bool]) -> None:
     simulation = started()

@@ -20,7 +20,7 @@ from trio_dynomite.testing.replicas import why_unsettled
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.topology.partitioner import redis_slot
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 SLOTS = 64
 TOKEN = 8
 """A new node with this token divides the route of the accounts: it gets only the first one."""

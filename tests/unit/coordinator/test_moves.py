@@ -12,7 +12,7 @@ from trio_dynomite.coordinator.moves.pending import Pending
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.sim_cluster import SimCluster
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 KEYS = [f"key:{number}" for number in range(40)]
 

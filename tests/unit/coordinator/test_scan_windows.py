@@ -72,6 +72,7 @@ def test_later_scan_finds_keys_newer_than_its_window(passes: list[int]) -> None:
     assert not passes
 
 
+@pytest.mark.slow
 def test_many_scans_take_turns_while_keys_come_and_go() -> None:
     rng, lone = Random(1), write(lone_node(), KEYS[:300])
     begun = [{b"0"} for _ in range(20)]

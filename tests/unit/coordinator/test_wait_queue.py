@@ -8,7 +8,7 @@ from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 NODES = ["d1r1n1", "d1r2n1", "d1r3n1"]
 QUORUM = Level.DC_QUORUM

@@ -35,6 +35,7 @@ def facts(body: Cells) -> tuple[object, ...]:
     return dict(body.cells.items()), body.digest, body.live, body.dead, body.due_ms, scores
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", VALUES)
 @pytest.mark.parametrize("size", [0, 1, 100, 512, 513, 5000])
 def test_a_body_is_equal_after_packing_and_unpacking(kind: str, size: int) -> None:

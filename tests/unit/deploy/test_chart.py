@@ -14,6 +14,8 @@ from tests.needs import need
 from trio_dynomite.config import Settings, load
 from trio_dynomite.membership.seeds import DnsSeeds
 
+pytestmark = pytest.mark.slow
+
 CHART = Path(__file__).parents[3] / "deploy" / "helm" / "trio-dynomite"
 
 

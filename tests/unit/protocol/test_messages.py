@@ -49,6 +49,7 @@ def read(role: str, data: bytes) -> tuple[Any, bytes]:
     return message, message.encoded()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("commit", "role", "body", "meaning"), RECORDED, ids=range(len(RECORDED)))
 def test_released_frame_keeps_its_meaning_and_bytes(commit: str, role: str, body: str, meaning: str) -> None:
     kind, *rest = bytes.fromhex(body)

@@ -29,6 +29,7 @@ def test_array_inline_and_empty_commands_are_read_from_one_piece() -> None:
     assert outcome([MIXED]) == (UNDERSTOOD, None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("at", range(1, len(MIXED)))
 def test_requests_may_be_cut_anywhere(at: int) -> None:
     assert outcome([MIXED[:at], MIXED[at:]]) == (UNDERSTOOD, None)

@@ -78,6 +78,7 @@ def test_random_bytes_raise_nothing_but_a_protocol_error(data: bytes) -> None:
     assert all(commands)
 
 
+@pytest.mark.slow
 def test_a_command_of_many_arguments_is_read_in_linear_time() -> None:
     """Four times the arguments cost about four times the CPU; sixteen times when it is quadratic."""
     costs = [_cpu_s(count) for count in (25_000, 100_000)]

@@ -30,6 +30,7 @@ def test_a_message_reaches_the_subscribers_of_all_nodes_once_and_counts_them(clu
     assert cluster.client(TWO)("PUBLISH", "news", "hi") == 0
 
 
+@pytest.mark.slow
 def test_messages_of_one_publisher_come_in_order(cluster: Cluster) -> None:
     listener, publisher = cluster.client(THREE), cluster.client(ONE)
     listener.raw("SUBSCRIBE", "c")

@@ -25,6 +25,7 @@ def test_client_that_sends_no_more_gets_the_replies_that_are_due(request_: str, 
     assert client.connection.is_open is not is_answered
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("request_", ["BLPOP $a 0", "BLPOP $b $a 0", "BLMOVE $a $b LEFT LEFT 0"])
 @pytest.mark.parametrize("has_element", [True, False])
 def test_client_that_sends_no_more_gets_an_element_that_is_there(

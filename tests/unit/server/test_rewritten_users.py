@@ -114,6 +114,7 @@ def test_user_changed_after_a_rewrite_ends_with_its_removal_from_the_file() -> N
     assert accepted(simulation) == [""] * 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("file", "is_refused"), [("third", True), (None, True), ("first", False)])
 def test_rewrite_is_refused_if_it_would_undo_an_edit(file: str | None, is_refused: bool) -> None:
     simulation = with_file("first")

@@ -234,6 +234,7 @@ def test_without_replicas_no_effects_are_collected(ks: StoreKeyspace) -> None:
     assert ks.effects is None
 
 
+@pytest.mark.slow
 def test_cached_slot_is_not_reused_for_another_key(make_store: MakeStore) -> None:
     @examples(make_store, 100)
     @given(st.lists(st.binary(min_size=1, max_size=3), min_size=1))

@@ -229,6 +229,7 @@ class Counting:
         return getattr(self.database, name)
 
 
+@pytest.mark.slow
 def test_ranks_are_found_without_a_look_at_all(store: RocksStore) -> None:
     ks = keyspace(store)
     view = ks.sorted_set_at(b"k")

@@ -18,7 +18,7 @@ from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.contents import contents, parsed, record_on
 from trio_dynomite.testing.simulation import Simulation
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 
 async def saved(

@@ -116,6 +116,7 @@ def test_scores_that_are_not_whole_are_not_counted(ks: StoreKeyspace) -> None:
     assert replica_of(ks).sorted_set_at(b"k").slice(0, 9) == [(b"m", float("inf"))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [5, ORDERED_FROM * 3, 3000])
 def test_ranks_draws_and_cursors_work_in_small_and_large_collections(ks: StoreKeyspace, size: int) -> None:
     members = [b"m%04d" % number for number in range(size)]

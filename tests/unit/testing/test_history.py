@@ -31,6 +31,7 @@ class Key:
         return {one.value for one in self.register.allowed(self.history.tick(), is_settled=is_settled)}
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.none() | st.text(), st.sampled_from(["", "a1", "b1", "c1 c2"])), min_size=1))
 def test_only_the_last_write_is_allowed_while_one_rack_at_a_time_loses_its_data(rounds):
     key = Key()

@@ -18,6 +18,7 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
 pytestmark = [
+    pytest.mark.slow,
     pytest.mark.usefixtures("few_slots"),
     pytest.mark.skipif(bool(why_missing()), reason="needs the native core"),
 ]

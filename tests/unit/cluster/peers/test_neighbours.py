@@ -18,7 +18,7 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.storms.forms import SHORT
 from trio_dynomite.testing.storms.kinds import STORMS
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 
 def idle(nodes="a1 a2 b1 b2 c1 c2", *, released="", drift_s=10.0):

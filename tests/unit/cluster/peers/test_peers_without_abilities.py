@@ -15,6 +15,7 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 ONE, QUORUM = Level.DC_ONE, Level.DC_QUORUM
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("old", [["d1r1n1"], ["d1r2n1"], ["d1r1n1", "d1r3n1"]], ids=str)
 def test_requests_are_forwarded_between_nodes_with_and_without_abilities(
     old: list[str], monkeypatch: pytest.MonkeyPatch

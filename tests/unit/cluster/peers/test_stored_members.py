@@ -6,7 +6,7 @@ from trio_dynomite.testing.disk import SimDirectory
 from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.sim_node import PEER_PORT
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 KEYS = [f"{{user{number}}}:orders" for number in range(30)]
 COLLECTING = {"repair.interval": 0.2, "repair.tombstone_grace": 1.0}

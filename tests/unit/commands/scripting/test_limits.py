@@ -242,6 +242,7 @@ def test_calls_to_python_survive_a_full_lua_memory(make_node: Callable[..., Node
     assert node.eval("return 1") == b":1\r\n"
 
 
+@pytest.mark.slow
 def test_memory_of_finished_scripts_is_freed(make_node: Callable[..., Node]) -> None:
     node = make_node(memory_max=16 << 20)
     node.eval("return 1")

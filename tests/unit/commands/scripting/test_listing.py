@@ -10,7 +10,7 @@ from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 KEYS = b"return redis.call('KEYS', ARGV[1])"
 SCAN = b"""

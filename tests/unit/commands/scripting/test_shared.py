@@ -54,6 +54,7 @@ LIBRARIES = st.lists(
 )
 
 
+@pytest.mark.slow
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=30, deadline=None)
 @given(history=LIBRARIES, data=st.data())
 def test_functions_answer_alike_on_all_nodes(

@@ -79,6 +79,7 @@ def test_string_replaces_a_key_that_was_not_fetched(
     assert node.store.key_count(0, SLOTS - 1) == like.store.key_count(0, SLOTS - 1)
 
 
+@pytest.mark.slow
 def test_many_keys_leave_in_one_request(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     keys = [b"key:%d" % number for number in range(2500)]

@@ -10,6 +10,7 @@ from trio_dynomite.storage.remote.listed import ListedStore
 pytestmark = pytest.mark.usefixtures("few_slots")
 
 
+@pytest.mark.slow
 def test_writers_wait_until_the_node_refuses_them(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     store, told = node.store, list[str | None]()

@@ -58,6 +58,7 @@ def assert_there(node: RemoteNode, like: Node) -> None:
     assert litter(node.wire, {b"k": record}) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("loss", ["FLUSHALL", "UNLINK", "HDEL"])
 def test_key_lost_by_the_server_is_written_anew(wire: SyncConnection, kind: str, loss: str) -> None:
@@ -101,6 +102,7 @@ def test_a_change_of_an_evicted_key_writes_all_of_it(wire: SyncConnection, kind:
     assert_there(node, like)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("cause", ["expired", "evicted", "evicted before its time"])
 def test_a_key_that_the_server_removed_is_not_counted(wire: SyncConnection, kind: str, cause: str) -> None:
@@ -245,6 +247,7 @@ def test_groups_are_sent_when_they_changed(wire: SyncConnection) -> None:
         assert_there(node, like)
 
 
+@pytest.mark.slow
 def test_large_collections_are_written_whole_and_wiped(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     many = [b"%d" % number for number in range(12_000)]

@@ -22,6 +22,8 @@ from trio_dynomite.storage.contract import SLOTS, hash_of
 from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.topology.partitioner import redis_slot
 
+pytestmark = pytest.mark.slow
+
 
 @define(eq=False)
 class Channel:

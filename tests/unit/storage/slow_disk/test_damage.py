@@ -16,6 +16,8 @@ from trio_dynomite.storage.verify import Verifier
 from trio_dynomite.testing import slow_disk
 from trio_dynomite.testing.simulation import Simulation
 
+pytestmark = pytest.mark.slow
+
 
 def make_unreadable(monkeypatch: pytest.MonkeyPatch, store: RocksStore, key: bytes) -> None:
     """Let all reads in threads fail, and those of this key within a turn."""

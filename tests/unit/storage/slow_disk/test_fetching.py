@@ -92,6 +92,7 @@ ON_ELEMENTS: dict[str, Any] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("racks", [[1], [1, 1, 1]], ids=["alone", "replicated"])
 @pytest.mark.parametrize("form", ["singly", "pipeline", "transaction", "numbered"])
 def test_no_turn_waits_for_named_elements(
@@ -243,6 +244,7 @@ FINDING = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("words", FINDING, ids=["keys", "elements", "inner", "sort"])
 @pytest.mark.parametrize("is_primary", [True, False], ids=["here", "forwarded"])
 def test_a_request_waits_in_order_for_what_it_finds(

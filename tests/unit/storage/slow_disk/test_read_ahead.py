@@ -14,6 +14,8 @@ from trio_dynomite.testing import slow_disk
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(("read_s", "is_wary"), [(0.00001, False), (0.001, True)])
 def test_walks_are_read_twice_only_if_fetched_elements_took_long(
