@@ -1,160 +1,143 @@
-"""Collected tombstones neither delete keys nor bring them back when slots move."""
-
-from functools import partial
+"""Collected tombstones neither delete keys nor bring them back when slots move, or replicas are rebuilt."""
 
 import pytest
 
-from tests.sim.old.equal_slots import SOON
-from tests.sim.old.missing_data import (
-    ABSENT,
-    KEYS,
-    OK,
-    SECOND,
-    THIRD,
-    VALUE,
-    A,
-    B,
-    edit,
-    fill,
-    restart,
-    values,
-)
-from trio_dynomite.model import Level
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_cluster import SimCluster
+from trio_dynomite.testing.stories.checker import check
+
+COLLECTING = {"repair.interval": 0.5, "repair.tombstone_grace": 0.3}
+DELETE = "delete a1; wait 6; expect-info a1 tombstones 0"
 
 
-def with_first_nodes(racks: list[int]) -> tuple[Simulation, bytes]:
-    """Only A and SECOND are listed, and have the keys. Also return a backup of SECOND."""
-    simulation = Simulation(layout(racks, repair=SOON), seed=1)
-    simulation.give_disks()
-    edit(simulation, simulation.settings.nodes[::2])
-    restart(simulation, A, SECOND)
-    fill(simulation, A)
-    return simulation, simulation.nodes[SECOND].disk.back_up()
+def test_a_restored_replica_drops_no_key_for_the_cutoffs_of_the_former_owner() -> None:
+    check(
+        """
+        wait 2; backup old b1; delete-beside a1; wait 5; expect-info a1 tombstones 0
+        edit a1 a2 b1; kill; start; wait 10; expect-log a1 ring.shed
+        kill a2 b1; restore old b1; start b1; wait 5; expect-ready b1; end
+        """,
+        nodes="a1 b1",
+        settings=COLLECTING,
+    )
 
 
-def after_a_handoff() -> tuple[Simulation, bytes]:
-    """A has collected tombstones, and then given slots to B. Also return a backup of SECOND from before."""
-    simulation, backup = with_first_nodes([2, 1])
-    for key in KEYS:
-        assert simulation.ask(A, Level.DC_QUORUM, b"SET", b"{%s}brief" % key, b"v", b"PX", b"1") == OK
-    simulation.run_for(5.0)
-    assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
-    edit(simulation, simulation.settings.nodes)
-    restart(simulation, A, B, SECOND)
-    simulation.run_for(5.0)
-    assert simulation.nodes[A].engine.repair.handoff.handed_over
-    return simulation, backup
+def test_a_key_that_is_deleted_during_a_slow_edit_stays_deleted() -> None:
+    """b1 copies from the former ring, and the added nodes from b1."""
+    story = check(
+        "wait 2; edit a1 a2 b2 b1 c1 c2; kill b1; start; wait 5; end",
+        nodes="a1 a2 b1 b2",
+        settings=COLLECTING,
+    )
+    cluster = story.stage.cluster
+    keys = sorted(cluster.stored_keys("a1") | cluster.stored_keys("a2"))
+    replies = cluster.ask_each("a2", [f"DEL {key}" for key in keys])
+    deleted = [key for key, reply in zip(keys, replies, strict=True) if reply == 1]
+
+    story.then("wait 5; restart a1 a2 b2; wait 5")
+
+    assert cluster.ask("a1", ["EXISTS", *deleted]) == 0 < len(deleted)
 
 
-def test_old_hints_delete_no_key() -> None:
-    simulation, _ = after_a_handoff()
-    hints = simulation.nodes[A].engine.roster.peers[SECOND].hints
-
-    simulation.nodes[A].turn(lambda: [hints.add_whole(key) for key in KEYS])  # as their files do after a kill
-    simulation.run_for(2.0)
-
-    assert not hints
-    assert values(simulation, SECOND, Level.DC_QUORUM) == {VALUE}
-
-
-@pytest.mark.parametrize("was_older_version", [False, True])
-def test_restored_replica_drops_no_key_for_the_former_owner(was_older_version: bool) -> None:
-    simulation, backup = after_a_handoff()
-    former, new = simulation.nodes[A], simulation.nodes[B].engine
-    if was_older_version:
-        for slot in new.roster.replica.own_slots():
-            former.turn(partial(former.engine.store.set_cutoff, slot, new.store.cutoffs[slot]))
-        simulation.run_for(6.0)
-    simulation.crash(B)
-    simulation.crash(SECOND)
-    simulation.nodes[SECOND].disk.restore(backup)
-
-    restart(simulation, SECOND)
-
-    assert values(simulation, SECOND) == {VALUE}
+def test_a_backup_brings_no_key_back_to_the_new_owners_of_empty_slots() -> None:
+    check(
+        f"""
+        wait 2; backup old b1; {DELETE}; edit a1 a2 b1 b2; kill; start; wait 5
+        kill b1; restore old b1; start b1; wait 10; read a1; end
+        """,
+        nodes="a1 b1",
+        settings=COLLECTING,
+    )
 
 
-def test_key_that_is_deleted_during_a_slow_edit_stays_deleted() -> None:
-    simulation = Simulation(layout([2, 2, 2], repair=SOON), seed=1)
-    simulation.give_disks()
-    nodes = simulation.settings.nodes
-    edit(simulation, nodes[:4])
-    restart(simulation, A, B, SECOND, "d1r2n2")
-    fill(simulation, A)
-    edit(simulation, (*nodes[:2], nodes[3], nodes[2], *nodes[4:]))
-    restart(
-        simulation, SECOND, THIRD, "d1r3n2"
-    )  # one copies from the former ring, and the added ones from it
-    deleted = [key for key in KEYS if simulation.ask(B, Level.DC_QUORUM, b"DEL", key) == b":1\r\n"]
-    simulation.run_for(5.0)
-
-    restart(simulation, A, B, "d1r2n2")
-
-    assert {simulation.ask(A, Level.DC_QUORUM, b"GET", key) for key in deleted} == {ABSENT}
-
-
-def test_backup_brings_no_key_back_to_the_new_owners_of_empty_slots() -> None:
-    simulation, backup = with_first_nodes([2, 2])
-    assert simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS) == b":%d\r\n" % len(KEYS)
-    simulation.run_for(5.0)
-    edit(simulation, simulation.settings.nodes)
-    restart(simulation, *simulation.nodes)
-    simulation.crash(SECOND)
-    simulation.nodes[SECOND].disk.restore(backup)
-
-    restart(simulation, SECOND)
-    simulation.run_for(5.0)
-
-    assert values(simulation, A, Level.DC_QUORUM) == {ABSENT}
-
-
-@pytest.mark.parametrize("racks", [[1, 1, 1, 1], [2, 1, 1]])
-@pytest.mark.parametrize("order", [(A, SECOND, THIRD), (THIRD, SECOND, A)])
-@pytest.mark.parametrize("is_in_turn", [False, True])
-def test_node_that_runs_on_after_an_undone_edit_brings_no_deleted_key_back(
-    racks: list[int], order: tuple[str, ...], is_in_turn: bool
+@pytest.mark.parametrize("added", ["d1", "a2"])
+@pytest.mark.parametrize("restarts", ["a1 b1 c1", "a1,b1,c1", "c1,b1,a1"])
+def test_a_node_that_runs_on_after_an_undone_edit_brings_no_deleted_key_back(
+    added: str, restarts: str
 ) -> None:
-    simulation = Simulation(layout(racks, repair=SOON), seed=1)
-    simulation.give_disks()
-    nodes = simulation.settings.nodes
-    (added,) = simulation.nodes.keys() - set(order)
-    former = tuple(node for node in nodes if node.name != added)
-    edit(simulation, former)
-    restart(simulation, *order)
-    fill(simulation, A)
-    edit(simulation, nodes)
-    restart(simulation, added, A, SECOND)
-    edit(simulation, former)
-    restart(simulation, A, SECOND)
-    deleted, kept = KEYS[::2], KEYS[1::2]
-    assert simulation.ask(A, Level.DC_QUORUM, b"DEL", *deleted) == b":%d\r\n" % len(deleted)
-    simulation.run_for(15.0)
-    assert simulation.nodes[A].engine.repair.tombstones.collected == len(deleted)
-
-    edit(simulation, nodes)
-    for names in zip(order, strict=True) if is_in_turn else [order]:
-        restart(simulation, *names)
-
-    assert {simulation.ask(added, Level.DC_QUORUM, b"GET", key) for key in deleted} == {ABSENT}
-    assert {simulation.ask(added, Level.DC_QUORUM, b"GET", key) for key in kept} == {VALUE}
+    listed = "a1 b1 c1 d1" if added == "d1" else "a1 a2 b1 c1"
+    in_turn = "; ".join(f"restart {names}; wait 5" for names in restarts.split(","))
+    check(
+        f"""
+        wait 2; write a1; wait 0.2; edit {listed}; kill a1 b1; start; wait 5
+        edit a1 b1 c1; restart a1 b1; wait 5; delete a1; wait 8; expect-info a1 tombstones 0
+        edit {listed}; {in_turn}; read {added}; end
+        """,
+        settings=COLLECTING,
+    )
 
 
-def test_deleted_majority_that_runs_on_keeps_its_writes_when_it_is_listed_again() -> None:
-    simulation = Simulation(layout([1] * 5, repair=SOON), seed=1)
-    simulation.start()
-    nodes = simulation.settings.nodes
-    edit(simulation, nodes[:2])
-    restart(simulation, A, SECOND)
-    fill(simulation, THIRD)
-    for key in KEYS:
-        assert simulation.ask(A, Level.DC_ONE, b"SET", b"{%s}other" % key, b"v", b"PX", b"1") == OK
-    simulation.run_for(15.0)
-    assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
+def test_a_deleted_majority_that_runs_on_keeps_its_writes_when_it_is_listed_again() -> None:
+    five = "a1 b1 c1 d1 e1"
+    check(
+        f"""
+        edit a1 b1; restart a1 b1; wait 5; edit {five}; write c1 string
+        delete-beside a1; wait 8; expect-info a1 tombstones 0
+        restart a1; wait 5; restart b1; wait 5; read c1; end
+        """,
+        nodes=five,
+        storage="memory",
+        settings=COLLECTING,
+    )
 
-    edit(simulation, nodes)
-    for name in (A, SECOND):
-        restart(simulation, name)
 
-    assert values(simulation, THIRD, Level.DC_QUORUM) == {VALUE}
+@pytest.mark.parametrize("seeds", [None, ""])
+def test_no_tombstone_is_collected_while_the_only_former_replica_with_some_writes_is_stopped(seeds) -> None:
+    check(
+        """
+        wait 3; backup old c1; kill a1; wait 2; write b1; wait 0.2; kill; restore old c1
+        edit a1 b1 b2 c1; start a1 b2 c1; wait 5; delete-beside c1; wait 6
+        start b1; wait 6; read a1; end
+        """,
+        settings=COLLECTING | {"repair.interval": 0.2, "cluster.seeds": seeds},
+    )
+
+
+@pytest.mark.parametrize("other_keys", ["", "write a1 counter field; wait 0.2"])
+def test_a_backup_brings_no_deleted_key_back_after_the_other_replicas_were_rebuilt(other_keys: str) -> None:
+    """Their slots do not differ from those of a1, and they must get its cutoffs all the same."""
+    rebuilt = "; ".join(
+        f"kill {name}; restore old {name}; start {name}; wait 8" for name in ("b1", "c1", "a1")
+    )
+    story = check(f"start; wait 1; {other_keys}; backup old b1 c1; end", settings=COLLECTING, is_cold=True)
+    cluster = story.stage.cluster
+    others = [key for key in cluster.stored_keys("a1") if cluster.ask("a1", f"EXISTS {key}")]
+
+    story.then(f"""
+        write a1 constant; wait 0.2; backup old a1; delete a1; wait 6; expect-info a1 tombstones 0; {rebuilt}
+        expect-keys b1 none DC_QUORUM; expect-keys c1 none DC_QUORUM; expect-keys a1 none DC_QUORUM
+    """)
+
+    for name in cluster.nodes:
+        assert sorted(cluster.ask(name, "KEYS *", level="DC_ONE")) == sorted(others)
+
+
+def test_a_former_owner_hands_no_deleted_key_over_from_its_backup() -> None:
+    story = check(
+        """
+        add a2; start a2; settle; wait 8; backup old a1
+        delete a1; wait 8; expect-info b1 tombstones 0; rebalance a2=9; settle; wait 6
+        kill a1; restore old a1; start a1; wait 10; expect-keys a2 none; end
+        """,
+        seeds="a1 b1",
+        settings=COLLECTING,
+    )
+
+    assert story.stage.cluster.logged("ring.shed", "a1")
+
+
+def test_a_new_replica_keeps_the_old_fields_of_a_hash_with_a_write_of_unknown_outcome() -> None:
+    cluster = SimCluster.started("a1 b1 c1 x1", storage="disk", settings=COLLECTING)
+    assert cluster.ask("a1", "HSET {t}hash old v", "SET {t}brief v PX 1") == "OK"
+    cluster.wait_until(lambda: cluster.info("a1")["tombstones_collected"] == "1")
+    first, *others = cluster.replicas("a1", "{t}")
+    cluster.kill(" ".join([*others, "x1"]))
+    assert cluster.ask(first, "HSET {t}hash new v").startswith("UNKNOWN")
+    cluster.wipe("x1")
+    cluster.start("x1")
+    cluster.wait(5)
+    cluster.ask("x1", "HSET {t}hash far v", level="DC_ONE")  # on a cutoff, this would replace the whole hash
+
+    cluster.start()
+    cluster.wait(5)
+
+    assert [cluster.ask(name, "HGET {t}hash old", level="DC_ONE") for name in ("a1", "x1")] == ["v", "v"]

@@ -1,182 +1,152 @@
 """CLUSTER FORGET drops the last copy of a range only if it is forced."""
 
-from functools import partial
-
 import pytest
-from attrs import evolve
 
-from tests.sim.old.joining import a_node, nobody_yet, wait_serving
-from trio_dynomite.config.nodes import NodeSettings
-from trio_dynomite.model import Level, NodeState
-from trio_dynomite.testing.connection import Connection
-from trio_dynomite.testing.simulation import Simulation
-
-OK = str(b"OK")
-TWO_RACKS = (("a", "one", 10), ("b", "one", 40), ("c", "two", 10), ("d", "two", 40))
+from trio_dynomite.testing.sim_cluster import SimCluster
+from trio_dynomite.testing.stories.checker import check
 
 
-def running(*nodes: NodeSettings) -> Simulation:
-    simulation = nobody_yet()
-    for node in nodes:
-        simulation.add(node, seeds=["a"]).start()
-    wait_serving(simulation)
-    return simulation
+def tokens(nodes: str) -> dict[str, tuple[int]]:
+    """The first nodes of all racks have the same range, and so have the second ones."""
+    return {f"nodes.{name}.tokens": (10 if name.endswith("1") else 40,) for name in nodes.split()}
 
 
-def stop(simulation: Simulation, *names: str) -> None:
-    for name in names:
-        simulation.crash(name)
-    simulation.run_for(2.0)
+def with_tokens(nodes: str, storage: str = "memory") -> SimCluster:
+    return SimCluster.started(nodes, storage=storage, seeds="a1", settings=tokens(nodes))
 
 
-def forget(simulation: Simulation, *words: bytes, within_s: float = 0.5) -> str:
-    replies: list[object] = []
-    connection = Connection.open(simulation.nodes["a"], Level.DC_ONE)
-    connection.send([[b"CLUSTER", b"FORGET", *words]], [replies.append])
-    simulation.run_for(within_s)
-    return str(replies[0])
+def lose(cluster: SimCluster, nodes: str) -> None:
+    cluster.kill(nodes)
+    cluster.wait(2)
 
 
-def test_only_replica_is_forgotten_only_by_force() -> None:
-    simulation = running(a_node("a", "one", (10,)), a_node("b", "one", (40,)))
-    stop(simulation, "b")
-
-    assert forget(simulation, b"b").startswith("ERR b has the last copy")
-    assert forget(simulation, b"b", b"please") == "ERR syntax error"
-    assert list(simulation.nodes["a"].engine.table.view.nodes) == ["a", "b"]
-    assert forget(simulation, b"b", b"force") == OK
-    assert list(simulation.nodes["a"].engine.table.view.nodes) == ["a"]
+def members(cluster: SimCluster) -> list[str]:
+    return [node["name"] for node in cluster.status("a1")["nodes"]]
 
 
-def test_replica_that_has_just_begun_to_hang_is_no_copy() -> None:
-    simulation = running(a_node("a", "one", (10,)), a_node("b", "one", (40,)), a_node("c", "two", (10,)))
-    stop(simulation, "b")
-    simulation.nodes["c"].pause()
+def test_the_only_replica_is_forgotten_only_by_force() -> None:
+    cluster = with_tokens("a1 a2")
+    lose(cluster, "a2")
 
-    assert forget(simulation, b"b", within_s=3.0).startswith("ERR b has the last copy")
+    assert cluster.ask("a1", "CLUSTER FORGET a2").startswith("ERR a2 has the last copy")
+    assert cluster.ask("a1", "CLUSTER FORGET a2 please") == "ERR syntax error"
+    assert members(cluster) == ["a1", "a2"]
+    assert cluster.ask("a1", "CLUSTER FORGET a2 force") == "OK"
+    assert members(cluster) == ["a1"]
+
+
+def test_a_replica_that_has_just_begun_to_hang_is_no_copy() -> None:
+    cluster = with_tokens("a1 a2 b1")
+    lose(cluster, "a2")
+    cluster.pause("b1")
+
+    assert cluster.ask("a1", "CLUSTER FORGET a2").startswith("ERR a2 has the last copy")
 
 
 def test_peers_have_forgotten_a_member_before_the_reply() -> None:
-    simulation = running(a_node("a", "one"), a_node("b", "two"), a_node("c", "three"))
-    stop(simulation, "c")
-    connection = Connection.open(simulation.nodes["a"], Level.DC_ONE)
-    known: list[list[str]] = []
+    cluster = SimCluster.started("a1 b1 c1", seeds="a1")
+    lose(cluster, "c1")
+    cluster.delay("a1", "b1", 0.1)
 
-    def replied(reply: object) -> None:
-        known.append([str(reply), *sorted(simulation.nodes["b"].engine.table.view.nodes)])
+    assert cluster.ask("a1", "CLUSTER FORGET c1 FORCE") == "OK"
 
-    connection.send([[b"CLUSTER", b"FORGET", b"c", b"FORCE"]], [replied])
-    simulation.run_for(0.5)
-
-    assert known == [[OK, "a", "b"]]
+    assert cluster.info("b1")["members"] == "2"
 
 
-@pytest.mark.parametrize("full", ["a", "b"])
-def test_replica_that_could_not_store_its_writes_is_no_copy(full: str) -> None:
-    gone = a_node("c", "two", (10,))
-    simulation = running(a_node("a", "one", (10,)), a_node("b", "one", (40,)), gone)
-    store = simulation.nodes[full].engine.store
-    store.failure, store.has_unstored = "No space left on device", True
-    simulation.run_for(1.0)
-    stop(simulation, "c")
+@pytest.mark.parametrize("full", ["a1", "a2"])
+def test_a_replica_that_could_not_store_its_writes_is_no_copy(full: str) -> None:
+    cluster = with_tokens("a1 a2 b1", storage="rocksdb")
+    key = next(key for key in "abcdefgh" if full in cluster.replicas("b1", key))
+    cluster.fill_storage(full)
+    cluster.ask("b1", f"SET {key} v", level="DC_ONE")
+    cluster.wait(1)
+    lose(cluster, "b1")
 
-    assert forget(simulation, b"c").startswith("ERR c has the last copy")
+    assert cluster.ask("a1", "CLUSTER FORGET b1").startswith("ERR b1 has the last copy")
 
 
 @pytest.mark.parametrize("has_copied", [True, False])
-def test_successor_counts_as_a_copy_when_it_has_copied(has_copied: bool) -> None:
-    simulation = running(*[a_node(name, rack, (token,)) for name, rack, token in TWO_RACKS])
+def test_a_successor_counts_as_a_copy_when_it_has_copied(has_copied: bool) -> None:
+    cluster = with_tokens("a1 a2 b1 b2")
     if not has_copied:
-        simulation.isolate(["d"])
-    stop(simulation, "b")
-    assert forget(simulation, b"b", *[] if has_copied else [b"FORCE"]) == OK
-    simulation.isolate(["d"])
-    simulation.run_for(1.5)
+        cluster.isolate("b2")
+    lose(cluster, "a2")
+    assert cluster.ask("a1", f"CLUSTER FORGET a2 {'' if has_copied else 'FORCE'}") == "OK"
+    cluster.wait(0.5)
+    cluster.isolate("b2")
+    cluster.wait(1.5)
 
-    assert (forget(simulation, b"d") == OK) is has_copied
+    assert (cluster.ask("a1", "CLUSTER FORGET b2") == "OK") is has_copied
+
+
+def test_the_successor_of_a_forgotten_node_waits_for_a_stopped_replica() -> None:
+    nodes = "a1 a2 b1 b2"
+    story = check("kill a2 b2; wait 2; end", nodes=nodes, seeds="a1", settings=tokens(nodes))
+    assert story.stage.cluster.ask("a1", "CLUSTER FORGET a2 FORCE") == "OK"
+
+    story.then("wait 5; try-read a1; start b2")
+
+    story.stage.cluster.wait_settled()
+    story.then("expect-ready a1")
 
 
 def test_two_replicas_that_are_forgotten_at_once_do_not_count_on_each_other() -> None:
-    simulation = running(*[a_node(name, rack, (token,)) for name, rack, token in TWO_RACKS])
-    stop(simulation, "b", "d")
-    replies: list[object] = []
+    cluster = with_tokens("a1 a2 b1 b2")
+    lose(cluster, "a2 b2")
 
-    connection = Connection.open(simulation.nodes["a"], Level.DC_ONE)
-    connection.send([[b"CLUSTER", b"FORGET", name] for name in (b"b", b"d")], [replies.append] * 2)
-    simulation.run_for(0.5)
+    replies = cluster.connect("a1").pipeline("CLUSTER FORGET a2", "CLUSTER FORGET b2")
 
-    assert ["has the last copy" in str(reply) for reply in replies] == [True, True]
-    assert list(simulation.nodes["a"].engine.table.view.nodes) == ["a", "b", "c", "d"]
+    assert ["has the last copy" in reply for reply in replies] == [True, True]
+    assert members(cluster) == ["a1", "a2", "b1", "b2"]
 
 
-def test_replica_that_has_lost_its_data_is_no_copy() -> None:
-    simulation = running(*[a_node(name, rack, (token,)) for name, rack, token in TWO_RACKS])
-    simulation.isolate(["d"])
-    stop(simulation, "b")
-    simulation.restart("b")
-    simulation.run_for(1.0)
+def test_a_replica_that_has_lost_its_data_is_no_copy() -> None:
+    cluster = with_tokens("a1 a2 b1 b2")
+    cluster.isolate("b2")
+    lose(cluster, "a2")
+    cluster.start("a2")
+    cluster.wait(1)
 
-    assert simulation.nodes["a"].engine.roster.peers["b"].is_up
-    assert forget(simulation, b"d").startswith("ERR d has the last copy")
-
-
-def test_majority_that_may_have_the_only_copies_of_writes_is_forgotten_only_by_force() -> None:
-    simulation = nobody_yet()
-    for name in "abc":
-        simulation.add(a_node(name, f"rack-{name}"), seeds=["a"])
-    simulation.give_disks()
-    for node in simulation.nodes.values():
-        node.start()
-    wait_serving(simulation)
-    stop(simulation, "a")
-    assert simulation.ask("b", Level.DC_QUORUM, b"SET", b"k", b"v") == b"+OK\r\n"
-    stop(simulation, "b", "c")
-    simulation.restart("a")
-    simulation.run_for(4.0)
-
-    assert forget(simulation, b"b").startswith("ERR b may have acknowledged writes")
-    simulation.restart("c")
-    simulation.run_for(1.0)
-    assert forget(simulation, b"b") == OK
-    assert simulation.ask("a", Level.DC_QUORUM, b"GET", b"k") == b"$1\r\nv\r\n"
+    assert "liveness=up" in cluster.info("a1")["peer_a2"]
+    assert cluster.ask("a1", "CLUSTER FORGET b2").startswith("ERR b2 has the last copy")
 
 
-@pytest.mark.parametrize("racks", ["x", "xyz"])
-def test_datacenter_that_has_stopped_in_order_is_forgotten_only_by_force(racks: str) -> None:
-    simulation = nobody_yet()
-    heirs = [a_node("a", "one", (10,)), a_node("b", "one", (40,))]
-    for node in [*heirs, *[a_node(name, name, (10,), "old") for name in racks]]:
-        simulation.add(node, seeds=["a"])
-    simulation.give_disks()
-    for one in simulation.nodes.values():
-        one.start()
-    wait_serving(simulation)
-    simulation.run_for(1.0)
-    for name in racks:  # the node that is asked sees nothing of this
-        simulation.network.cut(name, "b")
-        simulation.network.cut("b", name)
-    simulation.run_for(4.0)
-    assert simulation.ask("x", Level.DC_QUORUM, b"SET", b"k", b"v") == b"+OK\r\n"
-    for name in racks:
-        simulation.nodes[name].turn(partial(simulation.nodes[name].engine.set_state, NodeState.STANDBY))
-    simulation.run_for(1.0)
-    stop(simulation, *racks)
-    simulation.network.heal()
-    simulation.run_for(5.0)
+def test_a_majority_that_may_have_the_only_copies_of_writes_is_forgotten_only_by_force() -> None:
+    story = check("kill a1; wait 2; write b1 string; kill; wait 2; start a1; wait 4; end", seeds="a1")
+    cluster = story.stage.cluster
 
-    for name in racks:
-        assert "may have acknowledged writes" in forget(simulation, name.encode())
-        assert forget(simulation, name.encode(), b"FORCE") == OK
+    assert cluster.ask("a1", "CLUSTER FORGET b1").startswith("ERR b1 may have acknowledged writes")
+    story.then("start c1; wait 1")
+    assert cluster.ask("a1", "CLUSTER FORGET b1") == "OK"
+    story.then("read a1")
 
 
-def test_wiped_node_that_has_met_no_replica_does_not_forget_one_with_a_disk() -> None:
-    simulation = nobody_yet()
-    nodes = (a_node("a", "one", (10,)), a_node("b", "two", (10,)))
-    for node in nodes:
-        added = simulation.add(node, seeds=["a", "b"])
-        added.settings = evolve(added.settings, nodes=nodes)
-    simulation.give_disks()
-    simulation.restart("a")
-    simulation.run_for(8.0)
+@pytest.mark.parametrize("far", ["x1", "x1 y1 z1"])
+def test_a_datacenter_that_has_stopped_in_order_is_forgotten_only_by_force(far: str) -> None:
+    cluster = with_tokens(f"a1 a2 {far}", storage="disk")
+    cluster.wait(1)
+    cluster.cut(far, "a2")  # the node that is asked sees nothing of this
+    cluster.wait(4)
+    assert cluster.ask("x1", "SET k v") == "OK"
+    for name in far.split():
+        assert cluster.admin(name, "/api/state", state="STANDBY") == {"state": "STANDBY"}
+    cluster.wait(1)
+    lose(cluster, far)
+    cluster.heal()
+    cluster.wait(5)
 
-    assert forget(simulation, b"b").startswith("ERR b may have data, and this node has started empty")
+    for name in far.split():
+        assert "may have acknowledged writes" in cluster.ask("a1", f"CLUSTER FORGET {name}")
+        assert cluster.ask("a1", f"CLUSTER FORGET {name} FORCE") == "OK"
+        cluster.wait(0.5)
+
+
+def test_a_wiped_node_that_has_met_no_replica_does_not_forget_one_with_a_disk() -> None:
+    cluster = SimCluster("a1 b1", storage="disk", seeds="a1 b1", settings=tokens("a1 b1"))
+    cluster.edit("a1 b1")
+    cluster.start("a1")
+    cluster.wait(8)
+
+    reply = cluster.ask("a1", "CLUSTER FORGET b1")
+
+    assert reply.startswith("ERR b1 may have data, and this node has started empty")

@@ -1,282 +1,160 @@
 """Nodes that are listed again with their old data neither miss nor undo the writes made without them."""
 
 import pytest
-from attrs import evolve
 
-from tests.sim.old.equal_slots import SOON
-from tests.sim.old.missing_data import (
-    ABSENT,
-    KEYS,
-    NEW,
-    OK,
-    SECOND,
-    THIRD,
-    VALUE,
-    A,
-    accept_loss,
-    edit,
-    fill,
-    filled,
-    restart,
-    start,
-    stop_all,
-    values,
-)
-from trio_dynomite.cluster.peers import unlisted
-from trio_dynomite.config.settings import Consistency
-from trio_dynomite.model import Level
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.stories.checker import Outcome, check
 
-OLDER = (A, SECOND, THIRD)
-FAR = "d2r1n1"
-SILENT_S = 12.0
-COLLECTED_S = SILENT_S + 7.0
-"""By then, a node that is silent counts as stopped, and a round has ended."""
+COLLECTING = {"repair.interval": 0.5, "repair.tombstone_grace": 0.3}
+QUORUM_WRITES = {"consistency.write": "DC_QUORUM"}
+FIVE, SIX = "a1 b1 c1 d1 e1", "a1 a2 b1 b2 c1 c2"
+SILENT_S = 67
+"""After a minute, a node that does not call counts as stopped. By this time, a round has ended as well."""
+SLOWER = {"repair.interval": 2.0, "repair.tombstone_grace": 0.3, "timeouts.heartbeat": 0.4}
+"""For the stories that wait so long."""
+KEYS = [f"{{{tag}}}far" for tag in (701, 695, 325, 1459, 1676, 481, 0, 1, 2, 3)]
+"""In the slots in which `delete-beside` leaves tombstones."""
 
 
-@pytest.fixture(autouse=True)
-def silent_sooner(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(unlisted, "_SILENT_S", SILENT_S)
+def in_full_stops(*lists: str) -> str:
+    return "; ".join(f"kill; edit {listed}; start; wait 5" for listed in lists)
 
 
-def delete_in_turn(simulation: Simulation) -> list[str]:
-    """Delete all but the older nodes, one with each edit. Return their names."""
-    nodes, deleted = simulation.settings.nodes, [name for name in simulation.nodes if name not in OLDER]
-    for name in deleted:
-        nodes = tuple(node for node in nodes if node.name != name)
-        stop_all(simulation)
-        edit(simulation, nodes)
-        restart(simulation, *[node.name for node in nodes])
-    return deleted
+def test_nodes_that_are_listed_again_wait_for_those_that_still_run_without_them() -> None:
+    check(
+        f"""
+        {in_full_stops("a1 b1 b2 c1 c2", "a1 b1 c1 c2", "a1 b1 c1")}; write b1
+        edit {SIX}; start a2 b2 c2; wait 5; try-read a2
+        restart a1 b1 c1; wait 5; read a2; end
+        """,
+        nodes=SIX,
+    )
 
 
-def overwrite(simulation: Simulation) -> None:
-    assert {simulation.ask(SECOND, Level.DC_QUORUM, b"SET", key, b"new") for key in KEYS} == {OK}
+def test_racks_that_are_listed_again_wait_for_the_former_quorum_that_a_restarted_node_names() -> None:
+    check(
+        f"""
+        {in_full_stops("a1 b1 c1 e1", "a1 b1 c1")}; kill a1; wait 1; write b1 string; kill
+        edit {FIVE}; start a1 d1 e1; wait 5; try-read d1 e1
+        start b1; wait 2; expect-keys d1 all DC_QUORUM; read d1; end
+        """,
+        nodes=FIVE,
+    )
 
 
-def leave_tombstones(simulation: Simulation) -> None:
-    """Let keys expire in the slots of `KEYS`."""
-    for key in KEYS:
-        assert simulation.ask(A, Level.DC_QUORUM, b"SET", b"{%s}x" % key, b"v", b"PX", b"100") == OK
+def test_racks_that_are_listed_again_bring_no_deleted_key_back_if_they_pass_a_cutoff_to_each_other() -> None:
+    check(
+        f"""
+        {in_full_stops("a1 b1 c1 e1", "a1 b1 c1")}; delete a1; wait 8; expect-info a1 tombstones 0
+        edit {FIVE}; start d1 e1; wait 5
+        cut a1 e1; restart a1; wait 5; reset d1 e1; wait 2
+        heal; restart b1 c1; wait 5; read e1; end
+        """,
+        nodes=FIVE,
+        settings=COLLECTING,
+    )
 
 
-def test_they_wait_for_the_nodes_that_still_run_without_them() -> None:
-    simulation = filled(2, 2, 2)
-    deleted = delete_in_turn(simulation)
-    overwrite(simulation)
-    edit(simulation, simulation.settings.nodes)
+def test_deleted_nodes_that_run_on_refuse_quorums_once_most_racks_have_deleted_them() -> None:
+    story = check("edit a1 b1 c1; restart a1; wait 5; end", nodes=SIX)
+    cluster = story.stage.cluster
+    reads = [f"EXISTS {key}" for key in sorted(cluster.stored_keys("c1") | cluster.stored_keys("c2"))]
 
-    restart(simulation, *deleted)
-
-    assert VALUE not in values(simulation, deleted[0], Level.DC_QUORUM)
-    restart(simulation, *OLDER)
-    assert values(simulation, deleted[0], Level.DC_QUORUM) == {NEW}
+    assert 1 in cluster.ask_each("c2", reads)
+    story.then("restart b1; wait 5")
+    assert not {0, 1} & set(cluster.ask_each("c2", reads))
 
 
-def test_they_wait_for_the_former_quorum_that_a_restarted_node_names() -> None:
-    simulation = filled(1, 1, 1, 1, 1)
-    deleted = delete_in_turn(simulation)
-    simulation.crash(A)
-    simulation.run_for(1.0)
-    overwrite(simulation)
-    stop_all(simulation)
-    edit(simulation, simulation.settings.nodes)
-
-    restart(simulation, A, *deleted)
-
-    for name in deleted:
-        assert VALUE not in values(simulation, name, Level.DC_QUORUM)
-    start(simulation, SECOND)
-    simulation.run_for(2.0)
-    assert values(simulation, deleted[0], Level.DC_QUORUM) == {NEW}
+def write_far_away(story: Outcome) -> Outcome:
+    assert set(story.stage.cluster.ask_each("x1", [f"SET {key} v" for key in KEYS])) == {"OK"}
+    return story.then("wait 0.2")
 
 
-def test_they_bring_no_deleted_key_back_if_they_pass_a_cutoff_to_each_other() -> None:
-    simulation = Simulation(layout([1] * 5, repair=SOON), seed=1)
-    simulation.give_disks()
-    simulation.start()
-    fill(simulation, A)
-    first, second = delete_in_turn(simulation)
-    assert simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS) == b":%d\r\n" % len(KEYS)
-    simulation.run_for(15.0)
-    assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
-    edit(simulation, simulation.settings.nodes)
-    restart(simulation, first, second)
-
-    simulation.network.cut(A, second)
-    simulation.network.cut(second, A)
-    restart(simulation, A)
-    simulation.reset_connections(first, second)
-    simulation.run_for(2.0)
-    simulation.network.heal()
-    restart(simulation, SECOND, THIRD)
-
-    assert values(simulation, second, Level.DC_QUORUM) == {ABSENT}
+def assert_far_writes_stay(story: Outcome) -> None:
+    for name in ("a1", "x1"):
+        assert story.stage.cluster.ask_each(name, [f"GET {key}" for key in KEYS]) == ["v"] * len(KEYS)
 
 
-def test_those_that_run_on_refuse_quorums_once_most_racks_have_deleted_them() -> None:
-    simulation = filled(2, 2, 2)
-    deleted = [name for name in simulation.nodes if name not in OLDER]
-    edit(simulation, simulation.settings.nodes[::2])
+@pytest.mark.parametrize("near", ["a1", "a1 b1 c1"])
+def test_a_deleted_datacenter_that_runs_on_keeps_its_quorum_writes(near: str) -> None:
+    """The cuts delay the next calls of its nodes."""
+    nodes = f"{near} x1 y1 z1"
+    story = check(f"edit {near}; restart {near}; wait 5; end", nodes=nodes, settings=SLOWER)
 
-    restart(simulation, A)
-    assert VALUE in values(simulation, deleted[2], Level.DC_QUORUM)
-    restart(simulation, SECOND)
-    assert VALUE not in values(simulation, deleted[2], Level.DC_QUORUM)
+    write_far_away(story).then(f"""
+        delete-beside a1; wait {SILENT_S}
+        cut x1 a1 one-way; cut y1 a1 one-way; cut z1 a1 one-way; restart a1; wait 5; heal
+        expect-info a1 tombstones_held_by x1,y1,z1
+        edit {nodes}; restart {near}; wait 10
+    """)
 
-
-@pytest.mark.parametrize("racks", [1, 3])
-def test_a_deleted_datacenter_that_runs_on_keeps_its_quorum_writes(racks: int) -> None:
-    settings = layout([1] * racks, [1] * 3, repair=SOON)
-    simulation = Simulation(settings, seed=1)
-    simulation.give_disks()
-    simulation.start()
-    near, far = OLDER[:racks], [node.name for node in settings.nodes[racks:]]
-    edit(simulation, settings.nodes[:racks])
-    restart(simulation, *near)
-    fill(simulation, far[0])
-    leave_tombstones(simulation)
-    simulation.run_for(COLLECTED_S)
-    for name in far:  # their next calls come late
-        simulation.network.cut(name, A)
-    restart(simulation, A)
-    simulation.run_for(5.0)
-    simulation.network.heal()
-    held_by = simulation.nodes[A].engine.repair.tombstones.held_by
-
-    edit(simulation, settings.nodes)
-    restart(simulation, *near)
-    simulation.run_for(5.0)
-
-    for name in (A, far[0]):
-        assert values(simulation, name, Level.DC_QUORUM) == {VALUE}
-    assert held_by == far
+    assert_far_writes_stay(story)
 
 
-def test_cutoff_of_one_far_node_with_a_wrong_file_drops_no_write() -> None:
-    settings = layout([1], [1] * 3, repair=SOON)
-    simulation = Simulation(settings, seed=1)
-    simulation.give_disks()
-    simulation.start()
-    simulation.run_for(4.0)
-    edit(simulation, settings.nodes[:1])
-    restart(simulation, A)
-    simulation.isolate([A])
-    fill(simulation, FAR)
-    leave_tombstones(simulation)
-    simulation.run_for(COLLECTED_S)
-    assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
+def test_the_cutoff_of_one_far_node_with_a_wrong_file_drops_no_write() -> None:
+    story = check(
+        "wait 4; edit a1; restart a1; wait 5; isolate a1; end", nodes="a1 x1 y1 z1", settings=SLOWER
+    )
 
-    simulation.network.heal()
-    edit(simulation, settings.nodes)
-    restart(simulation, A)
+    write_far_away(story).then(f"""
+        delete-beside a1; wait {SILENT_S}; expect-info a1 tombstones 0
+        heal; edit a1 x1 y1 z1; restart a1; wait 5
+    """)
 
-    assert values(simulation, FAR, Level.DC_QUORUM) == {VALUE}
+    assert story.stage.cluster.ask("x1", ["EXISTS", *KEYS]) == len(KEYS)
 
 
 def test_a_cache_keeps_no_tombstones_for_a_deleted_datacenter_that_has_stopped() -> None:
-    settings = layout([1], [1], repair=SOON)
-    simulation = Simulation(settings, seed=1)
-    simulation.start()
-    fill(simulation, A)
-    edit(simulation, settings.nodes[:1])
-    restart(simulation, A)
-    fill(simulation, A)
-    assert simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS) == b":%d\r\n" % len(KEYS)
-
-    simulation.crash(FAR)
-    simulation.run_for(COLLECTED_S)
-
-    assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
+    check(
+        f"""
+        edit a1; restart a1; wait 5; delete-beside a1
+        kill x1; wait {SILENT_S}; expect-info a1 tombstones 0; end
+        """,
+        nodes="a1 x1",
+        storage="memory",
+        settings=SLOWER,
+    )
 
 
-def database_without_far_datacenter(*, has_rocksdb: bool) -> Simulation:
-    """The far datacenter takes writes behind a cut, and is deleted meanwhile."""
-    settings = layout([1, 1], [1], repair=SOON)
-    consistency = Consistency(write=Level.DC_ONE if has_rocksdb else Level.DC_QUORUM)
-    simulation = Simulation(evolve(settings, consistency=consistency), seed=1)
-    if has_rocksdb:
-        simulation.give_slow_disks()
-    simulation.give_disks()
-    simulation.start()
-    simulation.run_for(4.0)
-    simulation.isolate([FAR])
-    fill(simulation, FAR)
-    edit(simulation, settings.nodes[:2])
-    restart(simulation, A, SECOND)
-    leave_tombstones(simulation)
-    return simulation
+def deleted_behind_a_cut(storage: str) -> Outcome:
+    """The far datacenter of a database takes writes behind a cut, and is deleted meanwhile."""
+    settings = SLOWER | ({} if storage == "rocksdb" else QUORUM_WRITES)
+    story = check("wait 4; isolate x1; end", nodes="a1 b1 x1", storage=storage, settings=settings)
+    return write_far_away(story).then("edit a1 b1; restart a1 b1; wait 5; delete-beside a1")
 
 
-@pytest.mark.parametrize("has_rocksdb", [False, True])
-def test_a_database_keeps_the_writes_of_a_deleted_datacenter_that_is_silent(has_rocksdb: bool) -> None:
-    simulation = database_without_far_datacenter(has_rocksdb=has_rocksdb)
-    simulation.run_for(1.0)
-    for nodes in (simulation.settings.nodes, simulation.settings.nodes[:2]):  # an edit that is undone at once
-        edit(simulation, nodes)
-        for name in (A, SECOND):
-            simulation.crash(name)
-        start(simulation, A, SECOND)
-        simulation.run_for(0.5)
-    simulation.run_for(COLLECTED_S)
-    held_by = simulation.nodes[A].engine.repair.tombstones.held_by
+@pytest.mark.parametrize("storage", ["disk", "rocksdb"])
+def test_a_database_keeps_the_writes_of_a_deleted_datacenter_that_is_silent(storage: str) -> None:
+    """An edit that is undone at once changes nothing."""
+    story = deleted_behind_a_cut(storage).then(f"""
+        wait 1; edit a1 b1 x1; restart a1 b1; wait 0.5; edit a1 b1; restart a1 b1
+        wait {SILENT_S}; expect-info a1 tombstones_held_by x1
+        heal; edit a1 b1 x1; restart; wait 5
+    """)
 
-    simulation.network.heal()
-    edit(simulation, simulation.settings.nodes)
-    restart(simulation, A, SECOND, FAR)
-
-    for name in (A, FAR):
-        assert values(simulation, name, Level.DC_QUORUM) == {VALUE}
-    assert held_by == [FAR]
-    simulation.run_for(7.0)
-    assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
+    assert_far_writes_stay(story)
+    story.then("wait 7; expect-info a1 tombstones 0")
 
 
 def test_a_database_collects_tombstones_once_all_replicas_have_given_up_a_datacenter() -> None:
-    simulation = database_without_far_datacenter(has_rocksdb=False)
-
-    accept_loss(simulation, A)
-    simulation.run_for(7.0)
-    assert simulation.nodes[A].engine.repair.tombstones.held_by == [SECOND]
-    accept_loss(simulation, SECOND)
-    simulation.run_for(7.0)
-
-    assert simulation.nodes[A].engine.repair.tombstones.collected == len(KEYS)
+    deleted_behind_a_cut("disk").then("""
+        accept-loss a1; wait 11; expect-info a1 tombstones_held_by b1
+        accept-loss b1; wait 11; expect-info a1 tombstones 0
+    """)
 
 
 @pytest.mark.parametrize("how", ["wiped", "added"])
 def test_nodes_with_new_data_keep_the_writes_of_a_deleted_datacenter(how: str) -> None:
-    settings = layout([2, 2], [1], repair=SOON)
-    settings = evolve(settings, consistency=Consistency(write=Level.DC_QUORUM))
-    *near, far = settings.nodes
-    first = near[::2] if how == "added" else near
-    simulation = Simulation(settings, seed=1)
-    simulation.give_disks()
-    edit(simulation, [*first, far])
-    start(simulation, *[node.name for node in (*first, far)])
-    simulation.run_for(4.0)
-    simulation.isolate([far.name])
-    fill(simulation, far.name)
-    edit(simulation, first)
-    restart(simulation, *[node.name for node in first])
+    near = "a1 a2 b1 b2"
+    first = near if how == "wiped" else "a1 b1"
+    renewed = "; ".join(
+        f"kill {name}; {f'wipe {name}' * (how == 'wiped')}; start; wait 3" for name in first.split()
+    )
+    story = check("wait 4; isolate x1; end", nodes=f"{first} x1", settings=SLOWER | QUORUM_WRITES)
 
-    edit(simulation, near)
-    if how == "added":
-        start(simulation, *[node.name for node in near[1::2]])
-    for node in first:
-        simulation.crash(node.name)
-        if how == "wiped":
-            simulation.nodes[node.name].disk = None
-            simulation.give_disks()
-        start(simulation, node.name)
-        simulation.run_for(3.0)
-    leave_tombstones(simulation)
-    simulation.run_for(COLLECTED_S)
+    write_far_away(story).then(f"""
+        edit {first}; restart {first}; wait 5; edit {near}; isolate x1; {renewed}
+        delete-beside a1; wait {SILENT_S}
+        heal; edit {near} x1; restart; wait 5
+    """)
 
-    simulation.network.heal()
-    edit(simulation, settings.nodes)
-    restart(simulation, *[node.name for node in settings.nodes])
-
-    for name in (A, far.name):
-        assert values(simulation, name, Level.DC_QUORUM) == {VALUE}
+    assert_far_writes_stay(story)

@@ -1,256 +1,219 @@
-"""At the quorum levels, a list of keys has all acknowledged writes and no doubtful ones, or it fails."""
-
-from random import Random
+"""At the quorum levels, a list of keys has all acknowledged writes and no unknown ones, or it fails."""
 
 import pytest
-from attrs import evolve
 
-from tests.sim.old.missing_data import (
-    KEYS,
-    SECOND,
-    THIRD,
-    A,
-    edit,
-    fill,
-    filled,
-    racks_with_seeds,
-    restart,
-    start,
-    stop_all,
-    with_disks,
-)
-from trio_dynomite.cluster.peers.sync import Syncs
-from trio_dynomite.coordinator.requests.lanes import Lanes
-from trio_dynomite.data.databases import journal_of
-from trio_dynomite.model import Level
-from trio_dynomite.testing.contents import parsed
-from trio_dynomite.testing.disk import SimDisk
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_client import ErrorReply
+from trio_dynomite.testing.sim_cluster import SimCluster
 
+KEYS = sorted(f"key:{number}" for number in range(40))
 LISTINGS = ["DBSIZE", "KEYS *", "SCAN 0 COUNT 1000", "RANDOMKEY"]
-COUNT = b"return #redis.call('KEYS', KEYS[1] .. '*')"
+COUNT = "#redis.call('KEYS', KEYS[1] .. '*')"
 
 
-def filled_without_the_third() -> Simulation:
-    simulation = Simulation(layout([1, 1, 1]), seed=1)
-    simulation.give_disks()
-    simulation.start()
-    simulation.isolate([THIRD])
-    simulation.run_for(3.0)
-    fill(simulation, A)
-    return simulation
+def fill(cluster: SimCluster) -> SimCluster:
+    assert set(cluster.connect("a1").pipeline(*[f"SET {key} v" for key in KEYS])) == {"OK"}
+    cluster.wait(0.2)
+    return cluster
 
 
-@pytest.mark.parametrize("command", LISTINGS)
-def test_replica_that_has_started_alone_lists_only_at_dc_one(command: str) -> None:
-    simulation, args = filled_without_the_third(), command.encode().split()
-    stop_all(simulation)
-    simulation.network.heal()
-
-    start(simulation, THIRD)
-    simulation.run_for(5.0)
-
-    assert simulation.ask(THIRD, Level.DC_QUORUM, *args).startswith(b"-NOREPLICAS DC_QUORUM needs 2 replicas")
-    assert not simulation.ask(THIRD, Level.DC_ONE, *args).startswith(b"-")
+def filled(nodes: str = "a1 b1 c1", **options: object) -> SimCluster:
+    return fill(SimCluster.started(nodes, storage="disk", **options))
 
 
-def test_primary_that_is_catching_up_lists_when_it_has_synced(monkeypatch: pytest.MonkeyPatch) -> None:
-    simulation = filled_without_the_third()
-    slow, tick = simulation.nodes[THIRD].engine.roster.syncs, Syncs.tick
-    monkeypatch.setattr(Syncs, "tick", lambda syncs: None if syncs is slow else tick(syncs))
-    for name in (A, SECOND):
-        simulation.nodes[name].engine.roster.peers[THIRD].hints.clear()
-
-    simulation.network.heal()
-    simulation.run_for(3.0)
-
-    assert parsed(simulation.ask(THIRD, Level.DC_ONE, b"DBSIZE")) == 0
-    assert b"none is ready for positions" in simulation.ask(A, Level.DC_QUORUM, b"DBSIZE")
-    monkeypatch.undo()
-    assert sorted(parsed(simulation.ask(THIRD, Level.DC_QUORUM, b"KEYS", b"*"))) == sorted(KEYS)
+def filled_without_c1() -> SimCluster:
+    cluster = SimCluster.started(storage="disk")
+    cluster.isolate("c1")
+    cluster.wait(3)
+    return fill(cluster)
 
 
-def test_replica_that_lags_lists_every_acknowledged_write() -> None:
-    simulation = filled(1, 1, 1)
-    simulation.network.distances[A, THIRD] = 0.4
-    key = next(key for key in KEYS if simulation.nodes[A].engine.table.of_key(key).is_primary)
-
-    assert simulation.ask(A, Level.DC_QUORUM, b"DEL", key) == b":1\r\n"
-
-    assert parsed(simulation.ask(THIRD, Level.DC_ONE, b"DBSIZE")) == len(KEYS)
-    assert parsed(simulation.ask(THIRD, Level.DC_QUORUM, b"DBSIZE")) == len(KEYS) - 1
+def key_led_by_a1(cluster: SimCluster) -> str:
+    return next(key for key in KEYS if cluster.replicas("a1", key)[0] == "a1")
 
 
-@pytest.mark.parametrize("script", [COUNT, b"return redis.error_reply('found ' .. %b)" % COUNT[7:]])
-def test_read_only_script_at_a_replica_that_lags_lists_every_acknowledged_write(script: bytes) -> None:
-    simulation = filled(1, 1, 1)
-    simulation.network.distances[A, THIRD] = 0.4
-    tag = next(b"{%b}" % key for key in KEYS if simulation.nodes[A].engine.table.of_key(key).is_primary)
+def test_a_replica_that_has_started_alone_lists_only_at_dc_one() -> None:
+    cluster = filled_without_c1()
+    cluster.kill()
+    cluster.heal()
 
-    assert simulation.ask(A, Level.DC_QUORUM, b"SET", tag + b"new", b"v") == b"+OK\r\n"
+    cluster.start("c1")
+    cluster.wait(5)
 
-    assert simulation.ask(THIRD, Level.DC_QUORUM, b"EVAL_RO", script, b"1", tag).endswith(b"1\r\n")
-
-
-def with_one_primary() -> tuple[Simulation, bytes, bytes]:
-    """A is primary for two routes, whose other replicas differ. Return a key of each."""
-    settings = layout([1, 2, 2])
-    simulation = Simulation(evolve(settings, cluster=evolve(settings.cluster, primaries="one rack")), seed=1)
-    simulation.start()
-    fill(simulation, A)
-    of_key = simulation.nodes[A].engine.table.of_key
-    own = next(key for key in KEYS if of_key(key) is of_key(journal_of("dc1")))
-    return simulation, own, next(key for key in KEYS if of_key(key) is not of_key(own))
+    for reply in cluster.ask_each("c1", LISTINGS):
+        assert reply.startswith("NOREPLICAS DC_QUORUM needs 2 replicas")
+    assert cluster.ask_each("c1", LISTINGS, level="DC_ONE") == [0, [], ["0", []], None]
 
 
-def count_of_all(name: bytes, *keys: bytes) -> list[bytes]:
-    return [name, b"return redis.call('DBSIZE')", b"%d" % len(keys), *keys]
+def test_a_replica_whose_peers_have_stopped_lists_only_at_dc_one() -> None:
+    cluster = filled_without_c1()
+
+    cluster.kill("b1")
+    cluster.wait(3)
+
+    assert (
+        cluster.ask("a1", "DBSIZE", within_s=0.1) == "NOREPLICAS DC_QUORUM needs 2 replicas in dc1, 1 alive"
+    )
+    assert cluster.ask("a1", "DBSIZE", level="DC_ONE") == len(KEYS)
 
 
-@pytest.mark.parametrize("declared", [0, 1, 2])
-@pytest.mark.parametrize("name", [b"EVAL", b"EVAL_RO"])
-def test_script_counts_all_keys_through_any_node_beside_writes(name: bytes, declared: int) -> None:
-    simulation, own, other = with_one_primary()
+def test_a_replica_that_lags_lists_every_acknowledged_write() -> None:
+    cluster = filled()
+    cluster.delay("a1", "c1", 0.4, is_one_way=True)
 
-    for node in simulation.nodes:
-        simulation.call(A, Level.DC_QUORUM, [b"SET", other, b"v"], lambda reply: None, Lanes())
-        reply = simulation.ask(node, Level.DC_QUORUM, *count_of_all(name, *[own, other][:declared]))
-        assert parsed(reply) == len(KEYS)
+    assert cluster.ask("a1", f"DEL {key_led_by_a1(cluster)}") == 1
+
+    assert cluster.ask("c1", "DBSIZE", level="DC_ONE") == len(KEYS)
+    assert cluster.ask("c1", "DBSIZE") == len(KEYS) - 1
+
+
+@pytest.mark.parametrize("script", [f"return {COUNT}", f"return redis.error_reply('found ' .. {COUNT})"])
+def test_a_read_only_script_at_a_replica_that_lags_lists_every_acknowledged_write(script: str) -> None:
+    cluster = filled()
+    cluster.delay("a1", "c1", 0.4, is_one_way=True)
+    tag = f"{{{key_led_by_a1(cluster)}}}"
+
+    assert cluster.ask("a1", f"SET {tag}new v") == "OK"
+
+    assert str(cluster.ask("c1", ["EVAL_RO", script, 1, tag])).split()[-1] == "1"
+
+
+def with_one_primary() -> tuple[SimCluster, str, str]:
+    """a1 is primary for two ranges, whose other replicas differ. Return a key of each.
+
+    Scripts without keys run in the first of them."""
+    cluster = fill(SimCluster.started("a1 b1 b2 c1 c2", settings={"cluster.primaries": "one rack"}))
+    own, other = (next(key for key in KEYS if name in cluster.replicas("a1", key)) for name in ("b1", "b2"))
+    return cluster, own, other
+
+
+def count_of_all(name: str, *keys: str) -> list[str | int]:
+    return [name, "return redis.call('DBSIZE')", len(keys), *keys]
+
+
+@pytest.mark.parametrize("name", ["EVAL", "EVAL_RO"])
+def test_a_script_counts_all_keys_through_any_node_beside_writes(name: str) -> None:
+    cluster, own, other = with_one_primary()
+
+    for declared in ([], [own], [own, other]):
+        for node in cluster.nodes:
+            cluster.connect("a1").send(f"SET {other} v")
+            assert cluster.ask(node, count_of_all(name, *declared)) == len(KEYS)
 
 
 @pytest.mark.parametrize("after_s", [0.0, 4.0])
 @pytest.mark.parametrize("declared", [0, 1])
-@pytest.mark.parametrize("name", [b"EVAL", b"EVAL_RO"])
-def test_script_counts_no_keys_of_a_route_that_is_cut_off(name: bytes, declared: int, after_s: float) -> None:
-    simulation, own, other = with_one_primary()
-    for peer in simulation.nodes[A].engine.table.of_key(other).copies:
-        simulation.network.cut(A, peer.name)
-        simulation.network.cut(peer.name, A)
+@pytest.mark.parametrize("name", ["EVAL", "EVAL_RO"])
+def test_a_script_counts_no_keys_of_a_range_that_is_cut_off(name: str, declared: int, after_s: float) -> None:
+    cluster, own, other = with_one_primary()
+    cluster.cut("a1", " ".join(cluster.replicas("a1", other)))
 
-    simulation.call(A, Level.DC_QUORUM, [b"SET", b"{%s}new" % other, b"v"], lambda reply: None, Lanes())
-    simulation.run_for(after_s)
+    cluster.connect("a1").send(f"SET {{{other}}}new v")
+    cluster.wait(after_s)
 
-    for node in (A, simulation.nodes[A].engine.table.of_key(own).copies[0].name):
-        assert simulation.ask(node, Level.DC_QUORUM, *count_of_all(name, *[own][:declared])).startswith(b"-")
+    for node in cluster.replicas("a1", own)[:2]:
+        assert isinstance(cluster.ask(node, count_of_all(name, *[own][:declared])), ErrorReply)
 
 
-@pytest.mark.parametrize("name", [A, SECOND, THIRD])
-def test_every_node_lists_while_one_link_is_cut(name: str) -> None:
-    simulation = filled(1, 1, 1)
-    simulation.network.cut(A, SECOND)
-    simulation.network.cut(SECOND, A)
-    simulation.run_for(4.0)
+def test_every_node_lists_while_one_link_is_cut() -> None:
+    cluster = filled()
+    cluster.cut("a1", "b1")
+    cluster.wait(4)
 
-    assert sorted(parsed(simulation.ask(name, Level.DC_QUORUM, b"KEYS", b"*"))) == sorted(KEYS)
-    assert parsed(simulation.ask(name, Level.DC_QUORUM, b"SCAN", b"0", b"COUNT", b"1000"))[0] == b"0"
-
-
-@pytest.mark.parametrize("name", [b"EVAL", b"EVAL_RO"])
-def test_script_at_a_primary_that_is_just_replaced_misses_no_write(name: bytes) -> None:
-    simulation = filled(1, 1, 1)
-    route = next(one for one in simulation.nodes[A].engine.table.routes if one.is_primary)
-    tag = next(b"{%b}" % key for key in KEYS if simulation.nodes[A].engine.table.of_key(key) is route)
-    _, second, third = route.local_names
-    simulation.nodes[A].pause()
-    simulation.run_for(4.0)
-    simulation.network.distances |= {(A, second): 0.6, (third, second): 0.6}
-    simulation.nodes[A].resume()
-    simulation.run_for(0.2)
-
-    assert simulation.ask(A, Level.DC_QUORUM, b"SET", tag + b"new", b"v") == b"+OK\r\n"
-
-    assert simulation.ask(second, Level.DC_QUORUM, name, COUNT, b"1", tag) != b":0\r\n"
+    for name in cluster.nodes:
+        assert sorted(cluster.ask(name, "KEYS *")) == KEYS
+        assert cluster.ask(name, "SCAN 0 COUNT 1000")[0] == "0"
 
 
-def test_lone_survivor_lists_in_a_script_at_dc_one() -> None:
-    simulation = filled(1, 1, 1)
-    for name in (SECOND, THIRD):
-        simulation.crash(name)
-    simulation.run_for(3.0)
+@pytest.mark.parametrize("name", ["EVAL", "EVAL_RO"])
+def test_a_script_at_a_primary_that_is_just_replaced_misses_no_write(name: str) -> None:
+    cluster = filled()
+    tag = f"{{{key_led_by_a1(cluster)}}}"
+    _, second, third = cluster.replicas("a1", tag)
+    cluster.pause("a1")
+    cluster.wait(4)
+    cluster.delay(f"a1 {third}", second, 0.6, is_one_way=True)
+    cluster.resume()
+    cluster.wait(0.2)
 
-    assert parsed(simulation.ask(A, Level.DC_ONE, *count_of_all(b"EVAL"))) == len(KEYS)
+    assert cluster.ask("a1", f"SET {tag}new v") == "OK"
+
+    assert cluster.ask(second, [name, f"return {COUNT}", 1, tag]) != 0
+
+
+def test_a_lone_survivor_lists_in_a_script_at_dc_one() -> None:
+    cluster = filled()
+    cluster.kill("b1 c1")
+    cluster.wait(3)
+
+    assert cluster.ask("a1", count_of_all("EVAL"), level="DC_ONE") == len(KEYS)
 
 
 def test_lists_take_few_round_trips() -> None:
-    simulation = filled(1, 1, 1)
-    simulation.network.delay_min_s = simulation.network.delay_max_s = 0.005
+    cluster = filled()
+    cluster.delay("a1 b1", "b1 c1", 0.004)
 
-    assert len(parsed(simulation.ask(A, Level.DC_QUORUM, b"KEYS", b"*", within_s=0.15))) == len(KEYS)
-    assert simulation.ask(A, Level.DC_QUORUM, b"FLUSHALL") == b"+OK\r\n"
-    assert simulation.ask(A, Level.DC_QUORUM, b"RANDOMKEY", within_s=0.15) == b"$-1\r\n"
+    assert len(cluster.ask("a1", "KEYS *", within_s=0.15)) == len(KEYS)
+    assert cluster.ask("a1", "FLUSHALL") == "OK"
+    assert cluster.ask("a1", "RANDOMKEY", within_s=0.15) is None
 
 
 @pytest.mark.parametrize("after_s", [0.0, 3.0])
-def test_primary_that_is_cut_off_lists_no_unknown_write(after_s: float) -> None:
-    simulation = filled(1, 1, 1)
-    key = next(key for key in KEYS if simulation.nodes[A].engine.table.of_key(key).is_primary)
-    simulation.isolate([A])
+def test_a_primary_that_is_cut_off_lists_no_write_of_unknown_outcome(after_s: float) -> None:
+    cluster = filled()
+    tag = f"{{{key_led_by_a1(cluster)}}}"
+    cluster.isolate("a1")
 
-    simulation.call(A, Level.DC_QUORUM, [b"SET", b"{%s}new" % key, b"v"], lambda reply: None)
-    simulation.run_for(after_s)
+    cluster.connect("a1").send(f"SET {tag}new v")
+    cluster.wait(after_s)
 
-    assert simulation.ask(A, Level.DC_QUORUM, b"KEYS", b"{%s}*" % key).startswith(b"-NOREPLICAS")
+    assert cluster.ask("a1", f"KEYS {tag}*").startswith("NOREPLICAS")
 
 
 @pytest.mark.parametrize("command", LISTINGS)
-def test_list_goes_on_when_a_primary_that_hangs_is_replaced(command: str) -> None:
-    simulation = filled(1, 1, 1)
+def test_a_list_goes_on_when_a_primary_that_hangs_is_replaced(command: str) -> None:
+    cluster = filled()
 
-    simulation.nodes[SECOND].pause()
+    cluster.pause("b1")
 
-    assert not simulation.ask(A, Level.DC_QUORUM, *command.encode().split()).startswith(b"-")
-
-
-@pytest.mark.parametrize("name", [SECOND, THIRD])
-def test_replica_that_has_lost_writes_makes_no_majority_for_a_list(name: str) -> None:
-    simulation = Simulation(layout([1, 1, 1]), seed=1)
-    simulation.give_disks()
-    simulation.start()
-    simulation.run_for(2.0)
-    disk = simulation.nodes[SECOND].disk
-    backup = disk.back_up()
-    simulation.crash(THIRD)
-    simulation.run_for(2.0)
-    fill(simulation, A)
-    stop_all(simulation)
-    disk.restore(backup)
-
-    start(simulation, SECOND, THIRD)
-    simulation.run_for(6.0)
-
-    assert simulation.ask(name, Level.DC_ONE, b"DBSIZE") == b":0\r\n"
-    assert simulation.ask(name, Level.DC_QUORUM, b"DBSIZE").startswith(b"-NOREPLICAS")
+    assert not isinstance(cluster.ask("a1", command), ErrorReply)
 
 
-def test_wiped_node_that_has_met_none_of_its_seeds_lists_nothing() -> None:
-    simulation = racks_with_seeds("abc", on_disks="abc")
-    fill(simulation, "a")
-    stop_all(simulation)
-    simulation.nodes["a"].disk = SimDisk(Random(1))
+def test_a_replica_that_has_lost_writes_makes_no_majority_for_a_list() -> None:
+    cluster = SimCluster.started(storage="disk")
+    cluster.wait(2)
+    backup = cluster.back_up("b1")
+    cluster.kill("c1")
+    cluster.wait(2)
+    fill(cluster).kill()
+    cluster.restore("b1", backup)
 
-    start(simulation, "a")
-    simulation.run_for(6.0)
+    cluster.start("b1 c1")
+    cluster.wait(6)
 
-    assert simulation.ask("a", Level.DC_QUORUM, b"DBSIZE").startswith(b"-NOREPLICAS")
-
-
-def test_replica_whose_peers_have_another_ring_lists_nothing() -> None:
-    nodes = layout((2, 1, 1)).nodes
-    simulation = with_disks((2, 1, 1), [node.name for node in nodes], (nodes[0], *nodes[2:]))
-    edit(simulation, nodes)
-
-    restart(simulation, SECOND, THIRD)
-
-    assert simulation.ask(A, Level.DC_QUORUM, b"DBSIZE").startswith(b"-NOREPLICAS")
+    for name in ("b1", "c1"):
+        assert cluster.ask(name, "DBSIZE", level="DC_ONE") == 0
+        assert cluster.ask(name, "DBSIZE").startswith("NOREPLICAS")
 
 
-def test_replica_whose_peers_have_stopped_lists_only_at_dc_one() -> None:
-    simulation = filled_without_the_third()
+def test_a_wiped_node_that_has_met_none_of_its_seeds_lists_nothing() -> None:
+    cluster = filled(seeds="a1 b1 c1")
+    cluster.wait(4)
+    cluster.kill()
+    cluster.wipe("a1")
 
-    simulation.crash(SECOND)
-    simulation.run_for(3.0)
+    cluster.start("a1")
+    cluster.wait(6)
 
-    refusal = simulation.ask(A, Level.DC_QUORUM, b"DBSIZE", within_s=0.1)
-    assert refusal == b"-NOREPLICAS DC_QUORUM needs 2 replicas in dc1, 1 alive\r\n"
-    assert parsed(simulation.ask(A, Level.DC_ONE, b"DBSIZE")) == len(KEYS)
+    assert cluster.ask("a1", "DBSIZE").startswith("NOREPLICAS")
+
+
+def test_a_replica_whose_peers_have_another_ring_lists_nothing() -> None:
+    cluster = filled()
+    cluster.wait(2)
+    cluster.edit("a1 a2 b1 c1")
+
+    cluster.kill("b1 c1")
+    cluster.start("b1 c1")
+    cluster.wait(5)
+
+    assert cluster.ask("a1", "DBSIZE").startswith("NOREPLICAS")

@@ -4,181 +4,152 @@ from itertools import product
 
 import pytest
 
-from tests.sim.old.joining import read_together
-from tests.sim.old.missing_data import (
-    KEYS,
-    NEW,
-    OK,
-    SECOND,
-    THIRD,
-    VALUE,
-    A,
-    B,
-    edit,
-    reason,
-    restart,
-    start,
-    stop_all,
-    troubles,
-    values,
-    with_disks,
-)
-from tests.sim.old.status import document
-from trio_dynomite.coordinator.requests.lanes import Lanes
-from trio_dynomite.model import Level
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_cluster import SimCluster
+from trio_dynomite.testing.stories.checker import check
 
-DELETED, RACKS = "d1r2n2", (2, 2, 1)
+KEYS = [f"key:{number}" for number in range(40)]
+WITHOUT_B2 = "a1 a2 b1 c1"
 
 
-def started() -> tuple[Simulation, list[bytes]]:
-    """Return a cluster, and the keys of B, `DELETED` and `THIRD`. A has none of these."""
-    simulation = with_disks(RACKS, [node.name for node in layout(RACKS).nodes])
-    table = simulation.nodes[A].engine.table
-    return simulation, [key for key in KEYS if set(table.of_key(key).local_names) == {B, DELETED, THIRD}]
+def filled(**options: object) -> tuple[SimCluster, list[str]]:
+    """Return a cluster, and the keys of a2, b2 and c1. a1 has none of these."""
+    cluster = SimCluster.started("a1 a2 b1 b2 c1", storage="disk", **options)
+    assert set(cluster.ask_each("a1", [f"SET {key} v" for key in KEYS])) == {"OK"}
+    cluster.wait(2)  # until no write would be of unknown outcome
+    return cluster, keys_of(cluster, "b2")
 
 
-def delete_a_node(simulation: Simulation) -> None:
-    edit(simulation, tuple(node for node in simulation.settings.nodes if node.name != DELETED))
+def keys_of(cluster: SimCluster, name: str) -> list[str]:
+    return [key for key in KEYS if name in cluster.replicas(name, key)]
 
 
-def without_two_former_replicas() -> tuple[Simulation, list[bytes]]:
-    simulation, moved = started()
-    stop_all(simulation)
-    delete_a_node(simulation)
-    start(simulation, A, B, SECOND)
-    simulation.run_for(6.0)
-    return simulation, moved
+def values(cluster: SimCluster, name: str, keys: list[str], level: str = "DC_QUORUM") -> set[str]:
+    return set(cluster.ask_each(name, [f"GET {key}" for key in keys], level))
 
 
-@pytest.mark.parametrize(
-    ("name", "command"),
-    [*product([A, B, SECOND], ["SET {0} new", "MSET {0} new {1} new"]), (B, "GET {0}"), (SECOND, "GET {0}")],
-)
-def test_quorum_that_needs_a_stopped_former_replica_is_refused_at_once(name: str, command: str) -> None:
-    simulation, moved = without_two_former_replicas()
-    args, began_s = command.format(*map(bytes.decode, moved)).encode().split(), simulation.timeline.now_s
-
-    reply = simulation.ask(name, Level.DC_QUORUM, *args)
-
-    assert reply.startswith(b"-NOREPLICAS DC_QUORUM needs a majority of the replicas that were before")
-    assert simulation.timeline.now_s - began_s < 0.2
+def restart_without_b2(cluster: SimCluster, *, stopped: str) -> None:
+    cluster.kill(stopped)
+    cluster.edit(WITHOUT_B2)
+    cluster.start("a1 a2 b1")
+    cluster.wait(6)
 
 
-def test_node_without_a_copy_shows_that_its_quorum_reads_fail() -> None:
-    simulation, _ = without_two_former_replicas()
-    for name in (A, B, SECOND):
-        simulation.nodes[name].front.read_level = Level.DC_QUORUM
+def test_a_quorum_that_needs_a_stopped_former_replica_is_refused_at_once() -> None:
+    cluster, (key, other, *_) = filled()
+    restart_without_b2(cluster, stopped="")
+    writes = product(["a1", "a2", "b1"], [f"SET {key} new", f"MSET {key} new {other} new"])
 
-    (datacenter,) = document(simulation, A)["datacenters"]
+    for name, command in [*writes, ("a2", f"GET {key}"), ("b1", f"GET {key}")]:
+        reply = cluster.ask(name, command, within_s=0.2)
+        assert reply.startswith("NOREPLICAS DC_QUORUM needs a majority of the replicas that were before")
+
+
+def test_a_node_without_a_copy_shows_that_its_quorum_reads_fail() -> None:
+    cluster, _ = filled(settings={"consistency.read": "DC_QUORUM"})
+    restart_without_b2(cluster, stopped="")
+
+    (datacenter,) = cluster.status("a1")["datacenters"]
 
     assert datacenter["readable_ratio"] == 0.5
 
 
-def test_read_that_all_replicas_refuse_until_its_deadline_is_no_timeout() -> None:
-    simulation, moved = started()
-    for name in (A, B, SECOND, DELETED):
-        simulation.crash(name)
-    delete_a_node(simulation)
-    start(simulation, A, B, SECOND)
-    simulation.run_for(6.0)
+def test_a_read_that_all_replicas_refuse_until_its_deadline_is_no_timeout() -> None:
+    cluster, moved = filled()
+    restart_without_b2(cluster, stopped="a1 a2 b1 b2")
 
-    replies = read_together(simulation, A, Level.DC_QUORUM, moved)
-
-    assert {reply.split()[0] for reply in replies} == {b"-NOREPLICAS"}
+    assert {reply.split()[0] for reply in values(cluster, "a1", moved)} == {"NOREPLICAS"}
 
 
-def test_read_that_an_added_node_cannot_serve_goes_to_another_replica() -> None:
-    nodes = layout((2, 1, 1)).nodes
-    simulation = with_disks((2, 1, 1), [A, B, SECOND, THIRD], (nodes[0], *nodes[2:]))
-    edit(simulation, nodes)
+def test_a_read_that_an_added_node_cannot_serve_goes_to_another_replica() -> None:
+    story = check("""
+        wait 2; edit a1 a2 b1 c1; start a2; wait 5; restart a1; wait 5; restart b1; wait 5
+        expect-keys a1 all DC_QUORUM; end
+    """)
+    cluster = story.stage.cluster
 
-    for name in (B, A, SECOND):
-        restart(simulation, name)
-
-    assert values(simulation, A, Level.DC_QUORUM) == {VALUE}
-    assert simulation.ask(A, Level.DC_QUORUM, b"DBSIZE").startswith(b"-NOREPLICAS")  # it needs all primaries
-    restart(simulation, THIRD)
-    assert simulation.ask(A, Level.DC_QUORUM, b"DBSIZE") == b":%d\r\n" % len(KEYS)
+    assert cluster.ask("a1", "DBSIZE").startswith("NOREPLICAS")  # it needs all primaries
+    story.then("restart c1; wait 5")
+    assert cluster.ask("a1", "DBSIZE") == 16
 
 
-def in_doubt_without(missing: str, *, at: str) -> tuple[Simulation, bytes]:
-    """All are stopped. `at` has a write in doubt, on a key whose last value `missing` lacks."""
-    simulation, moved = started()
-    simulation.crash(missing)
-    simulation.run_for(2.0)
-    key = next(key for key in moved if simulation.nodes[at].engine.table.of_key(key).is_primary)
-    assert simulation.ask(at, Level.DC_QUORUM, b"SET", key, b"new") == OK
-    simulation.isolate([at])
-    assert simulation.ask(at, Level.DC_QUORUM, b"SET", key, b"new").startswith(b"-UNKNOWN")
-    stop_all(simulation)
-    simulation.network.heal()
-    delete_a_node(simulation)
-    return simulation, key
+def with_an_unknown_write(*, at: str, missing: str) -> tuple[SimCluster, str]:
+    """All are stopped. `at` has a write of unknown outcome, on a key whose last value `missing` lacks."""
+    cluster, moved = filled()
+    cluster.kill(missing)
+    cluster.wait(2)
+    key = next(key for key in moved if cluster.where(at, key)["leader"] == at)
+    assert cluster.ask(at, f"SET {key} new") == "OK"
+    cluster.isolate(at)
+    assert cluster.ask(at, f"SET {key} new").startswith("UNKNOWN")
+    cluster.kill()
+    cluster.heal()
+    cluster.edit(WITHOUT_B2)
+    return cluster, key
 
 
-def keys_of(simulation: Simulation, name: str) -> list[bytes]:
-    return [key for key in KEYS if simulation.nodes[name].engine.table.of_key(key).is_replica]
+@pytest.mark.parametrize(("early", "late"), [("a1", "c1 b1"), ("a1 b1", "c1")])
+def test_an_unknown_write_that_waits_for_a_replica_keeps_no_other_range_from_serving(
+    early: str, late: str
+) -> None:
+    cluster, key = with_an_unknown_write(at="a2", missing="c1")
+    cluster.start("a2")
+    cluster.wait(4)
+
+    cluster.start(early)
+    cluster.wait(12)
+
+    assert not cluster.why_not_ready("a1")
+    assert values(cluster, "a1", keys_of(cluster, "a1"), "DC_ONE") == {"v"}
+    if "b1" in early:
+        (problem,) = [one for one in cluster.status("a2")["problems"] if one["kind"] == "writes_in_doubt"]
+        assert "c1" in str(problem)
+        assert cluster.why_not_ready("b1")
+    cluster.start(late)
+    cluster.wait(5)
+    assert values(cluster, "b1", KEYS) == {"v", "new"}
+    assert values(cluster, "b1", [key]) == {"new"}
 
 
-@pytest.mark.parametrize("others", [(A,), (A, SECOND)])
-def test_doubt_that_waits_for_a_replica_keeps_no_other_range_from_serving(others: tuple[str, ...]) -> None:
-    simulation, key = in_doubt_without(THIRD, at=B)
-    start(simulation, B)
-    simulation.run_for(4.0)
+def test_an_unknown_write_in_other_slots_keeps_no_primary_from_writing() -> None:
+    cluster, key = with_an_unknown_write(at="c1", missing="a2")
 
-    start(simulation, *others)
-    simulation.run_for(12.0)
+    cluster.start("a1 c1")
+    cluster.wait(12)
 
-    assert not reason(simulation, A)
-    assert read_together(simulation, A, Level.DC_ONE, keys_of(simulation, A)) == {VALUE}
-    if SECOND in others:
-        assert THIRD in troubles(simulation, B)["writes_in_doubt"]
-        assert reason(simulation, SECOND)
-    start(simulation, THIRD, *{SECOND}.difference(others))
-    simulation.run_for(5.0)
-    assert values(simulation, SECOND, Level.DC_QUORUM) == {VALUE, NEW}
-    assert read_together(simulation, SECOND, Level.DC_QUORUM, [key]) == {NEW}
+    assert cluster.ask("c1", f"GET {key}").startswith("NOREPLICAS"), "its outcome is still open"
+    assert set(cluster.ask_each("a1", [f"SET {other} new" for other in keys_of(cluster, "a1")])) == {"OK"}
 
 
-def test_doubt_about_other_slots_keeps_no_primary_from_writing() -> None:
-    simulation, _ = in_doubt_without(B, at=THIRD)
-
-    start(simulation, A, THIRD)
-    simulation.run_for(12.0)
-
-    assert simulation.nodes[THIRD].engine.doubts.open
-    assert {simulation.ask(A, Level.DC_QUORUM, b"SET", key, b"new") for key in keys_of(simulation, A)} == {OK}
-
-
-def half_edited() -> Simulation:
-    """Only `SECOND` has restarted with the new list, so it is a primary that no replica accepts."""
-    simulation, _ = started()
-    delete_a_node(simulation)
-    restart(simulation, SECOND)
-    return simulation
+def half_edited(**options: object) -> SimCluster:
+    """Only b1 has restarted with the new list, so it is a primary that no replica accepts."""
+    cluster, _ = filled(**options)
+    cluster.edit(WITHOUT_B2)
+    cluster.kill("b1")
+    cluster.start("b1")
+    cluster.wait(5)
+    return cluster
 
 
-def test_status_of_a_node_with_the_former_list_shows_that_writes_fail() -> None:
-    simulation = half_edited()
-    document(simulation, A)
-    simulation.run_for(3.0)
+def test_the_status_of_a_node_with_the_former_list_shows_that_writes_fail() -> None:
+    cluster = half_edited()
+    cluster.status("a1")
+    cluster.wait(3)
 
-    told = document(simulation, A)
+    status = cluster.status("a1")
 
-    problem = told["problems"][0]
-    assert problem["since"] <= told["time"] - 3.0
+    problem = status["problems"][0]
+    assert problem["since"] <= status["time"] - 3.0
     assert problem["text"] == "Clients get NOREPLICAS"
     assert problem["advice"].startswith("Nodes run with different [[nodes]].")
 
 
-def test_write_that_another_primary_holds_until_its_deadline_is_not_unknown() -> None:
-    simulation, replies = half_edited(), list[bytes]()
-    for name, key in product([A, B, THIRD], KEYS):
-        simulation.call(name, Level.DC_QUORUM, [b"SET", key, b"new"], replies.append, Lanes())
-        simulation.run_for(0.003)
+def test_a_write_that_another_primary_holds_until_its_deadline_is_not_unknown() -> None:
+    """It gives up a fortieth of the timeout earlier, which here is more than one tick of its clock."""
+    cluster, replies = half_edited(settings={"timeouts.request": 4.0}), []
+    for name, key in product(["a1", "a2", "c1"], KEYS):
+        replies.append(cluster.connect(name).send(f"SET {key} new"))
+        cluster.wait(0.003)
 
-    simulation.run_for(3.0)
+    cluster.wait(5)
 
-    assert {reply.split()[0] for reply in replies} == {b"+OK", b"-NOREPLICAS"}
+    assert {reply.split()[0] for (reply,) in replies} == {"OK", "NOREPLICAS"}

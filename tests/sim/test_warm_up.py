@@ -1,112 +1,97 @@
 """A node that starts empty learns a part from each of the others, neighbours first, nothing twice."""
 
-from collections.abc import Iterator
+from ast import literal_eval
 
 import pytest
 
-from trio_dynomite.model import Level, NodeState
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.sim_cluster import SimCluster
 
 pytestmark = pytest.mark.usefixtures("all_slots")  # each peer sends a part of them
 KEYS, VALUE_BYTES = 2000, 1000
 
 
-def test_no_record_is_learned_from_two_peers() -> None:
-    simulation = Simulation(layout([1, 1, 1]), seed=5)
-    simulation.start()
-    first, _, late = simulation.nodes
-    for number in range(KEYS):
-        simulation.call(
-            first, Level.DC_QUORUM, [b"SET", b"key:%d" % number, b"v" * VALUE_BYTES], lambda reply: None
-        )
-    simulation.run_for(2.0)
-    simulation.crash(late)
-    simulation.run_for(2.0)
-    before = simulation.network.sent
-    simulation.restart(late)
-    simulation.run_for(5.0)
-
-    store = simulation.nodes[late].engine.keyspace.store
-    assert store.key_count(0, len(store.records) - 1) == KEYS
-    a_key = (simulation.network.sent - before) / KEYS
-    assert VALUE_BYTES < a_key < 1.6 * VALUE_BYTES
+def filled_and_without(name: str, nodes: str = "a1 b1 c1") -> SimCluster:
+    cluster = SimCluster.started(nodes, seed=5)
+    fill(cluster)
+    cluster.kill(name)
+    cluster.wait(2)
+    return cluster
 
 
-def fill(simulation: Simulation, keys: int = KEYS) -> None:
-    for number in range(keys):
-        request = [b"SET", b"key:%d" % number, b"v" * VALUE_BYTES]
-        simulation.call(min(simulation.nodes), Level.DC_QUORUM, request, lambda reply: None)
-    simulation.run_for(3.0)
+def fill(cluster: SimCluster) -> None:
+    writes = [f"SET key:{number} {'v' * VALUE_BYTES}" for number in range(KEYS)]
+    assert set(cluster.connect("a1").pipeline(*writes)) == {"OK"}
+    cluster.wait(1)
 
 
-def states_until_normal(simulation: Simulation, name: str) -> Iterator[NodeState]:
-    """The states that a node goes through, each once."""
-    last = None
-    for _ in range(2000):
-        state = simulation.nodes[name].engine.own.state
-        if state is not last:
-            yield state
-        last = state
-        if state is NodeState.NORMAL:
-            return
-        simulation.run_for(0.005)
+def events(cluster: SimCluster, event: str, name: str) -> list[dict]:
+    return [literal_eval(line.split(maxsplit=3)[3]) for line in cluster.logged(event, name)]
 
 
-def test_initial_sync_copies_from_its_own_datacenter() -> None:
-    simulation = Simulation(layout([1, 1, 1], [1, 1, 1]), seed=5)
-    simulation.start()
-    fill(simulation)
-    late, *others = sorted(simulation.nodes, reverse=True)
-    simulation.crash(late)
-    simulation.run_for(2.0)
-    simulation.restart(late)
-    simulation.run_for(5.0)
+def test_an_empty_node_copies_no_record_from_two_peers() -> None:
+    cluster = filled_and_without("c1")
+    before = cluster.bytes_sent
 
-    assert simulation.nodes[late].engine.own.state is NodeState.NORMAL
-    lines = [note for note in simulation.notes if "sync.done" in note and late in note.split()[1]]
-    assert (
-        sum([f"'peer': '{name}'" in line for line in lines for name in others if name.startswith("d1")]) == 0
-    )
-    assert sum([int(line.rpartition(" ")[2].rstrip("}")) for line in lines]) == KEYS
+    cluster.start("c1")
+    cluster.wait(5)
+
+    assert len(cluster.stored_keys("c1")) == KEYS
+    assert VALUE_BYTES < (cluster.bytes_sent - before) / KEYS < 1.6 * VALUE_BYTES
 
 
-@pytest.mark.parametrize("is_restored", [False, True])
-def test_a_syncing_node_reports_its_state_and_serves_no_reads(is_restored: bool) -> None:
-    simulation = Simulation(layout([1, 1, 1]), seed=5)
-    simulation.start()
-    fill(simulation, 6000)
-    late = max(simulation.nodes)
-    simulation.crash(late)
-    simulation.run_for(2.0)
-    simulation.restart(late)
-    engine = simulation.nodes[late].engine
-    engine.keyspace.store.is_restored = is_restored
-    seen = []
-    for state in states_until_normal(simulation, late):
-        seen.append(state)
-        assert state is NodeState.NORMAL or not any(route.serves for route in engine.table.routes)
+def test_the_initial_sync_copies_from_its_own_datacenter() -> None:
+    cluster = filled_and_without("z1", "a1 b1 c1 x1 y1 z1")
+    cluster.log.clear()
 
-    copying = NodeState.RESUMING if is_restored else NodeState.WRITES_ONLY
-    assert seen == [NodeState.JOINING, copying, NodeState.NORMAL]
-    assert engine.keyspace.store.key_count(0, 16383) == 6000
+    cluster.start("z1")
+    cluster.wait(5)
+
+    assert not cluster.why_not_ready("z1")
+    syncs = events(cluster, "sync.done", "z1")
+    assert {sync["peer"] for sync in syncs} == {"x1", "y1"}
+    assert sum(sync["records"] for sync in syncs) == KEYS
 
 
-def test_initial_sync_takes_writes_and_resumes_after_a_lost_peer() -> None:
-    simulation = Simulation(layout([1, 1, 1]), seed=5)
-    simulation.start()
-    fill(simulation)
-    first, second, late = sorted(simulation.nodes)
-    simulation.crash(late)
-    simulation.run_for(2.0)
-    simulation.restart(late)
-    states = states_until_normal(simulation, late)
-    assert [next(states), next(states)] == [NodeState.JOINING, NodeState.WRITES_ONLY]
-    simulation.reset_connections(late, second)
-    replies: list[bytes] = []
-    simulation.call(first, Level.DC_QUORUM, [b"SET", b"meanwhile", b"v"], replies.append)
-    simulation.run_for(5.0)
+@pytest.mark.parametrize(("has_backup", "copying"), [(False, "WRITES_ONLY"), (True, "RESUMING")])
+def test_a_syncing_node_reports_its_state_and_serves_no_reads(has_backup: bool, copying: str) -> None:
+    cluster = SimCluster.started(seed=5, storage="disk" if has_backup else "memory")
+    assert cluster.ask("c1", "SET key:0 old") == "OK"
+    cluster.wait(0.1)
+    backup = cluster.back_up("c1") if has_backup else None
+    fill(cluster)
+    cluster.kill("c1")
+    if backup is not None:
+        cluster.restore("c1", backup)
+    cluster.wait(2)
+    cluster.log.clear()
 
-    assert replies == [b"+OK\r\n"]
-    assert simulation.nodes[late].engine.own.state is NodeState.NORMAL
-    assert simulation.nodes[late].engine.keyspace.store.key_count(0, 16383) == KEYS + 1
+    cluster.start("c1")
+    reads = []
+    while cluster.why_not_ready("c1"):
+        assert cluster.now_s < 20
+        if cluster.accepts_clients("c1"):
+            reads.append(cluster.connect("c1", "DC_ONE").send(f"STRLEN key:{len(reads)}"))
+        assert "c1" not in cluster.where("c1", "key:0")["writers"]
+        cluster.wait(0.005)
+
+    assert [event["state"] for event in events(cluster, "node.state", "c1")] == ["JOINING", copying, "NORMAL"]
+    assert len(cluster.stored_keys("c1")) == KEYS
+    cluster.wait(1)
+    assert reads == [[VALUE_BYTES]] * len(reads)
+
+
+def test_the_initial_sync_takes_writes_and_resumes_after_a_lost_peer() -> None:
+    cluster = filled_and_without("c1")
+    cluster.log.clear()
+    cluster.start("c1")
+    while {"state": "WRITES_ONLY"} not in events(cluster, "node.state", "c1"):
+        assert cluster.now_s < 20
+        cluster.wait(0.005)
+    assert cluster.why_not_ready("c1")
+
+    cluster.reset_connections("b1 c1")
+    assert cluster.ask("a1", "SET meanwhile v") == "OK"
+    cluster.wait(5)
+
+    assert not cluster.why_not_ready("c1")
+    assert len(cluster.stored_keys("c1")) == KEYS + 1

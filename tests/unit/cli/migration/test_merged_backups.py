@@ -8,7 +8,6 @@ import pytest
 
 from tests.integration.released_data import unpack
 from tests.rocks import keyspace
-from tests.sim.old.divided_slots import FAR, HIGH, LOW, TOKEN
 from tests.unit.topology.test_view import node
 from tests.writes import NOW
 from trio_dynomite.cli.migration.backups import backups_at, merged
@@ -25,6 +24,10 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.rocksdb.store import open_store
 from trio_dynomite.storage.tombstones import raise_cutoff
 from trio_dynomite.topology.partitioner import make, redis_slot
+
+TOKEN, FAR = 1383429731, 3530913377
+LOW, HIGH = (b"k3461", b"k33775", b"k44717"), (b"k81686", b"k171026", b"k193401")
+"""With murmur, keys in the slot of TOKEN, before and after it."""
 
 
 def back_up(path: Path, *acts: Callable[[StoreKeyspace], object]) -> None:

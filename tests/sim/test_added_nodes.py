@@ -1,0 +1,130 @@
+"""A node that is added to a rack in `[[nodes]]` waits until the former owners of its ranges have let go."""
+
+import pytest
+
+from trio_dynomite.testing.stories.checker import check
+
+SIX = "a1 a2 b1 b2 c1 c2"
+MUST_RESTART = "must restart with this node in [[nodes]]"
+
+
+def test_an_added_node_copies_from_a_node_that_starts_with_it() -> None:
+    check("wait 1; kill; edit a1 a2; start; expect-ready a2; end", nodes="a1")
+
+
+def test_an_added_node_waits_for_a_node_that_runs_with_the_old_file() -> None:
+    check(
+        f"""
+        wait 2; edit a1 a2 a3; kill a1; start a3 a1; wait 5; expect-waiting a3 {MUST_RESTART} (a2)
+        kill a2; wait 3; expect-waiting a3
+        """,
+        nodes="a1 a2",
+    )
+
+
+@pytest.mark.parametrize("restart", ["", "kill; start a3 a1; wait 5"])
+def test_an_added_node_waits_for_a_stopped_node_that_it_has_never_met(restart: str) -> None:
+    check(
+        f"wait 2; kill; edit a1 a2 a3; start a3 a1; wait 5; {restart}; expect-waiting a3 {MUST_RESTART} (a2)",
+        nodes="a1 a2",
+    )
+
+
+def test_an_added_node_waits_if_only_a_node_of_another_rack_shows_that_the_cluster_is_older() -> None:
+    story = check(f"wait 2; kill; start a1; edit {SIX}; start a2 b2 c2; wait 5; end")
+
+    story.then(f"expect-waiting c2 {MUST_RESTART} (a1)")
+    assert not any(map(story.stage.cluster.accepts_clients, ["a2", "b2", "c2"]))
+
+
+def test_nodes_in_memory_keep_the_keys_of_added_nodes_while_they_restart_in_turn() -> None:
+    check(
+        f"""
+        wait 2; edit {SIX}; start a2 b2 c2; write a1; wait 0.2
+        expect-waiting a2; restart a1; wait 5
+        expect-waiting a2; restart b1; wait 5
+        expect-waiting a2; restart c1; wait 5; read a2; end
+        """,
+        storage="memory",
+    )
+
+
+@pytest.mark.parametrize("restart", ["", "restart a2 b2 c2; wait 5"])
+def test_two_rings_have_no_quorum_together_while_nodes_restart_in_turn(restart: str) -> None:
+    story = check(f"wait 2; edit {SIX}; start a2 b2 c2; restart a1; wait 5; {restart}; end")
+    cluster, locks = story.stage.cluster, [f"lock:{number}" for number in range(8)]
+    assert not cluster.why_not_ready("a2")
+
+    old, new = (cluster.ask_each(name, [f"SET {lock} v NX" for lock in locks]) for name in ("b1", "a2"))
+
+    granted = [lock for lock, reply in zip(locks, old, strict=True) if reply == "OK"]
+    assert granted
+    assert ("OK", "OK") not in zip(old, new, strict=True)
+    assert cluster.info("a2")["ranges_changing"] != "0"
+    story.then("restart b1 c1; wait 5")
+    assert cluster.ask("a2", ["EXISTS", *granted]) == len(granted)
+    assert {cluster.info(name)["ranges_changing"] for name in cluster.nodes} == {"0"}
+
+
+def test_added_nodes_hear_of_the_former_quorum_from_a_node_that_has_restarted_twice() -> None:
+    check(f"""
+        wait 2; kill c1; wait 2; write a1; wait 2; kill; edit {SIX}
+        start c1; wait 5; restart c1; wait 5; start a2 b2 c2; wait 5; try-read a2 b2 c2
+        start a1; wait 5; expect-ready a2; read a2; end
+    """)
+
+
+@pytest.mark.parametrize("own_keys", [0, 200])
+def test_cutoffs_of_an_added_node_that_starts_first_delete_no_older_keys(own_keys: int) -> None:
+    settings = {"repair.interval": 2.0, "repair.tombstone_grace": 0.5}
+    story = check("wait 2; kill; edit a1 a2; start a2; wait 4; end", nodes="a1", settings=settings)
+    cluster = story.stage.cluster
+    cluster.connect("a2", "DC_ONE").send(*[f"SET {{a}}own:{number} v" for number in range(own_keys)])
+    beside = [f"{{{key}}}" if "{" not in key else f"{key}beside" for key in sorted(cluster.stored_keys("a1"))]
+    for key in beside:
+        if cluster.replicas("a2", key) == ["a2"]:
+            cluster.ask("a2", f"SET {key} v", f"DEL {key}", level="DC_ONE")
+    cluster.wait(5)
+    assert cluster.info("a2")["tombstones_collected"] != "0"
+
+    story.then("start a1; wait 12; expect-ready a1")
+
+
+@pytest.mark.parametrize("edited", ["a1", "a1 b1"])
+def test_an_undone_edit_whose_added_nodes_have_never_run_blocks_no_cold_start(edited: str) -> None:
+    check(f"""
+        wait 2; kill; set consistency.write DC_QUORUM; edit a1 a2 b1 b2 c1; start {edited}; wait 5
+        kill; edit a1 b1 c1; start; wait 5; expect-ready c1; end
+    """)
+
+
+@pytest.mark.parametrize("seed", [2, 3])
+def test_a_replica_that_lost_writes_copies_the_slots_that_its_former_partner_gives_up(seed: int) -> None:
+    """No hints are kept for a1."""
+    steps = "wait 2; kill a1; wait 2; write b1 string counter; wait 0.2; expect-info c1 hints 0; kill; end"
+    story = check(steps, settings={"hints.max_window": 0.1}, seed=seed)
+    cluster = story.stage.cluster
+    written = cluster.stored_keys("b1")
+
+    story.then("wipe b1; edit a1 b1 c1 c2; start a1 b1 c2; wait 5; restart b1; wait 5; start c1; wait 5")
+
+    assert cluster.stored_keys("b1") == written
+
+
+def test_a_write_of_unknown_outcome_is_not_withdrawn_with_one_that_another_replica_has_lost() -> None:
+    check(f"""
+        wait 2; kill c1; wait 2; write b1; wait 0.2; isolate a1; try-write b1; wait 1
+        kill a1; heal; wipe a1; edit {SIX}; start; wait 5; restart b1; wait 5; read a1; end
+    """)
+
+
+def test_a_node_with_seeds_waits_for_the_stopped_owner_of_its_token() -> None:
+    check(
+        """
+        kill a2; add a3 tokens=(30,); start a3; wait 6
+        expect-waiting a3 finds no node that serves slot 11: start one of a2
+        """,
+        nodes="a1 a2",
+        seeds="a1",
+        settings={"nodes.a1.tokens": (10,), "nodes.a2.tokens": (40,)},
+    )

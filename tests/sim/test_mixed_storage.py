@@ -1,0 +1,203 @@
+"""Nodes in memory remember which of their replicas have a disk, and wait for these after a full stop."""
+
+import pytest
+
+from trio_dynomite.testing.sim_cluster import SimCluster
+from trio_dynomite.testing.stories.checker import Outcome, check
+
+SEEDS = "a1 b1 c1"
+SILENT = "their replicas do not answer"
+
+
+def with_disks(racks: str, steps: str, **setup: object) -> Outcome:
+    """Play a story in which only these racks have disks. It begins when the cluster has its id."""
+    return check(f"wait 3; {steps}; end", storage="memory", racks=dict.fromkeys(racks, "disk"), **setup)
+
+
+def waiting(names: str, reason: str = "") -> str:
+    return "; ".join(f"expect-waiting {name} {reason}" for name in names.split())
+
+
+def test_a_replica_in_memory_waits_for_a_stopped_one_with_a_disk_that_its_file_does_not_list() -> None:
+    with_disks(
+        "c",
+        """
+        pause b1; wait 3; write a1 string; wait 0.2; kill c1 a1; resume b1; start a1; wait 6
+        expect-refused a1 NOREPLICAS; expect-refused b1 NOREPLICAS
+        start c1; wait 3; read a1
+        """,
+        seeds=SEEDS,
+    )
+
+
+@pytest.mark.parametrize(("racks", "first"), [("c", "a1"), ("c", "a1 b1"), ("bc", "a1")])
+def test_nodes_in_memory_wait_for_those_with_disks_after_a_full_stop(racks: str, first: str) -> None:
+    steps = f"kill; start {first}; wait 10; {waiting(first, SILENT)}; start; wait 5; read a1"
+    with_disks(racks, steps, seeds=SEEDS)
+
+
+@pytest.mark.parametrize(
+    ("edit", "reason"),
+    [("", f"{SILENT} (c1)"), ("edit a1 b1", "not in [[nodes]] (c1)")],
+    ids=["down", "deleted"],
+)
+def test_listed_nodes_in_memory_wait_for_the_only_disk_until_the_loss_is_accepted(
+    edit: str, reason: str
+) -> None:
+    starts = "start a1; wait 4; start b1; wait 4" if edit else "start a1 b1; wait 10"
+    with_disks(
+        "c",
+        f"""
+        kill; {edit}; {starts}; expect-waiting a1 {reason}
+        accept-loss a1; wait 4; expect-keys b1 none DC_QUORUM
+        """,
+    )
+
+
+@pytest.mark.parametrize("earlier_run", ["", "start a1; wait 4; kill a1"])
+def test_a_node_in_memory_tells_added_nodes_of_the_former_ones_with_disks(earlier_run: str) -> None:
+    with_disks(
+        "bc",
+        f"""
+        kill; edit a1 a2 b1 b2 c1; change-storage b2 memory; {earlier_run}
+        start a1 a2 b2; wait 8; {waiting("a1 a2 b2")}
+        start b1 c1; wait 8; read b2
+        """,
+    )
+
+
+@pytest.mark.parametrize("racks", ["c", "cd"])
+@pytest.mark.parametrize(("first", "second"), [("a1 b1", "d1"), ("d1", "a1 b1")])
+def test_a_new_rack_does_not_end_the_wait_for_a_stopped_disk(first: str, second: str, racks: str) -> None:
+    all_wait = waiting("a1 b1 d1")
+    with_disks(
+        racks,
+        f"""
+        kill; add d1; start {first}; wait 4; start {second}; wait 8
+        {all_wait}; restart a1 b1; wait 5; {all_wait}; restart d1; wait 5; {all_wait}; restart; wait 5
+        start c1; wait 8; read d1
+        """,
+        seeds=SEEDS,
+    )
+
+
+@pytest.mark.parametrize("edited", ["a1 b2 b1", "a1 b2"])
+@pytest.mark.parametrize("gap_s", [0, 4])
+def test_a_former_replica_that_was_in_memory_is_no_source(edited: str, gap_s: float) -> None:
+    steps = f"kill; edit {edited}; start b2; wait {gap_s}; start a1; wait 8; {waiting('a1 b2', 'b1')}"
+    with_disks("b", steps, nodes="a1 b1 b2")
+
+
+@pytest.mark.parametrize("restart", ["", "restart; wait 6"])
+def test_a_node_that_gets_a_disk_in_a_full_stop_still_waits_for_the_others(restart: str) -> None:
+    with_disks(
+        "c",
+        f"""
+        kill; change-storage a1 disk in-place; change-storage b1 disk in-place
+        start a1 b1; wait 6; {restart}; expect-waiting a1 {SILENT} (c1)
+        """,
+        seeds=SEEDS,
+    )
+
+
+def test_a_node_in_memory_forgets_a_wrong_list_that_it_has_never_served_with() -> None:
+    story = check("change-storage a2 memory; start; settle; wait 3; end", nodes="a1 a2", is_cold=True)
+    cluster = story.stage.cluster
+    cluster.add("a3", storage="memory")
+    cluster.edit("a2 a3", on="a2")
+    story.then("restart a2; wait 5; expect-waiting a2")
+
+    cluster.edit("a1 a2", on="a2")
+
+    story.then("restart a2; wait 5; expect-keys a2 some")
+
+
+def test_nodes_in_memory_that_have_copied_their_former_ranges_again_are_a_source() -> None:
+    with_disks("c", "edit a1 a2 b1 b2; start a2 b2; wait 4; restart a1; wait 6; restart b1; wait 6; read a2")
+
+
+@pytest.mark.parametrize("change", ["", "change-storage a1 disk in-place; change-storage a2 disk in-place"])
+def test_a_node_that_serves_without_its_former_range_is_no_source_after_restarts(change: str) -> None:
+    restarts = "; ".join(
+        f"restart {name}; wait 5; expect-waiting b2 not in [[nodes]] (b1)"
+        for name in ("b2", "a1", "a2", "b2")
+    )
+    with_disks("b", f"kill; edit a2 a1 b2; {change}; start; wait 6; {restarts}", nodes="a1 a2 b1 b2")
+
+
+@pytest.mark.parametrize("restart", ["", "restart c2; wait 5"])
+def test_a_node_that_has_begun_empty_stops_serving_when_it_meets_older_nodes(restart: str) -> None:
+    story = with_disks(
+        "c",
+        f"""
+        kill; edit a1 b1 c1 c2; start c2; wait 4; {restart}; expect-info c2 state NORMAL
+        start a1 b1; wait 5; {waiting("a1 b1 c2", "c1")}
+        """,
+    )
+
+    cluster = story.stage.cluster
+    key = next(key for key in "abcdefgh" if "c2" in cluster.replicas("c2", key))
+    refusal = f"NOREPLICAS {cluster.why_not_ready('c2')}"
+
+    assert cluster.ask("c2", f"GET {key}", level="DC_ONE") == refusal
+    assert cluster.ask("c2", f"SET {key} new NX", level="DC_ONE") == f"{refusal}; nothing was written"
+    story.then("start c1; expect-ready c2")
+
+
+def test_a_node_does_not_say_that_it_waits_for_a_replica_that_it_copies_from() -> None:
+    cluster = with_disks("c", "kill; start a1; wait 5; expect-waiting a1 c1; start c1").stage.cluster
+    reasons, states = set(), len(cluster.logged("node.state", "a1"))
+
+    while reason := cluster.why_not_ready("a1"):
+        assert cluster.now_s < 20
+        if len(cluster.logged("node.state", "a1")) > states:  # it has begun to copy
+            reasons.add(reason)
+        cluster.wait(0.001)
+
+    assert reasons
+    assert not [reason for reason in reasons if "c1" in reason]
+
+
+def test_a_node_in_memory_does_not_wait_for_disks_that_have_never_run() -> None:
+    story = check("start b1; wait 4; kill; start a1; wait 4; end", racks={"b": "memory"}, is_cold=True)
+    cluster = story.stage.cluster
+    assert cluster.ask("a1", "SET key v", level="DC_ONE") == "OK"
+
+    story.then("start b1; expect-keys b1 none")
+
+    assert cluster.ask("b1", "GET key", level="DC_ONE") == "v"
+
+
+def test_a_later_node_that_has_lost_its_data_does_not_interrupt_a_cluster_without_an_id() -> None:
+    cluster = SimCluster("a1 b1 c1 d1", storage="disk", seeds="a1 b1 c1 e1")
+    cluster.wipe("d1", storage="memory")
+    cluster.start("a1 b1 c1")
+    cluster.wait(6)
+    cluster.kill("c1")
+    cluster.start("d1")
+    cluster.wait(6)
+    cluster.kill()
+
+    cluster.start("c1 d1")
+    cluster.wait(6)
+
+    assert not cluster.why_not_ready("c1")
+    assert not cluster.info("c1")["cluster_id"].strip("0")
+    assert not cluster.logged("data.began_early")
+
+
+def test_listed_nodes_in_memory_learn_that_a_peer_has_got_a_disk() -> None:
+    check(
+        f"""
+        kill c1; change-storage c1 disk; start c1; wait 3
+        kill; start a1 b1; wait 8; expect-waiting a1 {SILENT} (c1); end
+        """,
+        storage="memory",
+    )
+
+
+def test_nodes_in_memory_forget_their_cluster_when_the_last_disk_has_left() -> None:
+    story = with_disks("c", "kill c1; wait 3", seeds=SEEDS)
+    assert story.stage.cluster.ask("a1", "CLUSTER FORGET c1 FORCE") == "OK"
+
+    story.then("wait 1; kill; start b1; wait 6; expect-keys b1 none")

@@ -1,0 +1,82 @@
+"""A former owner keeps its keys until the new one has stored them, and its leftovers delete none."""
+
+from functools import partial
+
+import pytest
+
+from trio_dynomite.testing.sim_node import SimNode
+from trio_dynomite.testing.stories.checker import Outcome, check
+
+pytestmark = pytest.mark.usefixtures("few_slots")
+
+
+def node(story: Outcome, name: str) -> SimNode:
+    return story.stage.cluster._node(name)
+
+
+def with_an_added_node() -> Outcome:
+    """a3 waits until a1 and a2 have restarted."""
+    return check("wait 2; edit a1 a2 a3; start a3; end", nodes="a1 a2")
+
+
+def test_a_former_owner_keeps_the_keys_that_the_new_one_could_not_store() -> None:
+    story = with_an_added_node()
+    store = node(story, "a3").engine.store
+    store.has_unstored = True
+
+    story.then("restart a1 a2; wait 11; expect-ready a3")
+
+    handoff = node(story, "a2").engine.repair.handoff
+    assert not handoff.is_done
+    store.has_unstored = False
+    story.then("wait 3")
+    assert handoff.is_done
+
+
+def test_a_former_owner_keeps_the_keys_until_the_new_one_has_synced_them() -> None:
+    story, wanted = with_an_added_node(), []
+    taker = node(story, "a3")
+    taker.engine.roster.unsaved.sync = wanted.append
+    story.then("restart a1 a2; wait 5")
+    handoff = node(story, "a2").engine.repair.handoff
+
+    for failure in ("Input/output error", None):
+        story.then("wait 11; expect-ready a3")
+        assert not handoff.is_done
+        taker.turn(partial(wanted.pop(), failure))
+
+    story.then("wait 3")
+    assert handoff.is_done
+
+
+def after_a_handoff() -> Outcome:
+    """a1 has collected tombstones, and then given slots to a2. b1 has a backup from before."""
+    return check(
+        """
+        wait 2; backup old b1; delete-beside a1; wait 5; expect-info a1 tombstones 0
+        edit a1 a2 b1; kill; start; wait 10; expect-log a1 ring.shed; end
+        """,
+        nodes="a1 b1",
+        settings={"repair.interval": 0.5, "repair.tombstone_grace": 0.3},
+    )
+
+
+def test_old_hints_of_a_former_owner_delete_no_key() -> None:
+    story = after_a_handoff()
+    former, keys = node(story, "a1"), sorted(story.stage.cluster.stored_keys("b1"))
+    hints = former.engine.roster.peers["b1"].hints
+
+    former.turn(lambda: [hints.add_whole(key.encode()) for key in keys])  # as their files do after a kill
+
+    story.then("wait 2; read b1")
+    assert not hints
+
+
+def test_cutoffs_that_an_older_version_has_left_on_a_former_owner_drop_no_key_of_a_restored_replica() -> None:
+    story = after_a_handoff()
+    former, new = node(story, "a1"), node(story, "a2").engine
+
+    for slot in new.roster.replica.own_slots():
+        former.turn(partial(former.engine.store.set_cutoff, slot, new.store.cutoffs[slot]))
+
+    story.then("wait 6; kill a2 b1; restore old b1; start b1; wait 5; expect-ready b1")
