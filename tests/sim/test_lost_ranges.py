@@ -2,283 +2,189 @@
 
 import pytest
 
-from tests.sim.old.equal_slots import SOON
-from tests.sim.old.missing_data import ABSENT, KEYS, VALUE, A, collect_tombstones, fill, restart, values
-from tests.sim.old.status import problems
-from trio_dynomite.model import Level
-from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.stories.checker import Outcome, check
 
-REPLICAS = FIRST, SECOND, THIRD = "d1r1n2", "d1r2n2", "d1r3n2"
-LARGE = "d1r2n1"
-"""The only node of its rack, beside a rack of two."""
+SIX, REPLICAS = "a1 a2 b1 b2 c1 c2", "a2 b2 c2"
+FILL, DELETE = "write a1 constant; wait 0.2", "delete a1; wait 5"
+COLLECT = "delete-beside a1; wait 5"
+FILLED = f"backup empty a2; {FILL}; backup full"
+BACKED_UP_TWICE = f"{COLLECT}; backup empty; {FILL}; backup full"
+ALL_ARE_BACK = "expect-keys a2 all; expect-keys b2 all; expect-keys c2 all"
 
 
-def started(*racks: int) -> Simulation:
-    simulation = Simulation(layout(racks, repair=SOON), seed=1)
-    simulation.give_disks()
-    simulation.start()
-    return simulation
+def check_from_empty(steps: str, nodes: str = SIX) -> Outcome:
+    """Play a story that begins without keys. Its expectations alone say which must be there."""
+    settings = {"repair.interval": 0.5, "repair.tombstone_grace": 0.3}
+    return check(f"start; wait 1; {steps}; end", nodes=nodes, settings=settings, is_cold=True)
 
 
-def back_up(simulation: Simulation, *names: str) -> dict[str, bytes]:
-    return {name: simulation.nodes[name].disk.back_up() for name in names}
+def wiped(names: str) -> str:
+    """A node with other keys notices that these are down, since a client asks it for theirs."""
+    witness = "a2" if "a1" in names else "a1"
+    return f"kill {names}; wipe {names}; try-read {witness}; start {names}; wait 2; {COLLECT}"
 
 
-def filled() -> tuple[Simulation, dict[str, bytes]]:
-    """Also return backups of the replicas of one range. That of FIRST is from before the keys."""
-    simulation = started(2, 2, 2)
-    backups = back_up(simulation, FIRST)
-    fill(simulation, A)
-    return simulation, backups | back_up(simulation, SECOND, THIRD)
+def restored(label: str, names: str) -> str:
+    return f"kill {names}; restore {label} {names}; start {names}; wait 2; {COLLECT}"
 
 
-def delete_keys(simulation: Simulation) -> None:
-    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
-    simulation.run_for(5.0)
+@pytest.mark.parametrize("first", ["", restored("empty", "a2")], ids=["at once", "after an older backup"])
+def test_cutoffs_of_empty_replicas_delete_no_restored_key(first: str) -> None:
+    check_from_empty(f"""
+        {FILLED}; {wiped(REPLICAS)}; expect-keys a1 some DC_QUORUM; expect-problem a1 range_lost
+        restart c2; wait 4; {first}; {restored("full", "b2")}; {ALL_ARE_BACK}
+    """)
 
 
-def stop_with(simulation: Simulation, backups: dict[str, bytes | None]) -> None:
-    for name, backup in backups.items():
-        simulation.crash(name)
-        simulation.nodes[name].disk.restore(backup)
+@pytest.mark.parametrize("names", ["a2 b2", REPLICAS])
+def test_a_backup_that_is_not_from_before_such_a_loss_brings_no_deleted_key_back(names: str) -> None:
+    after_the_loss = f"expect-problem a1 range_lost; {FILL}; backup full b2"
+    check_from_empty(f"""
+        {FILLED}; {wiped(names)}; {after_the_loss if names == REPLICAS else "expect-no-problem a1 range_lost"}
+        {DELETE}; {wiped("b2")}; {restored("full", "b2")}; expect-keys b2 none DC_QUORUM
+    """)
 
 
-def restore(simulation: Simulation, backups: dict[str, bytes | None]) -> None:
-    stop_with(simulation, backups)
-    restart(simulation, *backups)
-    collect_tombstones(simulation, A)
+def test_a_wiped_replica_with_keys_of_another_range_is_no_survivor() -> None:
+    check_from_empty(
+        f"""
+        {FILLED}; kill a2 b1; wipe a2 b1; start b1; wait 4; start a2; wait 4; {COLLECT}
+        {restored("full", "b1")}; expect-keys a1 all DC_QUORUM
+        """,
+        nodes="a1 a2 b1",
+    )
 
 
-@pytest.mark.parametrize("order", [[SECOND], [FIRST, SECOND]])
-def test_cutoffs_of_empty_replicas_delete_no_restored_key(order: list[str]) -> None:
-    simulation, backups = filled()
-    restore(simulation, dict.fromkeys(REPLICAS))
-    assert values(simulation, A, Level.DC_QUORUM) == {VALUE, ABSENT}
-    assert "range_lost" in problems(simulation)
-    restart(simulation, THIRD)
-
-    for name in order:
-        restore(simulation, {name: backups[name]})
-
-    assert [values(simulation, name) for name in REPLICAS] == [{VALUE}] * 3
+def test_a_second_loss_soon_after_the_first_deletes_no_restored_key() -> None:
+    loss = f"{wiped(REPLICAS)}; {restored('full', 'b2')}; backup full b2; expect-keys a2 all DC_QUORUM"
+    check_from_empty(f"{FILLED}; {loss}; {loss}")
 
 
-@pytest.mark.parametrize("wiped", [REPLICAS[:2], REPLICAS])
-def test_backup_that_is_not_from_before_such_a_loss_brings_no_deleted_key_back(wiped: tuple) -> None:
-    simulation, backups = filled()
-    restore(simulation, dict.fromkeys(wiped))
-    assert ("range_lost" in problems(simulation)) == (wiped == REPLICAS)
-    if wiped == REPLICAS:
-        fill(simulation, A)
-        backups |= back_up(simulation, SECOND)
-    delete_keys(simulation)
-
-    restore(simulation, {SECOND: None})
-    assert not simulation.nodes[FIRST].engine.roster.latecomers.until(SECOND)
-    restore(simulation, {SECOND: backups[SECOND]})
-
-    assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
+def test_a_neighbour_that_shares_no_lost_slot_brings_no_deleted_key_back() -> None:
+    check_from_empty(
+        f"""
+        {FILLED}; {wiped("a1 b1")}; expect-problem a1 range_lost; {DELETE}
+        {restored("full", "b2")}; expect-keys b2 none DC_QUORUM
+        """,
+        nodes="a1 a2 b1 b2 b3",
+    )
 
 
-def test_wiped_replica_with_keys_of_another_range_is_no_survivor() -> None:
-    simulation = started(2, 1)
-    fill(simulation, A)
-    backup = simulation.nodes[LARGE].disk.back_up()
-    stop_with(simulation, dict.fromkeys([FIRST, LARGE]))
-    for name in (LARGE, FIRST):
-        simulation.restart(name)
-        simulation.run_for(4.0)
-    collect_tombstones(simulation, A)
-
-    restore(simulation, {LARGE: backup})
-
-    assert values(simulation, A, Level.DC_QUORUM) == {VALUE}
-
-
-def test_second_loss_soon_after_the_first_deletes_no_restored_key() -> None:
-    simulation, backups = filled()
-    for _ in range(2):
-        restore(simulation, dict.fromkeys(REPLICAS))
-        restore(simulation, {SECOND: backups[SECOND]})
-        backups |= back_up(simulation, SECOND)
-
-        assert values(simulation, FIRST, Level.DC_QUORUM) == {VALUE}
-
-
-def test_neighbour_that_shares_no_lost_slot_brings_no_deleted_key_back() -> None:
-    simulation = started(2, 3)
-    fill(simulation, A)
-    backup = simulation.nodes[SECOND].disk.back_up()
-    restore(simulation, dict.fromkeys([A, "d1r2n1"]))
-    assert "range_lost" in problems(simulation)
-    delete_keys(simulation)
-
-    restore(simulation, {SECOND: backup})
-
-    assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
+def add_keys_beside(story: Outcome, name: str, level: str) -> Outcome:
+    """Write new keys in the slots of the lost range in which `delete-beside` has left cutoffs."""
+    cluster = story.stage.cluster
+    keys = [f"{{{tag}}}new" for tag in (695, 325, 1459, 481, 1, 3)]
+    assert {frozenset(cluster.replicas(name, key)) for key in keys} == {frozenset(REPLICAS.split())}
+    assert set(cluster.ask_each(name, [f"SETNX {key} v" for key in keys], level)) == {1}
+    return story
 
 
 def test_restored_keys_stay_if_their_node_writes_and_restarts_before_it_meets_its_replicas() -> None:
-    simulation, backups = filled()
-    restore(simulation, dict.fromkeys(REPLICAS))
-    for name in REPLICAS:
-        simulation.crash(name)
-    simulation.nodes[SECOND].disk.restore(backups[SECOND])
-    restart(simulation, SECOND)
-    for key in KEYS:
-        assert simulation.ask(SECOND, Level.DC_ONE, b"SETNX", b"{%b}new" % key, b"v") == b":1\r\n"
+    story = check_from_empty(
+        f"{FILLED}; {wiped(REPLICAS)}; kill {REPLICAS}; restore full b2; start b2; wait 5"
+    )
 
-    restart(simulation, *REPLICAS)
-
-    assert values(simulation, FIRST, Level.DC_QUORUM) == {VALUE}
+    add_keys_beside(story, "b2", "DC_ONE").then("kill b2; start; wait 5; expect-keys a2 all DC_QUORUM")
 
 
-def backed_up_twice() -> tuple[Simulation, dict[str, bytes], dict[str, bytes]]:
-    """Also return backups of the replicas of one range, from before and after KEYS were written."""
-    simulation = started(2, 2, 2)
-    collect_tombstones(simulation, A)
-    older = back_up(simulation, *REPLICAS)
-    fill(simulation, A)
-    return simulation, older, back_up(simulation, *REPLICAS)
-
-
-@pytest.mark.parametrize("first", [FIRST, THIRD])
+@pytest.mark.parametrize("first", ["a2", "c2"])
 def test_cutoffs_of_replicas_that_have_all_gone_back_delete_no_restored_key(first: str) -> None:
-    simulation, older, newer = backed_up_twice()
-    stop_with(simulation, older)
-    restart(simulation, FIRST, SECOND)
-    assert "writes_unsaved" in problems(simulation)
-    for key in KEYS:
-        assert simulation.ask(A, Level.DC_QUORUM, b"SETNX", b"{%b}new" % key, b"v") == b":1\r\n"
-    restart(simulation, FIRST, SECOND)
-    simulation.crash(FIRST)
-    restart(simulation, THIRD)
-    restart(simulation, FIRST)
-    collect_tombstones(simulation, A)
+    story = check_from_empty(f"""
+        {BACKED_UP_TWICE}; kill {REPLICAS}; restore empty {REPLICAS}
+        start a2 b2; wait 5; expect-problem a1 writes_unsaved
+    """)
 
-    restore(simulation, {first: newer[first]})
-
-    assert [values(simulation, name) for name in REPLICAS] == [{VALUE}] * 3
+    add_keys_beside(story, "a1", "DC_QUORUM").then(f"""
+        restart a2 b2; wait 5; kill a2; start c2; wait 5; start a2; wait 5; {COLLECT}
+        {restored("full", first)}; {ALL_ARE_BACK}
+    """)
 
 
-@pytest.mark.parametrize("is_rolling", [True, False])
-def test_backup_that_a_replica_has_outlasted_brings_no_deleted_key_back(is_rolling: bool) -> None:
-    simulation, older, newer = backed_up_twice()
-    for backups in (
-        [{name: older[name]} for name in REPLICAS] if is_rolling else [older | {THIRD: newer[THIRD]}]
-    ):
-        restore(simulation, backups)
-    delete_keys(simulation)
+@pytest.mark.parametrize(
+    "restores",
+    [
+        "; ".join(restored("empty", name) for name in REPLICAS.split()),
+        f"kill {REPLICAS}; restore empty a2 b2; restore full c2; start; wait 4; {COLLECT}",
+    ],
+    ids=["in turn", "together"],
+)
+def test_a_backup_that_a_replica_has_outlasted_brings_no_deleted_key_back(restores: str) -> None:
+    check_from_empty(
+        f"{BACKED_UP_TWICE}; {restores}; {DELETE}; {restored('full', 'b2')}; expect-keys b2 none DC_QUORUM"
+    )
 
-    restore(simulation, {SECOND: newer[SECOND]})
 
-    assert values(simulation, SECOND, Level.DC_QUORUM) == {ABSENT}
+def test_a_write_that_another_range_has_kept_through_a_full_stop_is_no_loss() -> None:
+    story = check_from_empty(FILL, nodes="a1 a2 b1")
+    assert story.stage.cluster.ask("a1", "SET last v") == "OK"
 
-
-def test_write_that_another_range_has_kept_through_a_full_stop_is_no_loss() -> None:
-    simulation = started(2, 1)
-    fill(simulation, A)
-    simulation.ask(A, Level.DC_QUORUM, b"SET", b"last", b"v")
-    backups = back_up(simulation, *simulation.nodes)
-    restore(simulation, backups | {LARGE: None})
-    delete_keys(simulation)
-
-    restore(simulation, {LARGE: backups[LARGE]})
-
-    assert values(simulation, A, Level.DC_QUORUM) == {ABSENT}
+    story.then(f"""
+        backup full; kill; restore full a1 a2; wipe b1; start; wait 4; {COLLECT}; {DELETE}
+        {restored("full", "b1")}; expect-keys a1 none DC_QUORUM
+    """)
 
 
 def test_replicas_that_are_wiped_in_turn_while_one_is_away_have_lost_nothing() -> None:
-    simulation, _, _ = backed_up_twice()
-    simulation.crash(THIRD)
-    simulation.run_for(1.0)
-    fill(simulation, A)
-    backup = simulation.nodes[FIRST].disk.back_up()
-    for name in (SECOND, FIRST):
-        stop_with(simulation, {name: None})
-        restart(simulation, name)
-    restart(simulation, THIRD)
-
-    restore(simulation, {FIRST: backup})
-
-    assert not simulation.nodes[SECOND].engine.roster.latecomers.until(FIRST)
+    """So a backup from before counts for no more than any other."""
+    check_from_empty(f"""
+        {BACKED_UP_TWICE}; kill c2; wait 1; {FILL}; backup full a2
+        kill b2; wipe b2; start b2; wait 5; kill a2; wipe a2; start a2; wait 5; start c2; wait 5
+        {DELETE}; {restored("full", "a2")}; expect-keys b2 none DC_QUORUM
+    """)
 
 
-@pytest.mark.parametrize("returning", [[SECOND], [FIRST, SECOND]])
-def test_returned_snapshot_brings_no_deleted_key_back_after_a_kill(returning: list[str]) -> None:
-    simulation = started(2, 2)
-    fill(simulation, A)
-    backups = back_up(simulation, *returning)
-    restore(simulation, dict.fromkeys([FIRST, SECOND]))
-    restore(simulation, backups)
-    delete_keys(simulation)
-    restart(simulation, FIRST)
-
-    restore(simulation, {SECOND: backups[SECOND]})
-
-    assert values(simulation, A, Level.DC_QUORUM) == {ABSENT}
+@pytest.mark.parametrize("returning", ["b2", "a2 b2"])
+def test_a_returned_snapshot_brings_no_deleted_key_back_after_a_kill(returning: str) -> None:
+    check_from_empty(
+        f"""
+        {FILLED}; {wiped("a2 b2")}; {restored("full", returning)}; {DELETE}; restart a2; wait 5
+        {restored("full", "b2")}; expect-keys a1 none DC_QUORUM
+        """,
+        nodes="a1 a2 b1 b2",
+    )
 
 
 def test_replicas_learn_of_a_loss_that_only_one_has_noticed() -> None:
-    simulation, small = started(1, 2, 2), ["d1r2n1", "d1r3n1"]
-    fill(simulation, A)
-    backups = back_up(simulation, A)
-    stop_with(simulation, dict.fromkeys([A, *small]))
-    simulation.restart(A)
-    simulation.run_for(0.3)
-    restart(simulation, *small)
-    collect_tombstones(simulation, A)
-
-    restore(simulation, backups)
-
-    assert values(simulation, A, Level.DC_QUORUM) == {VALUE}
+    check_from_empty(
+        f"""
+        {FILL}; backup full a1; kill a1 b1 c1; wipe a1 b1 c1; start a1; wait 0.3; start; wait 5; {COLLECT}
+        {restored("full", "a1")}; expect-keys a1 all DC_QUORUM
+        """,
+        nodes="a1 b1 b2 c1 c2",
+    )
 
 
-def test_wiped_replica_keeps_what_it_has_copied_from_a_returned_backup() -> None:
-    simulation, older, newer = backed_up_twice()
-    restore(simulation, older)
-    simulation.crash(THIRD)
-    stop_with(simulation, {FIRST: newer[FIRST], SECOND: None})
-    restart(simulation, FIRST, SECOND)
-    simulation.crash(FIRST)
-
-    restart(simulation, THIRD)
-
-    assert values(simulation, SECOND, Level.DC_QUORUM) == {VALUE}
+def test_a_wiped_replica_keeps_what_it_has_copied_from_a_returned_backup() -> None:
+    check_from_empty(f"""
+        {BACKED_UP_TWICE}; {restored("empty", REPLICAS)}
+        kill {REPLICAS}; restore full a2; wipe b2; start a2 b2; wait 5
+        kill a2; start c2; wait 5; expect-keys b2 all DC_QUORUM
+    """)
 
 
-@pytest.mark.parametrize("starts_alone", [False, True])
-def test_replica_gets_the_setbacks_of_others_with_the_cutoffs(starts_alone: bool) -> None:
-    simulation, older, newer = backed_up_twice()
-    restore(simulation, older)
-    stop_with(simulation, {FIRST: newer[FIRST], SECOND: older[SECOND] if starts_alone else None})
-    if starts_alone:
-        simulation.crash(THIRD)
-    restart(simulation, SECOND)
-    if starts_alone:
-        restart(simulation, THIRD)
-    simulation.crash(THIRD)
-
-    for name in simulation.nodes.keys() - REPLICAS:  # they know the setbacks, too
-        simulation.network.cut(FIRST, name)
-    for name in (FIRST, THIRD):
-        restart(simulation, name)
-
-    assert values(simulation, THIRD, Level.DC_QUORUM) == {VALUE}
+@pytest.mark.parametrize(
+    "renewal",
+    ["wipe b2; start b2; wait 5", "restore empty b2; kill c2; start b2; wait 5; start c2; wait 5"],
+    ids=["wiped", "restored alone"],
+)
+def test_a_replica_learns_of_the_losses_of_others_with_the_cutoffs(renewal: str) -> None:
+    """The other nodes know of these losses, too, so a2 cannot reach them."""
+    check_from_empty(f"""
+        {BACKED_UP_TWICE}; {restored("empty", REPLICAS)}; kill a2 b2; restore full a2; {renewal}; kill c2
+        cut a2 a1 one-way; cut a2 b1 one-way; cut a2 c1 one-way
+        start a2; wait 5; start c2; wait 5; expect-keys c2 all DC_QUORUM
+    """)
 
 
-@pytest.mark.parametrize("were_wiped", [False, True])
-def test_copy_counts_again_if_no_replica_has_read_it(were_wiped: bool) -> None:
-    simulation, older, newer = backed_up_twice()
-    restore(simulation, dict.fromkeys(REPLICAS) if were_wiped else older)
-    stop_with(simulation, {FIRST: newer[FIRST]})
-    simulation.restart(FIRST)
-    while not all([simulation.nodes[name].engine.roster.latecomers.until(FIRST) for name in (SECOND, THIRD)]):
-        simulation.run_for(0.001)
-    restore(simulation, {FIRST: None})
-    collect_tombstones(simulation, A)
+@pytest.mark.parametrize("loss", [wiped(REPLICAS), restored("empty", REPLICAS)], ids=["wiped", "restored"])
+def test_a_returned_backup_counts_again_if_no_replica_has_read_it(loss: str) -> None:
+    story = check_from_empty(f"{BACKED_UP_TWICE}; {loss}; kill a2; restore full a2; start a2")
+    cluster = story.stage.cluster
+    keys = cluster.stored_keys("b2")
+    cluster.log.clear()
+    while not all("'a2'" in str(cluster.logged("peer.up", name)) for name in ("b2", "c2")):
+        assert cluster.now_s < 60
+        cluster.wait(0.001)
+    assert cluster.stored_keys("b2") == cluster.stored_keys("c2") == keys
 
-    restore(simulation, {FIRST: newer[FIRST]})
-
-    assert values(simulation, THIRD, Level.DC_QUORUM) == {VALUE}
+    story.then(f"{wiped('a2')}; {COLLECT}; {restored('full', 'a2')}; expect-keys c2 all DC_QUORUM")
