@@ -40,6 +40,8 @@ def small_window(monkeypatch: pytest.MonkeyPatch) -> None:
 def with_jobs(*racks: list[int]) -> tuple[Cluster, Client]:
     """Return a cluster with jobs, and a client of another node than the borrower."""
     cluster = started(*racks)
+    for node in cluster.simulation.nodes.values():
+        node.set_script_speed(0)  # otherwise a simulated script ends at its first look at the clock
     client = cluster.client(next(name for name in cluster.names if name != cluster.borrower), QUORUM)
     client(*[f"SET job:{at} 1" for at in range(JOBS)], ["RPUSH", "jobs", *map(str, range(JOBS))])
     return cluster, client
