@@ -74,14 +74,14 @@ def assert_far_writes_stay(story: Outcome) -> None:
         assert story.stage.cluster.ask_each(name, [f"GET {key}" for key in KEYS]) == ["v"] * len(KEYS)
 
 
-@pytest.mark.parametrize("near", ["a1", "a1 b1 c1"])
-def test_a_deleted_datacenter_that_runs_on_keeps_its_quorum_writes(near: str) -> None:
+@pytest.mark.parametrize(("near", "running_s"), [("a1", SILENT_S), ("a1 b1 c1", 8)])
+def test_a_deleted_datacenter_that_runs_on_keeps_its_quorum_writes(near: str, running_s: float) -> None:
     """The cuts delay the next calls of its nodes."""
     nodes = f"{near} x1 y1 z1"
     story = check(f"edit {near}; restart {near}; wait 5; end", nodes=nodes, settings=SLOWER)
 
     write_far_away(story).then(f"""
-        delete-beside a1; wait {SILENT_S}
+        delete-beside a1; wait {running_s}
         cut x1 a1 one-way; cut y1 a1 one-way; cut z1 a1 one-way; restart a1; wait 5; heal
         expect-info a1 tombstones_held_by x1,y1,z1
         edit {nodes}; restart {near}; wait 10

@@ -5,7 +5,7 @@ import pytest
 from trio_dynomite.testing.stories.checker import Outcome, check
 
 SIX, REPLICAS = "a1 a2 b1 b2 c1 c2", "a2 b2 c2"
-FILL, DELETE = "write a1 constant; wait 0.2", "delete a1; wait 5"
+FILL, DELETE = "write a1 constant; wait 0.2", "delete a1; wait 8; expect-info a2 tombstones 0"
 COLLECT = "delete-beside a1; wait 5"
 FILLED = f"backup empty a2; {FILL}; backup full"
 BACKED_UP_TWICE = f"{COLLECT}; backup empty; {FILL}; backup full"
