@@ -7,7 +7,7 @@ import pytest
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.stories.checker import Outcome, check
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 
 def node(story: Outcome, name: str) -> SimNode:
