@@ -5,6 +5,7 @@ import os
 import signal
 from collections.abc import Generator, Iterator
 from contextlib import ExitStack
+from typing import Any
 
 import pytest
 
@@ -14,6 +15,7 @@ from tests.needs import need
 from tests.search import TIMES
 from tests.servers import SHARED, HoldPorts
 from trio_dynomite.testing.local import held_ports
+from trio_dynomite.testing.slow_disk import SlowDisk
 from trio_dynomite.testing.storms.small_ring import small_ring
 
 TIMEOUT_S = 240.0 * max(TIMES, 1)
@@ -121,3 +123,19 @@ def make_store(request: pytest.FixtureRequest) -> MakeStore:
     """Makes stores of one engine."""
     maker: MakeStore = request.param
     return maker
+
+
+@pytest.fixture
+def closed_slow_disks() -> Iterator[None]:
+    """Their files would stay open, and `select` in later tests fails with descriptors from 1024 on."""
+    disks, made = list[SlowDisk](), SlowDisk.open_store
+
+    def open_store(disk: SlowDisk, *args: Any) -> Any:
+        disks.append(disk)
+        return made(disk, *args)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(SlowDisk, "open_store", open_store)
+        yield
+    for disk in disks:
+        disk.close()

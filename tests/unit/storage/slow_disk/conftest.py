@@ -16,19 +16,8 @@ from trio_dynomite.testing import slow_disk
 
 
 @pytest.fixture(autouse=True)
-def closed_slow_disks(few_slots: None) -> Iterator[None]:
-    """Their files would stay open, and `select` in later tests fails with descriptors from 1024 on."""
-    disks, made = list[slow_disk.SlowDisk](), slow_disk.SlowDisk.open_store
-
-    def open_store(disk: slow_disk.SlowDisk, *args: Any) -> Any:
-        disks.append(disk)
-        return made(disk, *args)
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(slow_disk.SlowDisk, "open_store", open_store)
-        yield
-    for disk in disks:
-        disk.close()
+def _small_and_closed(few_slots: None, closed_slow_disks: None) -> None:
+    """All tests here need both."""
 
 
 @pytest.fixture(params=[True, False], ids=["core", "python"])
