@@ -6,6 +6,6 @@ The checker asks three questions:
 2. Is every transaction whole (`clients.py`)?
 3. Does the cluster recover without an operator once the faults have ended (`recovery.py`)?
 
-It also records the errors and stalls after each step (`impacts.py`). `steps.py` has the words of a story.
+It also records the errors and stalls after each step (`impacts.py`). `steps/` has the words of a story.
 `generator.py` draws stories within the documented limits (`limits.py`), and `shrinking.py` shortens them.
 """

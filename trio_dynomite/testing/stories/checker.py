@@ -8,11 +8,13 @@ from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.testing.stories import steps
-from trio_dynomite.testing.stories.expectations import EXPECTATIONS
 from trio_dynomite.testing.stories.impacts import Impact
 from trio_dynomite.testing.stories.recovery import settle
 from trio_dynomite.testing.stories.stage import Stage
+from trio_dynomite.testing.stories.steps.actions import ACTIONS
+from trio_dynomite.testing.stories.steps.expectations import EXPECTATIONS
+from trio_dynomite.testing.stories.steps.faults import FAULTS
+from trio_dynomite.testing.stories.steps.requests import REQUESTS
 from trio_dynomite.testing.stories.story import ImpossibleStepError, OperatorNeededError, Story
 
 _Step = Callable[..., None]
@@ -22,8 +24,8 @@ def _by_word(functions: Iterable[_Step]) -> Mapping[str, _Step]:
     return MappingProxyType({one.__name__.strip("_").replace("_", "-"): one for one in functions})
 
 
-_STRIKES = _by_word([*steps.FAULTS, *steps.ACTIONS, settle])
-STEPS = _by_word([*steps.CLIENTS, *_STRIKES.values(), *EXPECTATIONS])
+_STRIKES = _by_word([*FAULTS, *ACTIONS, settle])
+STEPS = _by_word([*REQUESTS, *_STRIKES.values(), *EXPECTATIONS])
 """The words of a story."""
 
 

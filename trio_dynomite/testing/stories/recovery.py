@@ -7,9 +7,9 @@ from contextlib import suppress
 from math import inf
 
 from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
-from trio_dynomite.testing.stories import steps
 from trio_dynomite.testing.stories.limits import MEETING_S
 from trio_dynomite.testing.stories.stage import Stage
+from trio_dynomite.testing.stories.steps import actions, faults, requests
 from trio_dynomite.testing.stories.story import BrokenPromiseError, ImpossibleStepError, OperatorNeededError
 
 RECOVERY_S = 40.0
@@ -44,22 +44,22 @@ def settle(stage: Stage) -> None:
         if stage.cluster.now_s > rebalance_s and _has_small_new_rack(stage):
             rebalance_s += _RESTART_S
             with suppress(ImpossibleStepError):
-                steps.rebalance(stage)
+                actions.rebalance(stage)
     _note_settled(stage)
     stage.set_load(load_gap_s)
 
 
 def _end_faults(stage: Stage) -> None:
-    steps.heal(stage)
+    faults.heal(stage)
     if stage.paused:
-        steps.resume(stage)
+        faults.resume(stage)
     if stage.full:
-        steps.free(stage)
+        faults.free(stage)
     for name in sorted(stage.drained):
-        steps.undrain(stage, name)
+        actions.undrain(stage, name)
     for name in stage.cluster.running:
         if name in stage.storages and name not in stage.members:
-            steps.stop(stage, name)
+            actions.stop(stage, name)
 
 
 def _start_members(stage: Stage) -> None:
@@ -67,11 +67,11 @@ def _start_members(stage: Stage) -> None:
     strangers = stage.strangers
     if strangers.seeds is not None and not strangers.can_meet(stage.members) and not stage.is_cold:
         hosts = [strangers.hosts.get(name, name) for name in stage.members if name not in strangers.names]
-        steps.set_(stage, "cluster.seeds", ",".join([*strangers.seeds, *hosts[:1]]))
+        actions.set_(stage, "cluster.seeds", ",".join([*strangers.seeds, *hosts[:1]]))
     stage.start([name for name in stage.stopped if name not in strangers.names])
     for name in [name for name in stage.members if name in stage.outdated]:
         stage.wait(_RESTART_S)
-        steps.stop(stage, name)
+        actions.stop(stage, name)
         stage.cluster.start(name)
     if stage.stopped:
         stage.wait(MEETING_S)
@@ -141,5 +141,5 @@ def _note_settled(stage: Stage) -> None:
         stage.send_all([one for name in firsts for one in stage.writes(name, "constant")])
         stage.wait(_LOOK_S)
     stage.clients.is_settled = True
-    steps.read(stage, *firsts)
+    requests.read(stage, *firsts)
     stage.clients.is_settled = False

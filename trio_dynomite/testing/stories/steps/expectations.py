@@ -7,7 +7,8 @@ from functools import partial
 from trio_dynomite.testing.sim_client import ErrorReply
 from trio_dynomite.testing.stories.clients import TAGS
 from trio_dynomite.testing.stories.stage import Stage
-from trio_dynomite.testing.stories.steps import ONE, among
+from trio_dynomite.testing.stories.steps.names import among
+from trio_dynomite.testing.stories.steps.requests import ONE
 from trio_dynomite.testing.stories.story import BrokenPromiseError, require
 
 _READY_S = 10.0

@@ -1,242 +1,38 @@
-"""The steps of a story. Each is a word and its arguments, such as `kill a1 b1`, and a function here.
-
-Without names, a step concerns all nodes for which it makes sense. `expectations.py` has more steps.
-"""
+"""The steps of an operator."""
 
 from __future__ import annotations
 
 from ast import literal_eval
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 from contextlib import suppress
-from functools import partial
-from math import inf
 from typing import Any
 
 from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
-from trio_dynomite.testing.stories.clients import TAGS
 from trio_dynomite.testing.stories.stage import Backup, Stage
-from trio_dynomite.testing.stories.story import BrokenPromiseError, OperatorNeededError, require
+from trio_dynomite.testing.stories.steps.faults import kill, may_get_data, wipe
+from trio_dynomite.testing.stories.steps.names import among, known, running, stopped
+from trio_dynomite.testing.stories.story import require
 
-ONE = "DC_ONE"
 _OPERATOR_S = 3.0
 """How long an operator waits for a command before going on."""
-_SLOW_S = 0.3
-
-
-def among(names: Iterable[str], possible: Collection[str], state: str) -> list[str]:
-    """These nodes, or all that are possible. Refuses the step if one is not in that state."""
-    chosen = list(names) or sorted(possible)
-    require(chosen and set(chosen) <= set(possible), f"not {state}: {sorted(set(chosen) - set(possible))}")
-    return chosen
-
-
-def _running(stage: Stage, names: Iterable[str]) -> list[str]:
-    return among(names, [name for name in stage.cluster.running if name in stage.storages], "running")
-
-
-def _stopped(stage: Stage, names: Iterable[str]) -> list[str]:
-    chosen = list(names) or stage.stopped
-    return among(chosen, set(stage.storages) - set(stage.cluster.running), "stopped")
-
-
-def _known(stage: Stage, names: Iterable[str]) -> list[str]:
-    return among(names, stage.storages, "a node")
-
-
-def wait(stage: Stage, seconds: str) -> None:
-    """Let time pass."""
-    stage.wait(float(seconds))
-
-
-# Clients
-
-
-def write(stage: Stage, name: str = "", *kinds: str) -> None:
-    """Write all keys but the constant ones, or these kinds, at `DC_QUORUM`. That must succeed."""
-    name = among(name.split(), stage.serving, "serving")[0]
-    if errors := set(stage.send_all(stage.writes(name, *kinds))) - {""}:
-        raise BrokenPromiseError("refused", f"writes through {name}: {sorted(errors)}")
-
-
-def delete(stage: Stage, name: str) -> None:
-    """Delete the 16 constant keys through a node, at `DC_QUORUM`. That must succeed."""
-    items = stage.clients.items_at(*among([name], stage.serving, "serving"), "constant")
-    deletions = [partial(stage.clients.write, name, item, deletes=True) for item in items]
-    if errors := set(stage.send_all(deletions)) - {""}:
-        raise BrokenPromiseError("refused", f"deletions through {name}: {sorted(errors)}")
-
-
-def try_write(stage: Stage, name: str) -> None:
-    """As `write`, but the writes may fail."""
-    stage.send_all(stage.writes(*among([name], stage.serving, "serving")))
-
-
-def read(stage: Stage, *names: str) -> None:
-    """Read all keys through these nodes, at `DC_QUORUM`. That must succeed."""
-    for name in among(names, stage.serving, "serving"):
-        if errors := set(stage.send_all(stage.reads(name))) - {""}:
-            raise BrokenPromiseError("refused", f"reads through {name}: {sorted(errors)}")
-
-
-def try_read(stage: Stage, *names: str) -> None:
-    """Read all keys at `DC_QUORUM`, and the constant ones at `DC_ONE`. The reads may fail."""
-    chosen = among(names, stage.serving, "serving")
-    stage.send_all([one for name in chosen for one in [*stage.reads(name, ONE), *stage.reads(name)]])
-
-
-def load(stage: Stage, gap_s: str = "0.2") -> None:
-    """From now on, write and read through any node at this interval; `load inf` ends that."""
-    stage.set_load(float(gap_s))
-
-
-def delete_beside(stage: Stage, name: str) -> None:
-    """Write and delete other keys in the same slots, so that these have tombstones to collect."""
-    among([name], stage.serving, "serving")
-    stage.cluster.connect(name, ONE).send(*[one for tag in TAGS for one in (f"SET {tag} v", f"DEL {tag}")])
-    stage.wait(0.05)
-
-
-def flood(stage: Stage, name: str) -> None:
-    """Fill a cache with keys that have an expiry time."""
-    among([name], stage.serving, "serving")
-    keys = [f"flood:{stage.history.tick()}" for _ in range(60)]
-    stage.cluster.connect(name, ONE).send(*[f"SET {key} {'v' * 4000} EX 3600" for key in keys])
-    stage.wait(0.1)
-
-
-# Faults
-
-
-def kill(stage: Stage, *names: str) -> None:
-    """Kill processes."""
-    stage.end(_running(stage, names), is_orderly=False)
-
-
-def unplug(stage: Stage, *names: str) -> None:
-    """As `kill`, but what they have just sent is lost, too."""
-    stage.end(_running(stage, names), is_orderly=False, power=True)
-
-
-def pause(stage: Stage, *names: str) -> None:
-    """Let processes hang."""
-    stage.paused.update(chosen := _running(stage, names))
-    stage.cluster.pause(" ".join(chosen))
-
-
-def resume(stage: Stage, *names: str) -> None:
-    """Let them go on."""
-    stage.paused.difference_update(chosen := among(names, stage.paused, "paused"))
-    stage.cluster.resume(" ".join(chosen))
-
-
-def isolate(stage: Stage, *names: str) -> None:
-    """Cut these nodes off from all others."""
-    stage.cut.update(chosen := _known(stage, names))
-    stage.cluster.isolate(" ".join(chosen))
-
-
-def cut(stage: Stage, source: str, target: str, way: str = "") -> None:
-    """Cut one link; `cut a1 b1 one-way` only from the first node to the second."""
-    stage.cut.update(_known(stage, [source, target]))
-    stage.cluster.cut(source, target, is_one_way=way == "one-way")
-
-
-def slow(stage: Stage, name: str) -> None:
-    """Delay all that a node sends."""
-    stage.cut.update(_known(stage, [name]))
-    stage.cluster.delay(name, " ".join(stage.storages), _SLOW_S, is_one_way=True)
-
-
-def heal(stage: Stage) -> None:
-    """End all cuts and delays."""
-    stage.cluster.delay(" ".join(stage.cut), " ".join(stage.storages), 0.0)
-    stage.cluster.heal()
-    stage.cut.clear()
-
-
-def reset(stage: Stage, *names: str) -> None:
-    """Break the connections between these nodes."""
-    stage.cluster.reset_connections(" ".join(_running(stage, names)))
-
-
-def clock(stage: Stage, name: str, ahead_s: str) -> None:
-    """Let the clock of a machine be ahead, or behind."""
-    stage.cluster.set_clock(_known(stage, [name])[0], float(ahead_s))
-
-
-def fill(stage: Stage, *names: str) -> None:
-    """Let RocksDB or the storage server of running nodes refuse writes."""
-    chosen = _running(stage, names)
-    require(all([stage.storages[name].endswith(("redis", "rocksdb")) for name in chosen]), "it never fills")
-    stage.full.update(chosen)
-    stage.cluster.fill_storage(" ".join(chosen))
-
-
-def free(stage: Stage, *names: str) -> None:
-    """Make room again."""
-    stage.full.difference_update(chosen := among(names, stage.full, "full"))
-    stage.cluster.fill_storage(" ".join(chosen), after_writes=inf)
-
-
-def wipe(stage: Stage, *names: str) -> None:
-    """Delete the data and the directories of stopped nodes."""
-    chosen = _stopped(stage, names)
-    stage.require_within_limits(not _lists_other_cluster(stage), "it would join the other cluster")
-    for name in chosen:
-        stage.cluster.wipe(name)
-        stage.snapshots.pop(name, None)
-        stage.full.discard(name)
-        stage.lose(name, None, is_wiped=True)
-
-
-def change_storage(stage: Stage, name: str, storage: Any, how: str = "") -> None:
-    """As `wipe`, and give the node another kind of storage. With `in-place`, its directory stays."""
-    if how != "in-place":
-        wipe(stage, name)
-    stage.give_storage(_stopped(stage, [name])[0], storage)
-
-
-def lose(stage: Stage, *names: str) -> None:
-    """Empty storage servers, or damage the snapshots of stopped nodes. Their directories stay."""
-    chosen = _known(stage, names)
-    require(
-        all([_has_server(stage, name) or stage.storages[name] == "snapshots" for name in chosen]), "wipe it"
-    )
-    require(all([_may_get_data(stage, name) for name in chosen]), "it runs")
-    for name in chosen:
-        stage.cluster.lose_data(name)
-        stage.snapshots.pop(name, None)
-        stage.drained.discard(name)
-        stage.lose(name, None, is_wiped=name in stage.wiped)
-
-
-def _has_server(stage: Stage, name: str) -> bool:
-    return stage.storages[name].endswith("redis")
-
-
-def _may_get_data(stage: Stage, name: str) -> bool:
-    return name not in stage.cluster.running or (_has_server(stage, name) and name in stage.healthy)
-
-
-# Operators
 
 
 def start(stage: Stage, *names: str) -> None:
     """Start stopped nodes."""
-    chosen = _stopped(stage, names)
+    chosen = stopped(stage, names)
     stage.require_within_limits(set(chosen) <= set(stage.members), "it has left the cluster")
     stage.start(chosen)
 
 
 def stop(stage: Stage, *names: str) -> None:
     """Stop nodes in order."""
-    stage.end(_running(stage, names), is_orderly=True)
+    stage.end(running(stage, names), is_orderly=True)
 
 
 def restart(stage: Stage, *names: str) -> None:
     """Kill nodes, and start them at once."""
     require(not stage.story.has_limits, "the start may be impossible after the kill")
-    chosen = _running(stage, names)
+    chosen = running(stage, names)
     kill(stage, *chosen)
     start(stage, *chosen)
 
@@ -267,7 +63,7 @@ def restore(stage: Stage, label: str, *names: str) -> None:
     """Give stopped nodes, or running storage servers, their backups of a label."""
     made = stage.backups.get(label, {})
     fitting = [
-        name for name in made if _may_get_data(stage, name) and made[name].storage == stage.storages[name]
+        name for name in made if may_get_data(stage, name) and made[name].storage == stage.storages[name]
     ]
     chosen = among(names, fitting, "stopped with such a backup")
     copies = [made[name].copy for name in chosen]
@@ -298,7 +94,7 @@ def set_(stage: Stage, setting: str, value: str, *names: str) -> None:
     parsed: Any = value.replace(",", " ")
     with suppress(ValueError, SyntaxError):
         parsed = literal_eval(value)
-    stage.cluster.configure({setting: parsed}, on=" ".join(_known(stage, names)))
+    stage.cluster.configure({setting: parsed}, on=" ".join(known(stage, names)))
     if setting == "cluster.seeds":
         stage.strangers.seeds = None if parsed is None else parsed.split()
 
@@ -389,7 +185,7 @@ def forget(stage: Stage, name: str) -> None:
 def move(stage: Stage, name: str, host: str, *how: str) -> None:
     """Give a stopped node with seeds another host. With `void`, the old one does not even refuse."""
     require(stage.strangers.seeds is not None, "it has no seeds")
-    stage.cluster.move(_stopped(stage, [name])[0], host, leaves_void="void" in how)
+    stage.cluster.move(stopped(stage, [name])[0], host, leaves_void="void" in how)
     stage.strangers.hosts[name] = host
 
 
@@ -409,11 +205,6 @@ def start_other_cluster(stage: Stage, host: str) -> None:
     cluster.start("other.a1")
 
 
-def _lists_other_cluster(stage: Stage) -> bool:
-    hosts = {stage.strangers.hosts.get(name, name) for name in stage.members}
-    return "other.a1" in stage.cluster.nodes and not hosts.issuperset(stage.strangers.seeds or ())
-
-
 def allow_loss(stage: Stage) -> None:
     """Excuse the loss of all writes so far."""
     stage.history.give_up_all()
@@ -429,14 +220,13 @@ def accept_loss(stage: Stage, name: str) -> None:
     stage.cluster.configure({"storage.accept_loss": False}, on=name)
 
 
-def end(stage: Stage) -> None:
-    """End the story without `settle`, because the cluster cannot recover by itself from here."""
-    raise OperatorNeededError("the story says so")
+def change_storage(stage: Stage, name: str, storage: Any, how: str = "") -> None:
+    """As `wipe`, and give the node another kind of storage. With `in-place`, its directory stays."""
+    if how != "in-place":
+        wipe(stage, name)
+    stage.give_storage(stopped(stage, [name])[0], storage)
 
 
-CLIENTS = (wait, end, write, delete, try_write, read, try_read, load, delete_beside, flood)
-"""The steps that are neither faults nor an operator's actions."""
-FAULTS = (kill, unplug, pause, resume, isolate, cut, slow, heal, reset, clock, fill, free, wipe, lose)
 ACTIONS = (
     *(start, stop, restart, drain, undrain, backup, restore, set_, edit, add, remove, rebalance, forget),
     *(move, change_storage, start_other_cluster, allow_loss, accept_loss),
