@@ -28,6 +28,7 @@ def test_a_node_alone_has_a_turn_every_two_seconds():
     assert timeline.steps - before <= 51
 
 
+@pytest.mark.slow
 def test_idle_nodes_send_their_heartbeats_in_time_and_together(monkeypatch):
     cluster, asked_s, ping = idle(), defaultdict(list), Link.ping
 

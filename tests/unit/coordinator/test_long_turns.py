@@ -27,6 +27,7 @@ def slowly(cluster: Cluster, work: Callable[..., Any]) -> Callable[..., Any]:
     return slow
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_forwarded", [True, False])
 @pytest.mark.parametrize("slow", [["SPOP $c"], ["MULTI", "SPOP $c", "EXEC"]])
 def test_time_goes_on_behind_a_slow_write(

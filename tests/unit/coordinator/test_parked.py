@@ -20,6 +20,7 @@ def key_led_by(cluster: Simulation, name: str, *others: bytes) -> bytes:
     return next(key for key in keys if primary_of(cluster, key) == name and key not in others)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("racks", [[1, 1, 1], [2, 1, 2]], ids=str)
 def test_keys_are_gathered_for_a_command_that_was_parked(racks: list[int]) -> None:
     cluster = Simulation(layout(racks), 1)

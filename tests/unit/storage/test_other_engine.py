@@ -81,6 +81,7 @@ def test_an_external_redis_does_not_replace_the_files_of_a_managed_one(tmp_path:
         store_maker(external(managed), NODE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["memory", "redis", "rocksdb"])
 def test_a_node_remembers_that_its_data_is_in_an_external_redis(tmp_path: Path, engine: str) -> None:
     alone, replicated = (with_storage(racks, Storage(engine=engine, path=str(tmp_path))) for racks in (1, 3))

@@ -103,6 +103,7 @@ def known(store: Store) -> dict[bytes, Any]:
     }
 
 
+@pytest.mark.slow
 def test_effects_in_order_leave_no_gap(make_store: MakeStore) -> None:
     @examples(make_store, 200)
     @given(steps)

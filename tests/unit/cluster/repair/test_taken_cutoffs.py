@@ -9,7 +9,7 @@ from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.testing.server import SimServer
 from trio_dynomite.testing.sim_cluster import SimCluster
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 COLLECTING = {"repair.interval": 0.5, "repair.tombstone_grace": 0.3}
 NUMBERS = list(map(str, range(300)))
 TOKEN, FAR = 1383429731, 3530913377
