@@ -71,6 +71,7 @@ class Identity:
     _met_s: float | None = None
     """Since when a majority without founders is connected."""
     _has_begun: bool = False
+    _kept_loss: int = 0
     _is_upgraded: bool = False
     """The data was begun by a version before 0.3.0."""
     _foreign: tuple[str, str, float] | None = None
@@ -91,6 +92,7 @@ class Identity:
                 # The members can outlive the data. Without their id, they could get into another cluster.
                 self.founders = frozenset(founders_of(store.last_members, self._cluster_name))
             self.data = kept["data"] if is_own else self.run
+        self._kept_loss = kept.get("last_loss", 0)
         self._is_upgraded = kept.get("is_upgraded", store.is_restored)
         newest_ms = milliseconds(store.newest)
         found_ms = (kept.get("found_ms") or newest_ms) if store.is_restored else 0
@@ -166,6 +168,8 @@ class Identity:
             "founders": sorted(self.founders),
             "is_upgraded": self._is_upgraded,
         }
+        if self.last_loss:
+            stored["last_loss"] = self.last_loss
         if store.capabilities.can_list:
             stored["holdings"] = self.roster.holdings.stored()
             if not self.roster.members.is_open:
@@ -193,6 +197,15 @@ class Identity:
     def cluster(self) -> int:
         """The id of this node's cluster; 0 before it has founders."""
         return min(self.founders, default=0)
+
+    @property
+    def last_loss(self) -> int:
+        """The last run in which writes may have been lost that no other replica had; 0 if there was none."""
+        roster, start = self.roster, self.roster.store.start
+        is_behind = start.has_lost_data or (start.may_lack_writes and self.is_durable)
+        if (is_behind and roster.holdings.were_most_behind) or roster.histories.lost_ranges.is_in_this_run:
+            return self.run
+        return self._kept_loss
 
     @property
     def ids(self) -> set[int]:

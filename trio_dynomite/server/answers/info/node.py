@@ -281,6 +281,7 @@ def dynomite_fields(server: Server) -> Fields:
         "cluster_name": server.settings.cluster.name,
         "cluster_id": f"{identity.cluster:016x}" if identity.cluster else "",
         "data_id": f"{identity.data:016x}",
+        "loss_id": f"{identity.last_loss:016x}" if identity.last_loss else "",
         "partitioner": engine.table.view.partitioner.fingerprint,
         "node": engine.node.name,
         "datacenter": engine.node.datacenter,
