@@ -3,7 +3,7 @@
 import os
 import re
 import signal
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
@@ -103,7 +103,7 @@ def test_a_gap_and_a_second_start_copy_only_what_the_source_has_changed(
             wait_until(lambda: not run(moved, "EXISTS gone"), "the deletion has arrived")
             run(source, "RPUSH replayed a; SADD members b a; XADD events 1 f v; XGROUP CREATE events group 0")
             check_compared(moved, *stop(running))
-            (conflicts,) = re.findall(r"1 key that both .* in (\S+\.rdb)", running.finish().stderr)
+            (conflicts,) = re.findall(r"1 key that may .* in (\S+\.rdb)", running.finish().stderr)
         assert (int(facts(source)["sync_full"]) > 1) == (not flags)
 
         load(conflicts, cluster)
@@ -275,3 +275,33 @@ def test_a_user_who_cannot_abort_a_failover_does_not_become_a_replica(
         with following(port, cluster) as running:
             assert "allow +failover" in running.finish().stderr
         assert (running.process.returncode, facts(source)["sync_full"]) == (2, "0")
+
+
+def test_the_keys_that_a_crashed_cluster_has_lost_are_named_even_after_a_clean_restart(
+    tmp_path: Path, hold_ports: HoldPorts
+) -> None:
+    (port,) = hold_ports(1)
+    with (
+        PatientCluster({"dc1": [1]}, {"storage": {"snapshot_every": "1h"}}) as cluster,
+        serving(REDIS, tmp_path, port) as source,
+    ):
+        node = cluster["node1"]
+
+        def restart(end: Callable[[], object]) -> None:
+            end()
+            node.start()
+            node.wait_ready()
+            wait_until(lambda: node.info("dynomite")["state"] == "NORMAL", "it serves")
+
+        run(source, "MSET saved 1 count 1")
+        load(f"{HOST}:{port}", cluster)
+        restart(node.stop)
+        assert not node.info("dynomite")["loss_id"]
+        run(source, "INCR count")
+        load(f"{HOST}:{port}", cluster)
+        restart(node.kill)
+        restart(node.stop)
+        with following(port, cluster) as running:
+            outcome_of(running)
+            code, last = stop(running)
+    assert (code, [one["key"] for one in last["conflicts"]]) == (1, ["count"])

@@ -21,8 +21,8 @@ from trio_dynomite.cli.migration.comparison import Sample, whole_digest
 from trio_dynomite.cli.migration.copying import Copy, in_pieces
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.files import opened
-from trio_dynomite.cli.migration.moving import Move
-from trio_dynomite.cli.migration.nursery import open_nursery
+from trio_dynomite.cli.migration.moving import CLUSTER_LOSS, Move
+from trio_dynomite.cli.migration.nursery import finishing, open_nursery
 from trio_dynomite.cli.migration.outcome import (
     COMPLETE,
     DIFFERENT,
@@ -39,12 +39,13 @@ from trio_dynomite.cli.migration.record import Record, path_of
 from trio_dynomite.cli.migration.resuming import recognize
 from trio_dynomite.cli.migration.saved_keys import has_rescued_keys
 from trio_dynomite.cli.migration.scan import Running
-from trio_dynomite.cli.migration.server import now_ms
+from trio_dynomite.cli.migration.server import SourceError, now_ms
 from trio_dynomite.client.options import Options
 from trio_dynomite.errors import ConfigError, DamagedFile, MigrationError
 from trio_dynomite.wording import counted
 
 _MISSING = "So the last changes of the source may be missing in the cluster. Start again to copy them"
+_STOPPING = "Copying the last changes. Another Ctrl-C ends the command without them"
 Print = Callable[[str], object]
 
 
@@ -97,7 +98,7 @@ class _Import:
             copy = Copy(cluster, cluster.put, Sample(max(self.options.sample, 0)))
             nursery.start_soon(self._stop_at_signals, nursery.cancel_scope)
             log_every_s = LOG_EVERY_S if self.options.follow else 0.0
-            nursery.start_soon(Progress(lambda: self._line(copy), log_every_s).run)
+            nursery.start_soon(Progress(lambda: self._line(copy), log_every_s, self.move.is_awaited).run)
             try:
                 if self.path is not None:
                     await self._from_file(copy, self.path)
@@ -110,7 +111,7 @@ class _Import:
                         await (self._follow if self.options.follow else self._from_server)(copy, source)
                 self.is_interrupted = False
             except MigrationError as error:
-                if self.move.feed is None:
+                if self.move.feed is None or isinstance(error, SourceError):
                     raise
                 raise MigrationError(f"{error}".rstrip(" .") + f". {_MISSING}") from None
             finally:
@@ -141,7 +142,13 @@ class _Import:
         except (OSError, sqlite3.Error) as error:
             self.print_error(f"{path} cannot be used, so --follow cannot resume from this import: {error}")
             record = Record.at(None)
+        if count := record.settle_conflicts():
+            self.print_error(
+                f"A conflicts file was deleted, so the cluster keeps its {counted(count, 'value')}"
+            )
         await record.forget_flushed(cluster)
+        if await record.note_losses(cluster) and self.options.follow and not self.options.replace:
+            self.print_error(CLUSTER_LOSS)
         return record
 
     async def _from_server(self, copy: Copy, source: Running) -> None:
@@ -178,13 +185,15 @@ class _Import:
             async for _ in signals:
                 if self.move.may_stop and not self.move.stop.is_set():
                     self.move.stop.set()
+                    self.print_error(_STOPPING)
                 else:
                     scope.cancel()
 
 
 async def _put(cluster: target.Target, record: Record, entries: Sequence[Entry]) -> None:
     """Replace keys, and record them for a later --follow. Raises MigrationError."""
-    await cluster.put(entries)
-    for entry in entries:
-        if (entry.database, entry.key) not in cluster.refused:
-            record.put(entry.database, entry.key, whole_digest(entry))
+    async with finishing():
+        await cluster.put(entries)
+        for entry in entries:
+            if (entry.database, entry.key) not in cluster.refused:
+                record.put(entry.database, entry.key, whole_digest(entry))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from random import Random
@@ -11,7 +12,7 @@ from typing import Any, TypeAlias
 import trio
 from attrs import define, field
 
-from trio_dynomite.cli.migration.entries import Entry, is_fading
+from trio_dynomite.cli.migration.entries import Entry, field_expiries, is_fading
 from trio_dynomite.cli.migration.target import Target
 from trio_dynomite.commands.dump.dump import decode, unsealed
 from trio_dynomite.commands.dump.values import Loaded
@@ -25,6 +26,8 @@ Read: TypeAlias = Callable[[int, Sequence[bytes]], Awaitable[list[Entry]]]
 """Reads keys of a database from the source again."""
 _DEADLINES_MS = 1000
 """The tolerance for expiry times: servers before Redis 7 only return the time to live."""
+_HASH_BYTES = 16
+_NUMBER = re.compile(rb"-?\d+(\.\d+)?")
 _LARGEST = 1 << 18
 _ATTEMPTS = 5
 _AGAIN_S = 0.5
@@ -76,14 +79,33 @@ def is_alike(
 def whole_digest(entry: Entry) -> Digest:
     """Like `digest`, with the fields that expire, and also of a value of an unknown type."""
     plain = repr(_left_at(entry, 0, is_exact=False)).encode()
-    return hashlib.blake2b(plain, digest_size=16).digest(), entry.expires_ms
+    mark = b"~" if any(field_expiries(entry)) else b""
+    return hashlib.blake2b(plain, digest_size=_HASH_BYTES).digest() + mark, entry.expires_ms
+
+
+def has_expiring_fields(known: Digest) -> bool:
+    """Whether a `whole_digest` is of a value that changes without a write."""
+    return len(known[0]) > _HASH_BYTES
+
+
+def may_count_writes(entry: Entry) -> bool:
+    """Whether the same command may change a value each time, as INCR, HINCRBY, ZINCRBY and RPUSH do."""
+    try:
+        kind, value = decode(entry.payload)
+    except CommandError:
+        return False
+    if kind == "hash":
+        return any(_NUMBER.fullmatch(text) for _, text, _ in value)
+    return kind in ("list", "zset") or (kind == "string" and bool(_NUMBER.fullmatch(value)))
 
 
 def matches(known: Digest, entry: Entry | None, at_ms: int, tolerance_ms: int) -> bool:
     """Whether a value has a `whole_digest`, or is absent since that value has expired."""
     if entry is None:
         return 0 < known[1] <= at_ms
-    return abs(known[1] - entry.expires_ms) <= tolerance_ms and whole_digest(entry)[0] == known[0]
+    if abs(known[1] - entry.expires_ms) > tolerance_ms:
+        return False
+    return whole_digest(entry)[0][:_HASH_BYTES] == known[0][:_HASH_BYTES]
 
 
 def _left_at(entry: Entry | None, at_ms: int, *, is_exact: bool) -> object:

@@ -35,7 +35,7 @@ _PROBES = {
 _WITH_STREAMS = (5, 0)
 PROBE = b"trio-dynomite-import:probe:"
 _ADVICE = "set notify-keyspace-events to EA there, in addition to the letters that it has"
-_PING_S, _AGAIN_S = 0.25, 1.0
+_PING_S, _AGAIN_S = 0.1, 1.0
 
 
 @define(eq=False)

@@ -35,6 +35,10 @@ class Evictions:
         self._nodes = [evolve(server.options, seeds=(one,)) for one in addresses]
         self._before = await self._counters()
 
+    async def refresh(self) -> None:
+        """Bring `facts` up to date."""
+        await self._counters()
+
     async def count(self) -> int:
         """The number of keys that were evicted since `begin`."""
         await trio.sleep(_STORAGE_LAG_S if self._may_lag else 0)

@@ -13,7 +13,7 @@ from contextlib import closing, suppress
 from attrs import define, field
 
 from trio_dynomite.cli.migration.changes import Change
-from trio_dynomite.cli.migration.comparison import whole_digest
+from trio_dynomite.cli.migration.comparison import Digest, whole_digest
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.record import UNKNOWN, Record
 from trio_dynomite.cli.migration.recorded import Words
@@ -38,8 +38,8 @@ class Ledger:
 
     record: Record = field(factory=lambda: Record.at(None))
     """Gets the digest of each value that goes to the file, and outlasts the command."""
-    diverged: set[bytes] = field(factory=set)
-    """The keys that lack changes of the source. The record does not vouch for them."""
+    diverged: dict[bytes, Digest] = field(factory=dict)
+    """The keys that lack changes of the source, with what the record has instead of their digests."""
     _file: sqlite3.Connection = field(factory=lambda: sqlite3.connect(""))
     _memory: Replay = field(factory=lambda: Replay(0))
     _commands: dict[bytes, list[Words]] = field(factory=dict)
@@ -66,6 +66,12 @@ class Ledger:
             self.record.put(*split(name), UNKNOWN)
         self.record.save()
 
+    def forget(self) -> None:
+        """Leave all values to the record, as at a second start."""
+        self.save()
+        self._memory, self._commands, self._outcomes, self._before = Replay(0), {}, {}, {}
+        self._file.execute("DELETE FROM entries")
+
     def get(self, name: bytes) -> Entry | None:
         """The value of a key after all commands. It may have expired."""
         return self._memory.entry(name) if name in self._commands else self._stored(name)
@@ -83,7 +89,7 @@ class Ledger:
         self._outcomes.pop(name, None)
         self._before.pop(name, None)
         digest = None if entry is None else whole_digest(entry)
-        self.record.put(*split(name), UNKNOWN if name in self.diverged else digest)
+        self.record.put(*split(name), self.diverged.get(name, digest))
         if entry is None:
             self._file.execute("DELETE FROM entries WHERE db = ? AND key = ?", split(name))
         else:

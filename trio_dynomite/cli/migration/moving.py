@@ -10,13 +10,13 @@ from math import inf
 import trio
 from attrs import define, evolve, field
 
-from trio_dynomite.cli.migration.comparison import Sample
+from trio_dynomite.cli.migration.comparison import Sample, whole_digest
 from trio_dynomite.cli.migration.copying import Copy
 from trio_dynomite.cli.migration.following import Following
 from trio_dynomite.cli.migration.groups import report_skipped
 from trio_dynomite.cli.migration.ledger import Ledger
 from trio_dynomite.cli.migration.nursery import open_nursery
-from trio_dynomite.cli.migration.outcome import FollowStatus, Outcome, ReportedKey
+from trio_dynomite.cli.migration.outcome import IN_STEP, FollowStatus, Outcome, ReportedKey
 from trio_dynomite.cli.migration.record import Record, path_of
 from trio_dynomite.cli.migration.replacing import Replacer
 from trio_dynomite.cli.migration.replica import NoReplicaError
@@ -24,10 +24,9 @@ from trio_dynomite.cli.migration.replication import Replication
 from trio_dynomite.cli.migration.resuming import loss_of, recognize, refuse_unknown_values, remove_deleted
 from trio_dynomite.cli.migration.saved_keys import CONFLICTS, SavedKeys
 from trio_dynomite.cli.migration.scan import Running
-from trio_dynomite.cli.migration.server import WITH_EXPIRETIME, GapError, LostError
+from trio_dynomite.cli.migration.server import WITH_EXPIRETIME, GapError, LostError, SourceError
 from trio_dynomite.cli.migration.watching import Watcher
 from trio_dynomite.data.databases import name_of, split
-from trio_dynomite.errors import MigrationError
 from trio_dynomite.wording import counted
 
 _LAST_S = 10.0
@@ -44,22 +43,39 @@ _CLOSE_S = 2.0
 _UP_TO_DATE = "The cluster is up to date. Switch your applications to it, then stop this command."
 _INCOMPLETE = "The cluster is up to date, except for the keys above. Changes follow until this command stops."
 _BY_EVENTS = "It is followed by SCAN and key-space events instead: each changed key is copied as a whole"
+_READ_AGAIN = "Its keys are read again, and those that it has changed are copied"
 _KEPT = (
     "Left as the cluster has them, or has deleted them: {} that the source has not changed since the import"
     " recorded in {}"
 )
-_LOST = "{}, so it has lost its data, or is another server. The keys that it lacks stay in the cluster"
+_HOW_TO_SWITCH = (
+    "Without the source's commands, the writes of both sides to a key cannot be merged. To switch an"
+    f' application, stop it, wait for a new line "{IN_STEP}", and then start it on the cluster'
+)
+_LOST = "{}, so it has lost its data, or is another server. "
+_RESTORE = "The cluster has kept its keys. Restore the source first, and only then start again"
+_STAY = "The keys of earlier imports stay as the cluster has them, and are named if it has other values"
+CLUSTER_LOSS = (
+    "The cluster may have lost writes in a crash. All keys are compared, and those that differ from the"
+    " source are named"
+)
 _ARE_RESCUED = (
-    "The source may have lost writes in a restart or a failover, and the cluster follows it. The cluster's"
-    " former values of {} are in {}. If you miss a write, start a Redis with that file, and MIGRATE the key"
-    " to the cluster. `trio-dynomite import` of the file puts all of them back"
+    "The source has restarted or failed over, and the cluster follows it. The cluster's former values of {}"
+    " are in {}. You need that file only if you know that the source has lost writes: it is older than the"
+    " source's later changes"
 )
 _HAVE_CONFLICTS = (
-    "The source's values of {} that both sides have changed are in {}. `trio-dynomite import` of that file"
-    " overwrites only these keys. For single ones, start a Redis with the file"
+    "The source's values of {} that may lack its changes are in {}, except for those that it has deleted."
+    " To keep the cluster's values, or those that you have merged there, delete that file: the source's"
+    " changes are then dropped. To take the source's values, `trio-dynomite import` the file: that discards"
+    " the cluster's writes to these keys, and deletes none. Then start again"
 )
 _TTL_MS = 100
 """By how much two readings of an expiry time can differ at a server that returns only the time to live."""
+
+
+class _ClusterLossError(GapError):
+    """The cluster may have lost changes that were copied."""
 
 
 @define(eq=False)
@@ -86,6 +102,10 @@ class Move:
             return "changes were missed; the cluster is behind the source"
         return _status(self.feed).line() if self.feed else ""
 
+    def is_awaited(self, line: str) -> bool:
+        """Whether a stopped application may be waiting for this line."""
+        return isinstance(self.feed, Watcher) and IN_STEP in line
+
     async def run(self, copy: Copy, source: Running, record: Record) -> None:
         """Copy all keys, then every change until `stop` is set. Closes the record."""
         tolerance_ms = _TTL_MS * any(server.version < WITH_EXPIRETIME for server in source.servers)
@@ -97,16 +117,28 @@ class Move:
             if record.is_empty and not self.options.replace:
                 await refuse_unknown_values(source, replacer)
             if loss := await recognize(source, record):
-                self.warn(_LOST.format(loss))
+                self.warn(_LOST.format(loss) + _STAY)
+            replacer.has_baseline = any(any(record.keys(one)) for one in copy.target.databases)
             copy.put = replacer.put
             try:
                 await self._follow(Following(source, replacer), copy)
             finally:
                 for rescue in replacer.rescues:
                     self._tell(_ARE_RESCUED, rescue)
-                conflicts = SavedKeys(CONFLICTS, record.folder)
-                conflicts.add(filter(None, (ledger.get(name_of(*place)) for place in replacer.conflicts)))
-                self._tell(_HAVE_CONFLICTS, conflicts)
+                if replacer.conflicts:
+                    self._save_conflicts(replacer)
+
+    def _save_conflicts(self, replacer: Replacer) -> None:
+        """Write the file even if the source has deleted all these keys, so that the user can delete it."""
+        ledger, digests = replacer.ledger, {}
+        saved = SavedKeys(CONFLICTS, ledger.record.folder)
+        saved.create()
+        saved.add(filter(None, (ledger.get(name_of(*place)) for place in replacer.conflicts)))
+        for place in replacer.conflicts:
+            entry = ledger.get(name_of(*place))
+            digests[place] = whole_digest(entry) if entry else None
+        ledger.record.note_conflicts(saved.path, digests)
+        self.warn(_HAVE_CONFLICTS.format(counted(len(digests), "key"), saved.path))
 
     def _tell(self, text: str, saved: SavedKeys) -> None:
         if saved.names:
@@ -125,6 +157,7 @@ class Move:
                     raise
                 self.warn(f"{error}".rstrip(" .") + f". {_BY_EVENTS}")
         shared.replacer.has_commands = False
+        self.warn(_HOW_TO_SWITCH)
         await self._follow_by(Watcher(shared), copy)
 
     async def _follow_by(self, feed: Replication | Watcher, copy: Copy) -> None:
@@ -144,14 +177,17 @@ class Move:
                 self.gaps += 1
                 if self.gaps > _GAPS_MAX:
                     raise
-                self.warn(f"{error}. Its keys are read again, and those that it has changed are copied")
+                is_loss = isinstance(error, _ClusterLossError)
+                self.warn(CLUSTER_LOSS if is_loss else f"{error}. {_READ_AGAIN}")
             await self._find_again(shared.source)
-            streaming = feed.drop_broken()
+            streaming = feed.drop_broken(is_all=is_loss)
             async with shared.lock:  # the dropped followers finish their batches
                 shared.forget_servers(streaming)
                 shared.ledger.save()
+                if is_loss:
+                    await shared.replacer.distrust_copies()
             if loss := await loss_of(shared.source, record.runs, record.sample()):
-                raise MigrationError(_LOST.format(loss))
+                raise SourceError(_LOST.format(loss) + _RESTORE)
             copy = Copy(copy.target, copy.put, Sample(0))
 
     async def _find_again(self, source: Running) -> None:
@@ -175,7 +211,7 @@ class Move:
         await feed.copy(nursery, copy)
         await remove_deleted(source, replacer, feed.shared.has_gap)
         replacer.ledger.record.note_runs(source.runs.values())
-        replacer.is_resuming = False
+        replacer.is_resuming, replacer.has_baseline = False, True
         self._tell(_ARE_RESCUED, replacer.rescues[-1])
         if self.outcome is None:
             if unchanged := len(replacer.kept) - len(replacer.conflicts.keys() & map(split, replacer.kept)):
@@ -191,6 +227,7 @@ class Move:
         while trio.current_time() - began_s > _CLOSE_S:  # more has arrived meanwhile
             began_s = trio.current_time()
             await _catch_up(feed)
+        await _check_cluster(feed.shared)
         assert self.outcome is not None
         if not self.may_stop:
             self.report(self.outcome)
@@ -200,6 +237,7 @@ class Move:
         self.may_stop, self.gaps = True, 0
         while not self.stop.is_set():
             await feed.check()
+            await _check_cluster(feed.shared)
             with trio.move_on_after(_CHECK_S):
                 await self.stop.wait()
         await self._finish(feed)
@@ -219,6 +257,9 @@ class Move:
         for name in list(shared.streams):
             await report_skipped(shared.replacer, name)
         await shared.target.check_evictions()
+        await shared.target.size(0)  # waits for nodes that are down: they may come back without the writes
+        await _check_cluster(shared)
+        await shared.source.check_replicas()
         # What has arrived since then is later than the end.
         status = evolve(_status(feed), behind_bytes=0, behind_seconds=0.0, silent=[], is_changing=is_changing)
         refusals = ReportedKey.all_of(shared.target.refused)
@@ -232,6 +273,12 @@ async def _catch_up(feed: Replication | Watcher) -> None:
     await feed.check()
     await feed.catch_up()
     await feed.check()
+
+
+async def _check_cluster(shared: Following) -> None:
+    """Raise GapError if the cluster may have lost writes."""
+    if await shared.ledger.record.new_losses(shared.target):
+        raise _ClusterLossError("the cluster may have lost writes again")
 
 
 async def _keep_record(shared: Following) -> None:

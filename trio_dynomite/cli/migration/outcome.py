@@ -15,7 +15,9 @@ from trio_dynomite.wording import counted
 
 COMPLETE, DIFFERENT, UNUSABLE, INTERRUPTED = 0, 1, 2, 130
 LOG_EVERY_S = 10.0
+IN_STEP = "in step with the source"
 _EVERY_S = 0.25
+_AWAITED_S = 1.0
 _CLEAR = "\r\x1b[K"
 SHOWN = 100
 """The most keys that are listed as text. `--json` lists all."""
@@ -107,7 +109,7 @@ class FollowStatus:
     def line(self) -> str:
         """One line of text."""
         behind = f"{counted(self.behind_bytes, 'byte')} and {self.behind_seconds:.1f} s behind the source"
-        state = behind if self.behind_bytes else "in step with the source"
+        state = behind if self.behind_bytes else IN_STEP
         if self.silent:
             state = f"the changes of {', '.join(self.silent)} do not arrive"
         if self.is_changing:
@@ -164,15 +166,21 @@ class Progress:
     line: Callable[[], str]
     log_every_s: float = 0.0
     """Interval of the lines when the output is not a terminal; 0 for none."""
+    is_awaited: Callable[[str], bool] = lambda _: False
+    """Whether a new line must not wait for that interval."""
     out: TextIO = field(factory=lambda: sys.stderr)
 
     async def run(self) -> None:
         """Show the progress until cancelled."""
         if not self.out.isatty():
+            last, due_s = "", trio.current_time() + self.log_every_s
             while self.log_every_s:
-                await trio.sleep(self.log_every_s)
-                self.out.write(self.line() + "\n")
-                self.out.flush()
+                await trio.sleep(min(_AWAITED_S, self.log_every_s))
+                line = self.line()
+                if trio.current_time() >= due_s or (line != last and self.is_awaited(line)):
+                    last, due_s = line, trio.current_time() + self.log_every_s
+                    self.out.write(line + "\n")
+                    self.out.flush()
             return
         try:
             while True:

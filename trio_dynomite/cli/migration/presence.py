@@ -34,7 +34,7 @@ class Presence:
 
     def note(self, facts: Facts, settings: Facts) -> None:
         """Note the fields of INFO, and the settings `min-*` as far as the server shows them."""
-        others = _other_replicas(facts)
+        others = other_replicas(facts)
         max_lag_s = int(settings.get("min-slaves-max-lag", _MAX_LAG_S))
         good = sum([one.get("state") == "online" and int(one.get("lag", 0)) <= max_lag_s for one in others])
         self._most = max(self._most, good)
@@ -53,7 +53,7 @@ def has_minimum(facts: Facts) -> bool:
     return facts.get("role") == "master" and "min_slaves_good_slaves" in facts
 
 
-def _other_replicas(facts: Facts) -> list[dict[str, str]]:
+def other_replicas(facts: Facts) -> list[dict[str, str]]:
     """The fields of the lines such as `slave0:ip=10.0.0.6,port=6379,state=online`, except of imports."""
     lines = [line for name, line in facts.items() if name.startswith("slave") and name[5:].isdigit()]
     replicas = [dict(word.partition("=")[::2] for word in line.split(",")) for line in lines]

@@ -21,6 +21,12 @@ from trio_dynomite.cli.migration.target import Target
 
 UNKNOWN: Digest = (b"", 0)
 """Stands for a value that the import may not have written, or not completely. It equals no other digest."""
+TWICE: Digest = (b"twice", 0)
+"""Like `UNKNOWN`, for a key that both sides have changed to the same value."""
+LOST: Digest = (b"lost", 0)
+"""Like `UNKNOWN`, for a value that the cluster may have lost."""
+REVIVED: Digest = (b"lost", -1)
+"""Like `LOST`, for a key that only the cluster has: it may have lost the deletion."""
 _PAGE = 1000
 _BUSY_S = 30.0
 _SOON_MS = 60_000
@@ -29,6 +35,8 @@ PRAGMA synchronous = OFF;
 CREATE TABLE IF NOT EXISTS copied (db, key, digest, expires_ms, source, PRIMARY KEY (db, key)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS sources (id INTEGER PRIMARY KEY, runs);
 CREATE TABLE IF NOT EXISTS nodes (run_id PRIMARY KEY, flushes);
+CREATE TABLE IF NOT EXISTS losses (id PRIMARY KEY);
+CREATE TABLE IF NOT EXISTS conflicts (db, key, digest, expires_ms, file, PRIMARY KEY (db, key));
 """
 _PUT = """
 INSERT INTO copied VALUES (?, ?, ?, ?, ?) ON CONFLICT (db, key) DO UPDATE
@@ -128,7 +136,7 @@ class Record:
         """Random keys of the present source that do not expire soon, by database."""
         self.save()
         query = (
-            "SELECT db, key FROM copied WHERE source = ? AND expires_ms NOT BETWEEN 1 AND ?"
+            "SELECT db, key FROM copied WHERE source = ? AND (expires_ms = 0 OR expires_ms > ?)"
             " ORDER BY random() LIMIT ?"
         )
         found: dict[int, list[bytes]] = {}
@@ -146,6 +154,54 @@ class Record:
         ).fetchall():
             yield [key for (key,) in rows]
             first = rows[-1][0] + b"\0"
+
+    def note_conflicts(self, file: str, digests: Mapping[tuple[int, bytes], Digest | None]) -> None:
+        """Note the source's values of keys that lack its changes, and the file in `folder` that has them."""
+        rows = [(*place, *(digest or (None, None)), Path(file).name) for place, digest in digests.items()]
+        with self._file:
+            self._file.executemany("REPLACE INTO conflicts VALUES (?, ?, ?, ?, ?)", rows)
+
+    def settle_conflicts(self) -> int:
+        """Count the values in conflicts files that the user has deleted as copied. Returns their number."""
+        count = 0
+        for (file,) in self._file.execute("SELECT DISTINCT file FROM conflicts").fetchall():
+            if self.folder is None or (self.folder / file).exists():
+                continue
+            query = "SELECT db, key, digest, expires_ms FROM conflicts WHERE file = ?"
+            for database, key, digest, expires_ms in self._file.execute(query, (file,)).fetchall():
+                if self.get(database, key) in (UNKNOWN, TWICE, LOST, REVIVED):  # no import has replaced it
+                    self.put(database, key, digest and (digest, expires_ms))
+                    count += 1
+            self.save()
+            with self._file:
+                self._file.execute("DELETE FROM conflicts WHERE file = ?", (file,))
+        return count
+
+    async def new_losses(self, target: Target) -> set[str]:
+        """The `Target.losses` that are not noted yet."""
+        return await target.losses() - {one for (one,) in self._file.execute("SELECT id FROM losses")}
+
+    async def note_losses(self, target: Target) -> bool:
+        """Vouch for no key if the cluster may have lost writes. Returns whether that has just been found.
+
+        A difference from the record is then no proof of an application's write. Also raises
+        MigrationError."""
+        losses = await self.new_losses(target)
+        self.save()
+        if is_affected := bool(losses) and not self.is_empty:
+            with self._file:
+                self._file.execute("UPDATE copied SET digest = ?, expires_ms = ? WHERE expires_ms >= 0", LOST)
+                self._file.execute("DELETE FROM conflicts")
+            add = (
+                "INSERT OR IGNORE INTO copied VALUES (?, ?, ?, ?, coalesce(?, (SELECT max(id) FROM sources)))"
+            )
+            for database in await target.used_databases():
+                async for keys in target.keys(database):
+                    with self._file:
+                        self._file.executemany(add, [(database, key, *REVIVED, self.source) for key in keys])
+        with self._file:
+            self._file.executemany("REPLACE INTO losses VALUES (?)", [(one,) for one in losses])
+        return is_affected
 
     async def forget_flushed(self, target: Target) -> None:
         """Forget the databases that were emptied, as after a rehearsal. Also raises MigrationError.

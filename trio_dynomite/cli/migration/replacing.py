@@ -13,19 +13,27 @@ source has gone on or back. If both sides have changed it, it keeps the cluster'
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any
 
 from attrs import define, field
 
 from trio_dynomite.cli.migration.changes import DRIFT_MS
-from trio_dynomite.cli.migration.comparison import Digest, is_alike, matches, whole_digest
+from trio_dynomite.cli.migration.comparison import (
+    Digest,
+    has_expiring_fields,
+    is_alike,
+    matches,
+    may_count_writes,
+    whole_digest,
+)
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.large import LARGE_BYTES
 from trio_dynomite.cli.migration.ledger import Ledger
 from trio_dynomite.cli.migration.nursery import finishing
 from trio_dynomite.cli.migration.outcome import SHOWN, ReportedKey, named
+from trio_dynomite.cli.migration.record import LOST, REVIVED, TWICE, UNKNOWN
 from trio_dynomite.cli.migration.removals import without
 from trio_dynomite.cli.migration.saved_keys import RESCUED, SavedKeys
 from trio_dynomite.cli.migration.target import Target
@@ -46,7 +54,12 @@ _SWAP_SAME = _SWAP.replace("#ARGV > 0", "redis.sha1hex(held[1] or '') == ARGV[1]
 _SWAPPED_BYTES = 1 << 20
 """From this size on, a value is written in pieces after the check, since the script would block a node."""
 _WRITTEN = "{} although another client had written it in the cluster"
-_BOTH = "both sides have changed it, so it stays as the cluster has it, without the source's {}"
+_BOTH = "both sides have changed it, so it lacks the source's {}"
+_TWICE = "both sides have changed it to the same value, so it may count two writes as one"
+_AFTER_LOSS = {
+    LOST: "it differs from the source, and the cluster may have lost the source's {}",
+    REVIVED: "an application has written it in the cluster, or the cluster has lost the source's {}",
+}
 _UNREADABLE = "{} although the cluster does not show whether another client had written it"
 
 
@@ -73,6 +86,8 @@ class Replacer:
     """Whether the source had restarted or failed over when they were last read."""
     rescues: list[SavedKeys] = field(factory=list)
     """For each reading of all keys, the replaced values that the source may have lost."""
+    has_baseline: bool = False
+    """Whether the source was copied before, so that a key without a last copy is new on both sides."""
     has_commands: bool = True
     """Whether the source sends its commands. Otherwise, each of its changes is found by a comparison."""
     conflicts: dict[tuple[int, bytes], str] = field(factory=dict)
@@ -95,6 +110,13 @@ class Replacer:
                     self.present[name_of(database, key)] = (
                         whole_digest(held) if isinstance(held, Entry) else None
                     )
+
+    async def distrust_copies(self) -> None:
+        """After the cluster has lost writes, prepare to compare all keys without their last copies."""
+        self.ledger.forget()
+        await self.ledger.record.note_losses(self.target)
+        self.starts_over, self.present = False, {}
+        await self.note_present_keys()
 
     def _earlier(self, name: bytes) -> Digest | None:
         """What an earlier import has copied, for a key that this one has not written yet."""
@@ -136,6 +158,7 @@ class Replacer:
             else:
                 changed[key] = entry
         count = len(changed) + len(new)
+        repeats = self.target.repeats
         # Most keys do not exist yet, which RESTORE checks by itself.
         for entry, reply in zip(
             new, await self.target.execute(database, [_restore(one) for one in new]), strict=True
@@ -144,7 +167,8 @@ class Replacer:
                 changed[entry.key] = entry
             else:
                 self._note(database, entry.key, entry)
-        await self._overwrite(database, changed)
+        sent = {entry.key for entry in new if self.target.repeats != repeats}
+        await self._overwrite(database, changed, sent)
         return count
 
     def _is_unchanged(self, name: bytes, last: Entry | None, entry: Entry | None) -> bool:
@@ -156,8 +180,14 @@ class Replacer:
         return is_alike(last, entry, self.target.now_ms, self.tolerance_ms, is_exact=not self.is_resuming)
 
     async def _overwrite(
-        self, database: int, values: Mapping[bytes, Entry | None], *, is_first: bool = True
+        self,
+        database: int,
+        values: Mapping[bytes, Entry | None],
+        sent: Container[bytes],
+        *,
+        is_first: bool = True,
     ) -> None:
+        """Write keys, of which those in `sent` may have got their values from an earlier attempt."""
         # The reply of the script can get lost, and with it the value. So that is read before, too.
         swaps: dict[bytes, Request] = {}
         rest: list[bytes] = []
@@ -166,7 +196,7 @@ class Replacer:
         replaced: list[Entry] = []
         for key, held in (await self.read_all(database, list(values))).items():
             name, entry = name_of(database, key), values[key]
-            if await self._stays(name, held, entry):
+            if await self._stays(name, held, entry, was_sent=key in sent):
                 self._note(database, key, entry)
                 continue
             if isinstance(held, Entry) and self._may_be_lost(name) and not self._is_among(held, [entry]):
@@ -182,6 +212,7 @@ class Replacer:
                 swaps[key] = swap([key], command)
         if replaced:
             self.rescues[-1].add(replaced)
+        repeats = self.target.repeats
         for key, reply in zip(swaps, await self.target.execute(database, list(swaps.values())), strict=True):
             if isinstance(reply, ClientError):  # too large for one command, or scripts are forbidden
                 rest.append(key)
@@ -191,7 +222,9 @@ class Replacer:
                 self.check(database, key, held_in(database, key, reply), values[key])
                 self._note(database, key, values[key])
         if again:  # another client has just written them
-            await self._overwrite(database, again, is_first=False)
+            await self._overwrite(
+                database, again, again if self.target.repeats != repeats else (), is_first=False
+            )
         await self.target.put([entry for entry in map(values.get, rest) if entry])
         await self.target.delete(database, [key for key in rest if values[key] is None])
         for key in rest:
@@ -209,9 +242,11 @@ class Replacer:
         """Whether the source may have lost a key's last copy. A `present` key can be compared much later."""
         if not (self.is_resuming or name in self.present) or not self._is_compared(name):
             return False
-        return self.has_restarted or self.ledger.record.is_of_another_source(*split(name))
+        return self.has_restarted
 
-    async def _stays(self, name: bytes, held: Entry | ClientError | None, new: Entry | None) -> bool:
+    async def _stays(
+        self, name: bytes, held: Entry | ClientError | None, new: Entry | None, *, was_sent: bool
+    ) -> bool:
         """Whether the cluster's value must not be replaced. Names the key if it then lacks a change."""
         if new is None and (held is None or self._is_renewed(name, held)):
             return True
@@ -220,13 +255,28 @@ class Replacer:
         database, key = split(name)
         if database not in self.target.databases:
             return False
-        if not isinstance(held, ClientError) and self._is_own(name, held, [new]):
-            return False
-        self._name(self.conflicts, database, key, _BOTH.format("changes" if new else "deletion"))
-        self.ledger.diverged.add(name)
+        earlier = self._earlier(name)
+        why, mark = (_AFTER_LOSS[earlier], earlier) if earlier in _AFTER_LOSS else (_BOTH, UNKNOWN)
+        if not isinstance(held, ClientError):
+            if self._is_own(name, held, []):
+                return False
+            if self._is_among(held, [new]):
+                if was_sent or not (held and self._may_hide_a_write(held, earlier)):
+                    return False
+                why, mark = _TWICE, TWICE
+        self._name(self.conflicts, database, key, why.format("changes" if new else "deletion"))
+        self.ledger.diverged[name] = mark
         if self.is_resuming:
             self.kept.add(name)
         return True
+
+    def _may_hide_a_write(self, held: Entry, earlier: Digest | None) -> bool:
+        """Whether a value that both sides have, and no last copy was, can count two writes as one."""
+        if earlier is None:
+            is_written = self.has_baseline and not self.ledger.is_in_doubt(held.name)
+        else:
+            is_written = earlier not in (UNKNOWN, LOST, REVIVED) and not has_expiring_fields(earlier)
+        return is_written and (earlier == TWICE or may_count_writes(held))
 
     async def _subtract(self, held: Entry) -> bool:
         """Remove only the source's elements from a key that others have written. Returns whether it could."""
@@ -284,6 +334,8 @@ class Replacer:
         earlier = self._earlier(name)
         if self._is_among(held, chain(others, [] if earlier else self.ledger.possible(name))):
             return True
+        if earlier and self.ledger.record.is_of_another_source(*split(name)):
+            return False  # this source has not changed that value, but never had it, or has lost it
         known = earlier or self.present.get(name)
         return known is not None and matches(known, held, self.target.now_ms + DRIFT_MS, self.tolerance_ms)
 

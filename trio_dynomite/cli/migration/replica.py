@@ -193,6 +193,7 @@ class Replica:
             facts = facts_in(await server.call("INFO", "server") + await server.call("INFO", "replication"))
             offset = self._mark(facts, asked_s) if history else 0
             self.heard_s = trio.current_time()
+            server.note_replicas(facts)
             lacked_replicas, was_stuck = presence.lacks_replicas, presence.is_stuck
             presence.note(facts, await server.settings("min-slaves-*") if has_minimum(facts) else {})
             if presence.is_stopping or not lacked_replicas:

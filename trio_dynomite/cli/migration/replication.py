@@ -46,10 +46,10 @@ class Replication:
         replicas, since_s = [one.replica for one in self._followers], trio.current_time() - SILENT_S
         return [one.server.name for one in replicas if one.gap or one.heard_s < since_s]
 
-    def drop_broken(self) -> list[Server]:
-        """Stop following the servers that have a gap or are no primaries any more. Returns the others."""
+    def drop_broken(self, *, is_all: bool) -> list[Server]:
+        """Stop following all servers, or those with a gap or that are no primaries. Returns the others."""
         for one in list(self._followers):
-            if not self._is_intact(one):
+            if is_all or not self._is_intact(one):
                 self._followers.pop(one).cancel_scope.cancel()
                 self._running.pop(one, None)
         return [one.replica.server for one in self._followers]

@@ -53,12 +53,16 @@ class SavedKeys:
                 f"keys cannot be saved: {error}; XDG_STATE_HOME chooses the folder"
             ) from None
 
-    def _append(self, data: bytes) -> None:
+    def create(self) -> None:
+        """Create the file, even without keys. Raises OSError."""
         if not self.path:
             prefix = f"{self.kind}-{time.strftime('%Y%m%d-%H%M%S')}-"
             handle, self.path = tempfile.mkstemp(".rdb", prefix, self.folder)
             with open(handle, "wb") as file:
                 file.write(_head(self.kind) + _END)
+
+    def _append(self, data: bytes) -> None:
+        self.create()
         with open(self.path, "r+b") as file:
             file.seek(-len(_END), os.SEEK_END)
             file.write(data + _END)

@@ -22,6 +22,7 @@ from trio_dynomite.cli.migration.server import (
     LostError,
     Server,
     Size,
+    SourceError,
     facts_in,
     is_error,
 )
@@ -137,12 +138,26 @@ class Running:
         """Raise GapError if what was just read from these servers may be older than what was read before."""
         for server in servers:
             server.facts = facts_in(await server.call("INFO"))
+            server.note_replicas(server.facts)
             if server.run != self.runs[server]:
                 raise GapError(f"{server.name} has restarted or failed over")
 
-    async def check_primaries(self) -> None:
-        """Check that a Redis Cluster has got no other primaries, whose keys would be missed."""
+    async def check_replicas(self) -> None:
+        """Raise SourceError if a replica may have taken over. Sentinel tells the old primary much later."""
+        for server in [] if self.is_cluster else self.servers:
+            gone = server.note_replicas(facts_in(await server.call("INFO", "replication")))
+            if gone and not server.is_dynomite:
+                raise SourceError(
+                    f"{server.name} has just lost its replica {gone[0]}. If that was a failover, the cluster"
+                    " lacks the writes to the new primary. Find out which server is the primary now, and"
+                    " start again with its address"
+                )
+
+    async def check_primaries(self, silent: Sequence[str] = ()) -> None:
+        """Check that a Redis Cluster has got no other primaries, and has not given up the `silent` ones."""
         for _, primaries in await self._views() if self.is_cluster else []:
+            if failed := set(silent) - {self._at(address).name for address in primaries.values()}:
+                raise GapError(f"{min(failed)} is no primary of the source any more")
             for id_, address in primaries.items():
                 if id_ not in self._ids:
                     name = self._at(address).name

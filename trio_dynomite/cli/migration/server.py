@@ -14,6 +14,7 @@ from attrs import define, field, frozen
 
 from trio_dynomite.cli.migration.entries import Entry, Unreadable
 from trio_dynomite.cli.migration.nursery import open_nursery
+from trio_dynomite.cli.migration.presence import other_replicas
 from trio_dynomite.client.errors import TEMPORARY
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.topology import Address
@@ -65,6 +66,10 @@ class GapError(MigrationError):
     """Changes of a source are missed for good, so that all its keys must be read again."""
 
 
+class SourceError(MigrationError):
+    """A source is in a state in which a new start would not help. The message says what does."""
+
+
 @define(eq=False)
 class Server:
     """A connection to a server, which is opened when it is needed."""
@@ -80,6 +85,8 @@ class Server:
     """The sizes of the databases that are not empty."""
     is_storage: bool = False
     """Whether a node of trio-dynomite uses this server as its storage."""
+    _replicas_s: dict[str, float] = field(factory=dict)
+    """When it last listed each of its real replicas."""
     _stream: trio.abc.Stream | None = None
     _reader: hiredis.Reader = field(factory=hiredis.Reader)
     _selected: int = 0
@@ -250,6 +257,16 @@ class Server:
         if self.version >= WITH_FUNCTIONS:
             (libraries,) = await self.read(("FUNCTION", "LIST", "LIBRARYNAME", OWN_LIBRARY + "*"))
             self.is_storage = isinstance(libraries, list) and bool(libraries)
+
+    def note_replicas(self, facts: dict[str, str]) -> list[str]:
+        """Note the replicas in INFO. Returns those that have just left, and may have been promoted."""
+        now_s = time.monotonic()
+        listed = {f"{one.get('ip')}:{one.get('port')}": now_s for one in other_replicas(facts)}
+        self._replicas_s |= listed
+        if facts.get("master_link_status") == "up":  # it gets the writes of whichever is the primary
+            return []
+        recent = [name for name, seen_s in self._replicas_s.items() if now_s - seen_s < PATIENCE_S]
+        return [name for name in recent if name not in listed]
 
     async def refusals_of_databases(self) -> list[str]:
         """For each database from 0 on, why it cannot be selected, or "". The last stands for all others."""

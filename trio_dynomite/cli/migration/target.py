@@ -87,6 +87,8 @@ class Target:
     written_bytes: int = 0
     refused: dict[tuple[int, bytes], str] = field(factory=dict)
     """What the cluster lacks, by database and key, with the reason."""
+    repeats: int = 0
+    """How often requests were sent again, which may have run already."""
     cluster_id: str = ""
     """Empty if the cluster does not show it."""
     _unusable: list[str] = field(factory=list)
@@ -143,6 +145,14 @@ class Target:
             why = f"the cluster has evicted {counted(count, 'key')} during the copy: give it more memory"
             self.refuse(0, b"(evictions)", why)
 
+    async def losses(self) -> set[str]:
+        """An id for each time that the cluster may have lost acknowledged writes, as far as nodes show it."""
+        await self._evictions.refresh()
+        runs = {facts["loss_id"] for facts in self.nodes.values() if facts.get("loss_id")}
+        # Nodes that keep nothing on disk come back as another cluster.
+        ids = {facts.get("cluster_id", "") for facts in self.nodes.values()} - {"", self.cluster_id}
+        return runs | ids
+
     async def used_databases(self) -> list[int]:
         """The databases that may have keys. One connection asks for all, since a client has many."""
         async with aclosing(Server(self.options)) as server:
@@ -186,6 +196,7 @@ class Target:
                 replies[at] = reply
             again = [at for at in now if _is_temporary(replies[at])]
             left += again
+            self.repeats += bool(again)
             if len(again) < len(now):
                 patience = _Patience(self.name)
             else:

@@ -21,7 +21,9 @@ from trio_dynomite.cli.migration.server import PATIENCE_S, SILENT_S, Server, fac
 from trio_dynomite.errors import MigrationError
 
 _AT_ONCE = 100
-_LOOK_S, _PAUSE_MAX_S, _COUNT_S = 0.05, 1.0, 1.0
+_LOOK_S, _PAUSE_MAX_S, _COUNT_S = 0.01, 1.0, 1.0
+_FRESH_S = 0.5
+"""If the last confirmed moment is older, events may be under way."""
 _OF_DATABASES = ("cmdstat_flushall", "cmdstat_flushdb", "cmdstat_swapdb")
 _OF_FUNCTIONS = tuple(f"cmdstat_function|{name}" for name in ("load", "delete", "flush", "restore"))
 
@@ -38,12 +40,23 @@ class Watcher:
     _copied_s: float = -inf
     """The cluster has all changes whose events were sent before this time."""
     _must_scan: bool = False
+    _is_scanning: bool = False
+    _taken: int = 0
+    """The size of the keys that are being copied."""
 
     @property
     def behind(self) -> tuple[int, float]:
-        """The size of the keys that wait, and for how many seconds the oldest may have waited."""
-        size = sum([len(key) for one in self._subscribers for _, key in one.changed])
-        return size, trio.current_time() - self._copied_s if size else 0.0
+        """The size of the keys that wait, and for how many seconds the oldest may have waited.
+
+        Users switch an application when it is 0. So it is at least 1 while changes may be unknown."""
+        age_s = trio.current_time() - self._copied_s
+        size = self._taken + sum([len(key) or 1 for one in self._subscribers for _, key in one.changed])
+        size = size or int(self._needs_scan or self._is_scanning or age_s > _FRESH_S)
+        return size, age_s if size else 0.0
+
+    @property
+    def _needs_scan(self) -> bool:
+        return self._must_scan or any(subscriber.has_gap for subscriber in self._subscribers)
 
     @property
     def silent(self) -> list[str]:
@@ -51,7 +64,7 @@ class Watcher:
         since_s = trio.current_time() - SILENT_S
         return [one.server.name for one in self._subscribers if one.heard_s < since_s]
 
-    def drop_broken(self) -> list[Server]:
+    def drop_broken(self, *, is_all: bool) -> list[Server]:
         """After a gap, forget all servers. Returns those that are still followed: none."""
         self._subscribers, self._marks = [], {}
         return []
@@ -61,9 +74,16 @@ class Watcher:
         for server in self.shared.source.servers:
             self._subscribers.append(Subscriber(server, self.shared.replacer.warn))
             await nursery.start(self._subscribers[-1].run)
+        nursery.start_soon(self._watch_primaries)
         self._copied_s = trio.current_time()
         await self._look()
         await copy.run(self._first_pieces())
+
+    async def _watch_primaries(self) -> None:
+        """Raise GapError after a failover, also while other tasks wait for the server that has failed."""
+        while True:
+            await trio.sleep(_COUNT_S)
+            await self.check()
 
     async def _first_pieces(self) -> AsyncIterator[Sequence[Item]]:
         libraries = await self.shared.source.libraries()
@@ -91,8 +111,10 @@ class Watcher:
             heard_s = min([subscriber.heard_s for subscriber in self._subscribers])
             if began_s - self._looked_s > _COUNT_S:
                 await self._look()
-            if self._must_scan or any(subscriber.has_gap for subscriber in self._subscribers):
+            self._is_scanning = self._needs_scan
+            if self._is_scanning:
                 await self._compare_all()
+                self._is_scanning = False
             await self._copy_changed()
             self._copied_s = max(self._copied_s, heard_s)
             # A large key that changes all the time must not keep the source busy with DUMP.
@@ -100,7 +122,7 @@ class Watcher:
 
     async def check(self) -> None:
         """Raise GapError if the events of a server are missed."""
-        await self.shared.source.check_primaries()
+        await self.shared.source.check_primaries(self.silent)
 
     async def catch_up(self) -> None:
         """Wait for all changes whose events the sources have sent until now."""
@@ -146,8 +168,11 @@ class Watcher:
 
     async def _copy_changed(self) -> None:
         for subscriber in self._subscribers:
-            for database, places in groupby(sorted(subscriber.take()), lambda place: place[0]):
+            taken = sorted(subscriber.take())
+            self._taken = sum([len(key) or 1 for _, key in taken])
+            for database, places in groupby(taken, lambda place: place[0]):
                 await self._copy(subscriber.server, database, [key for _, key in places])
+            self._taken = 0
 
     async def _copy(self, server: Server, database: int, keys: Sequence[bytes]) -> None:
         source = self.shared.source

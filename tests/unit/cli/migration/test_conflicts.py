@@ -1,0 +1,191 @@
+"""A second start names the keys that may lack a write, until the user has chosen a side."""
+
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+import trio
+from trio.testing import MockClock
+
+from tests.unit.cli.migration.test_removals import after
+from trio_dynomite.cli.migration.comparison import whole_digest
+from trio_dynomite.cli.migration.entries import Entry
+from trio_dynomite.cli.migration.events import Subscriber
+from trio_dynomite.cli.migration.following import Following
+from trio_dynomite.cli.migration.ledger import Ledger
+from trio_dynomite.cli.migration.moving import Move
+from trio_dynomite.cli.migration.record import Record
+from trio_dynomite.cli.migration.replacing import Replacer
+from trio_dynomite.cli.migration.scan import Running
+from trio_dynomite.cli.migration.server import GapError, Server, SourceError
+from trio_dynomite.cli.migration.target import Target
+from trio_dynomite.cli.migration.watching import Watcher
+from trio_dynomite.client.errors import ResponseError
+from trio_dynomite.client.options import Options
+
+
+def entry(lines: str) -> Entry | None:
+    return after(lines).entry(b"k") if lines else None
+
+
+class OneKey(Target):
+    """Shows `held` as the key k, and accepts writes without making them."""
+
+    held: Entry | None
+    loss_ids: set[str]
+    databases = (0,)
+
+    async def attempt(self, database: int, requests: Sequence[Any]) -> list[Any]:
+        shown = [self.held and self.held.payload, 0]
+        return [ResponseError("BUSYKEY") if words[0] == "RESTORE" else shown for words in requests]
+
+    async def losses(self) -> set[str]:
+        return self.loss_ids
+
+    async def used_databases(self) -> list[int]:
+        return [0]
+
+    async def keys(self, database: int) -> AsyncIterator[list[bytes]]:
+        yield [b"k"] if self.held else []
+
+
+@pytest.fixture
+def start(tmp_path: Path) -> Callable[..., bool]:
+    """Compares the key that these commands leave on each side. Returns whether it is named."""
+
+    async def compare(source: str, cluster: str, loss: str, number: int) -> bool:
+        async with trio.open_nursery() as nursery:
+            target = OneKey(Options(seeds=(("host", 1),)), nursery, print)
+            target.held, target.loss_ids = entry(cluster), {loss} - {""}
+            with closing(Ledger(Record.at(tmp_path / "record"))) as ledger:
+                record = ledger.record
+                record.source = number
+                record.put(0, b"other", whole_digest(entry("SET k other")))
+                record.settle_conflicts()
+                await record.note_losses(target)
+                replacer = Replacer(target, ledger, print, has_baseline=len(starts) > 1)
+                await replacer.replace(0, {b"k": entry(source)})
+                if replacer.conflicts:
+                    Move(None, print, print, print)._save_conflicts(replacer)
+        return bool(replacer.conflicts)
+
+    def run(source: str, cluster: str, loss: str = "", number: int = 1) -> bool:
+        starts.append(source)
+        return trio.run(compare, source, cluster, loss, number)
+
+    starts: list[str] = []
+    return run
+
+
+@pytest.mark.parametrize(
+    ("first", "then", "is_named"),
+    [
+        ("SET k 5", "INCR k", True),
+        ("DEL k", "INCR k", True),
+        ("HSET k stock 9", "HINCRBY k stock -1", True),
+        ("RPUSH k a", "RPUSH k a", True),
+        ("ZADD k 1 a", "ZINCRBY k 1 a", True),
+        ("SET k 5", "SET k 5", False),
+        ("SET k a", "SET k b", False),
+        ("SADD k 1", "SADD k 2", False),
+        ("HSET k n 1 old 1; HPEXPIREAT k 5000 FIELDS 1 old", "HDEL k old", False),
+    ],
+)
+def test_the_same_change_on_both_sides_is_named_if_it_may_count(
+    first: str, then: str, is_named: bool, start: Callable[..., bool]
+) -> None:
+    assert not start(first, first)
+    both = f"{first}; {then}"
+    assert [start(both, both), start(both, both)] == [is_named, is_named]
+
+
+@pytest.mark.parametrize(
+    ("source", "cluster", "is_named"),
+    [
+        ("SET k 2", "SET k 1", True),
+        ("SET k 2", "", True),
+        ("", "SET k 1", True),
+        ("SET k 2", "SET k 2", False),
+    ],
+    ids=["older", "missing", "revived", "equal"],
+)
+def test_a_key_that_differs_is_named_after_a_loss_in_the_cluster(
+    source: str, cluster: str, is_named: bool, start: Callable[..., bool]
+) -> None:
+    assert not start(source, source, "old loss")
+    assert not start(source, cluster, "old loss")
+    assert [start(source, cluster, "new loss"), start(source, cluster, "new loss")] == [is_named, is_named]
+
+
+@pytest.mark.parametrize("source", ["SET k 2", "SET k 7", ""], ids=["changed", "equal", "deleted"])
+def test_deleting_the_conflicts_file_keeps_the_value_of_the_cluster(
+    source: str, start: Callable[..., bool], tmp_path: Path
+) -> None:
+    start("SET k 1", "SET k 1")
+    assert start(source, "SET k 7")
+    (file,) = tmp_path.glob("conflicts-*.rdb")
+    file.unlink()
+    assert not start(source, "SET k 7")
+    assert start("SET k 3", "SET k 8"), "a later change of the source is a new conflict"
+
+
+def test_a_source_that_has_lost_its_data_does_not_overwrite_its_former_values(
+    start: Callable[..., bool],
+) -> None:
+    start("SET k 1000", "SET k 1000")
+    assert start("SET k 1", "SET k 1000", number=2)
+
+
+class Scripted(Server):
+    """Gives the same answer to each request."""
+
+    answer: bytes = b""
+
+    async def call(self, *words: Any, database: int | None = None) -> Any:
+        return self.answer
+
+
+def test_a_source_whose_replica_has_just_left_may_have_failed_over() -> None:
+    server = Scripted(Options(seeds=(("host", 1),)))
+    source = Running(server.options, [server])
+    server.answer = b"role:master\nslave0:ip=other,port=2"
+    trio.run(source.check_replicas)
+    server.answer = b"role:master"
+    with pytest.raises(SourceError, match="other:2"):
+        trio.run(source.check_replicas)
+    server.answer = b"role:slave\nmaster_link_status:up"
+    trio.run(source.check_replicas)
+
+
+def test_a_silent_server_that_is_no_primary_any_more_is_a_gap() -> None:
+    class Shards(Running):
+        async def _views(self) -> Any:
+            return [(None, {"id": ("host", 1)})]
+
+    source = Shards(Options(), is_cluster=True, ids={"id", "failed"})
+    trio.run(source.check_primaries, ["host:1"])
+    with pytest.raises(GapError, match="host:2"):
+        trio.run(source.check_primaries, ["host:2"])
+
+
+@pytest.mark.parametrize(
+    ("state", "has_gap", "is_behind"),
+    [
+        ({}, False, False),
+        ({}, True, True),
+        ({"taken": 3}, False, True),
+        ({"is_scanning": True}, False, True),
+        ({"copied_s": -5}, False, True),
+    ],
+)
+def test_events_are_in_step_only_if_no_change_can_be_under_way(
+    state: dict[str, Any], has_gap: bool, is_behind: bool
+) -> None:
+    async def behind() -> int:
+        subscriber = Subscriber(Server(Options()), print, has_gap=has_gap)
+        shared = Following(Running(Options()), None)
+        return Watcher(shared, [subscriber], **{"copied_s": 0} | state).behind[0]
+
+    assert bool(trio.run(behind, clock=MockClock())) == is_behind
