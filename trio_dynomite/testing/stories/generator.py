@@ -85,13 +85,13 @@ class _Author:
         yield from self._work()
         yield from ["load"] * (rng.random() < 0.5)
         episodes: list[Callable[[], Steps]] = [
-            *[self._fault, self._lag, self._lose_data, self._change_ring] * 2,
+            *[self._fault, self._lag, self._lag, self._lose_data, self._change_ring] * 2,
             *[self._full_stop, self._restore_all, self._put_back, self._drain, self._move, self._work],
         ]
-        for _ in range(rng.randint(2, 5)):
+        for _ in range(rng.randint(1, 4)):
             yield from rng.choice(episodes)()
             yield from rng.choice([self._start_some, self._start_some, self._mend, self._look])()
-            if rng.random() < 0.2:
+            if rng.random() < 0.4:
                 yield "settle"
 
     def _some(self, names: Sequence[str], most: int = 9) -> list[str]:
@@ -162,23 +162,34 @@ class _Author:
         yield from self._work()
 
     def _lag(self) -> Steps:
-        """One replica misses writes, and another then fails. So a third may have the only copy."""
-        name = self._one(self._running)
-        yield f"{self.rng.choice(['stop', 'kill', 'pause', 'isolate'])} {name}"
-        yield f"wait {self.rng.choice([1.5, 4])}"
-        yield f"try-write {self._one([one for one in self.stage.serving if one != name])}"
-        others = [one for one in self._running if rack_of(one) != rack_of(name)]
-        yield from self._end(failing := self._some(others))
-        if failing and self.rng.random() < 0.7:
-            yield from self._replace_data(failing[0])
-        if self.rng.random() < 0.4:
-            yield from self._change_ring()
+        """One replica misses writes, and another loses them. The third, with the only copy, returns last."""
+        stage, rng = self.stage, self.rng
+        near = [name for name in self._running if datacenter_of(name) == "dc1"]
+        lagging = self._one(near)
+        others = [name for name in near if rack_of(name) != rack_of(lagging)]
+        losing = self._one(others)
+        holders = [name for name in others if rack_of(name) != rack_of(losing)]
+        yield f"backup {len(stage.backups) + 1} {losing}"
+        yield from (f"{rng.choice(['stop', 'stop', 'kill', 'pause', 'isolate'])} {lagging}", "wait 1.5")
+        yield f"try-write {losing}"
+        yield from self._end([losing])
+        yield from self._end(holders) if rng.random() < 0.7 else [f"pause {one}" for one in holders[:1]]
+        yield from self._replace_data(losing) if others and rng.random() < 0.8 else ()
+        yield from self._change_ring() if rng.random() < 0.3 else ()
+        yield from ("heal", f"resume {lagging}")
+        yield from self._start_without(holders)
+
+    def _start_without(self, holders: Sequence[str]) -> Steps:
+        """The others have time to give up waiting for the nodes with data."""
+        yield from self._start([name for name in self.stage.stopped if name not in holders])
+        yield from ("wait 4", f"delete-beside {self._one(self.stage.serving)}")
+        yield from self._look()
 
     def _replace_data(self, name: str) -> Steps:
         rng, stage = self.rng, self.stage
         labels = [label for label, made in stage.backups.items() if name in made]
         if labels and rng.random() < 0.6:
-            yield f"restore {rng.choice(labels)} {name}"
+            yield f"restore {rng.choice([*labels, labels[-1]])} {name}"
         elif stage.storages[name] in ("snapshots", "redis", "synced-redis") and rng.random() < 0.6:
             yield f"lose {name}"
         else:
@@ -193,6 +204,8 @@ class _Author:
             yield from self._end(members if rng.random() < 0.5 else names)
         for name in names if rng.random() < 0.7 else self._some(names):
             yield from self._replace_data(name)
+        yield from self._change_ring() if rng.random() < 0.3 else ()
+        yield from self._start_without([name for name in members if name not in names])
 
     def _full_stop(self) -> Steps:
         yield from self._end(self.stage.members)
