@@ -33,7 +33,7 @@ def allow(monkeypatch: pytest.MonkeyPatch) -> list[int]:
 
 
 @pytest.mark.parametrize("hard", [100_000, -1])
-def test_the_limit_is_raised_to_what_is_needed(allow: list[int], hard: int) -> None:
+def test_open_file_limit_is_raised_to_what_the_node_needs(allow: list[int], hard: int) -> None:
     allow[:] = 1024, hard
 
     assert descriptors.fitted(settings()) == settings()
@@ -41,14 +41,14 @@ def test_the_limit_is_raised_to_what_is_needed(allow: list[int], hard: int) -> N
 
 
 @pytest.mark.parametrize("soft", [100_000, -1])
-def test_a_limit_that_is_high_enough_stays(allow: list[int], soft: int) -> None:
+def test_sufficient_open_file_limit_is_left_unchanged(allow: list[int], soft: int) -> None:
     allow[:] = soft, soft
 
     assert descriptors.fitted(settings()) == settings()
     assert allow == [soft, soft]
 
 
-def test_clients_get_what_is_left(allow: list[int]) -> None:
+def test_client_limit_is_lowered_to_fit_the_open_file_limit(allow: list[int]) -> None:
     allow[:] = 1024, 4096
 
     fitted = descriptors.fitted(settings())
@@ -58,7 +58,7 @@ def test_clients_get_what_is_left(allow: list[int]) -> None:
     assert fitted == evolve(settings(), limits=fitted.limits)
 
 
-def test_a_database_shares_what_is_little_with_the_clients(allow: list[int]) -> None:
+def test_low_open_file_limit_is_split_between_rocksdb_and_clients(allow: list[int]) -> None:
     allow[:] = 400, 400
 
     fitted = descriptors.fitted(settings("rocksdb"))
@@ -67,7 +67,7 @@ def test_a_database_shares_what_is_little_with_the_clients(allow: list[int]) -> 
     assert 80 < fitted.limits.clients < 120
 
 
-def test_one_client_and_the_fewest_tables_are_always_allowed(allow: list[int]) -> None:
+def test_tiny_open_file_limit_still_allows_one_client_and_20_rocksdb_files(allow: list[int]) -> None:
     allow[:] = 64, 64
 
     fitted = descriptors.fitted(settings("rocksdb"))

@@ -62,7 +62,7 @@ def test_a_temporary_cluster_keeps_its_data_in_its_own_directory() -> None:
     assert (storage.path, storage.snapshot_every) == (str(cluster.directory / "data"), 3600)
 
 
-def test_a_held_port_takes_a_server_and_stays_held() -> None:
+def test_reserved_port_can_be_used_by_a_server_and_stays_reserved() -> None:
     with local.held_ports(1) as (port,):
         for _ in range(2):
             with pytest.raises(ConnectionRefusedError):

@@ -24,7 +24,7 @@ def stream() -> io.StringIO:
     return io.StringIO()
 
 
-def test_a_line_has_time_node_level_event_and_pairs(stream: io.StringIO) -> None:
+def test_log_line_has_time_node_level_event_and_key_value_pairs(stream: io.StringIO) -> None:
     logs.configure("node1", "info", stream)
 
     logs.get_logger().info("peer is down", peer="node2", silent_s=2.1)
@@ -81,7 +81,7 @@ def test_a_traceback_follows_its_line_indented(stream: io.StringIO) -> None:
     assert all(line.startswith("    ") for line in rest)
 
 
-def test_a_stream_that_is_gone_costs_only_the_line(stream: io.StringIO) -> None:
+def test_logging_to_a_closed_stream_raises_nothing(stream: io.StringIO) -> None:
     logs.configure("n", "info", stream)
     stream.close()
 
@@ -109,12 +109,12 @@ def test_events_that_need_an_operator_are_warnings_with_the_next_step(stream: io
     assert stream.getvalue().partition(" ")[2] == 'n warning memcached.flush_failed todo="repeat flush_all"\n'
 
 
-def test_the_manual_explains_these_events() -> None:
+def test_monitoring_manual_lists_every_warning_event() -> None:
     page = (Path(__file__).parents[2] / "docs" / "monitoring.md").read_text(encoding="utf-8")
     assert [event for event in WARNINGS if f"`{event}`" not in page] == []
 
 
-def test_a_list_is_written_with_commas(stream: io.StringIO) -> None:
+def test_list_in_a_log_line_is_joined_with_commas(stream: io.StringIO) -> None:
     logs.configure("n", "info", stream)
 
     logs.get_logger().info("down", nodes=["node1", "node2"])

@@ -37,5 +37,7 @@ def test_concurrent_and_unknown_transactions_may_have_any_order() -> None:
     ],
     ids=["torn", "lost", "twice", "refused", "aborted read", "write cycle", "write skew", "stale read"],
 )
-def test_an_anomaly_is_named(history: list[Transaction], a: list[bytes], b: list[bytes], words: str) -> None:
+def test_serializability_checker_names_each_kind_of_anomaly(
+    history: list[Transaction], a: list[bytes], b: list[bytes], words: str
+) -> None:
     assert words in (anomaly(history, {A: a, B: b}) or "")

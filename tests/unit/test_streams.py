@@ -24,7 +24,7 @@ def pipe() -> Iterator[tuple[int, int]]:
             pass
 
 
-def test_output_arrives_in_order(pipe: tuple[int, int]) -> None:
+def test_background_stream_writes_its_output_in_order(pipe: tuple[int, int]) -> None:
     stream = Background(pipe[1])
 
     print("one", "two", file=stream)
@@ -51,7 +51,7 @@ def test_writer_never_waits_and_dropped_output_is_counted(pipe: tuple[int, int])
     assert stream.newly_dropped() == 0
 
 
-def test_a_reader_that_has_gone_costs_lines_only(pipe: tuple[int, int]) -> None:
+def test_background_stream_counts_lines_to_a_closed_pipe_as_dropped(pipe: tuple[int, int]) -> None:
     os.close(pipe[0])
     stream = Background(pipe[1])
 
@@ -74,7 +74,9 @@ def test_a_pipe_that_another_process_made_non_blocking_is_waited_for(pipe: tuple
     assert stream.dropped == 0
 
 
-def test_the_log_says_how_many_lines_it_lacks(pipe: tuple[int, int], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_log_reports_how_many_lines_were_dropped(
+    pipe: tuple[int, int], monkeypatch: pytest.MonkeyPatch
+) -> None:
     with open("/dev/full", "wb") as full:
         disk = os.dup(full.fileno())
     stream = Background(disk)

@@ -12,7 +12,7 @@ def test_the_steady_clock_goes_on_while_the_wall_clock_is_set_back() -> None:
     assert (turn.now_ms, turn.steady_ms) == (400_000, 1_002_000)
 
 
-def test_work_that_was_put_off_runs_once_and_may_put_off_more() -> None:
+def test_deferred_callback_runs_once_and_may_defer_another_to_the_next_iteration() -> None:
     turn, done = Turn(), list[str]()
     turn.soon(lambda: (done.append("first"), turn.soon(lambda: done.append("second"))))
     turn.run_waiting()
@@ -21,7 +21,7 @@ def test_work_that_was_put_off_runs_once_and_may_put_off_more() -> None:
     assert (done, turn.has_more) == (["first", "second"], False)
 
 
-def test_a_turn_ends_although_each_end_has_new_output() -> None:
+def test_end_turn_stops_flushing_at_its_limit_although_output_keeps_coming() -> None:
     unsent, sent = list[bytes](), list[bytes]()
 
     def flush() -> bool:

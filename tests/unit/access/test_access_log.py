@@ -21,7 +21,7 @@ def shown(log: AccessLog) -> list[tuple[bytes, int, int]]:
     return [(entry.object, entry.count, entry.number) for entry in log.entries]
 
 
-def test_the_log_has_the_newest_denial_first_and_counts_repeats() -> None:
+def test_acl_log_has_the_newest_denial_first_and_counts_repeats() -> None:
     log = AccessLog()
     note(log, b"a", 1000)
     note(log, b"b", 2000)
@@ -33,7 +33,7 @@ def test_the_log_has_the_newest_denial_first_and_counts_repeats() -> None:
     assert shown(log)[0] == (b"c", 1, 2)
 
 
-def test_different_or_old_denial_gets_a_new_entry() -> None:
+def test_acl_log_adds_an_entry_for_a_different_denial_or_after_a_minute() -> None:
     log = AccessLog()
     note(log, b"a", 0)
     note(log, b"a", MINUTE_MS)
@@ -43,7 +43,7 @@ def test_different_or_old_denial_gets_a_new_entry() -> None:
     assert [count for _, count, _ in shown(log)] == [1, 1, 1, 2]
 
 
-def test_a_repeat_is_looked_for_in_the_last_ten_entries_only() -> None:
+def test_acl_log_merges_a_repeat_only_with_its_last_ten_entries() -> None:
     log = AccessLog()
     for number in range(11):
         note(log, b"%d" % number, 0)
@@ -52,7 +52,7 @@ def test_a_repeat_is_looked_for_in_the_last_ten_entries_only() -> None:
     assert [count for _, count, _ in shown(log)[:2]] == [1, 2]
 
 
-def test_log_is_bounded_and_can_be_emptied() -> None:
+def test_acl_log_is_bounded_and_reset_empties_it() -> None:
     log = AccessLog()
     for number in range(LENGTH_MAX + 1):
         note(log, b"%d" % number, 0)

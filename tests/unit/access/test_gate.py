@@ -7,7 +7,7 @@ from trio_dynomite.access.users import Users
 from trio_dynomite.commands.table import find, lookup
 
 
-def test_a_stranger_may_log_in_and_leave() -> None:
+def test_unauthenticated_client_may_send_only_auth_hello_quit_and_reset() -> None:
     users = Users()
     users.default.change([b">secret"])
     passed = {
@@ -66,7 +66,7 @@ def test_logged_in_client_stays_logged_in() -> None:
         ("+sort %R~a (+get ~*)", "SORT a BY x_*", "BY"),
     ],
 )
-def test_patterns_of_sort_need_the_right_to_read_everything(
+def test_sort_by_and_get_patterns_need_read_access_to_all_keys(
     rules: str, line: str, option: str | None
 ) -> None:
     users, args = Users(), line.encode().split()
@@ -81,7 +81,7 @@ def test_patterns_of_sort_need_the_right_to_read_everything(
         assert refused.reply == refused.reply_since_queued == wanted
 
 
-def test_a_denial_has_one_text_at_once_and_another_at_exec() -> None:
+def test_noperm_error_has_another_text_at_exec_than_for_a_direct_command() -> None:
     users = Users()
     alice = users.change(b"alice", [b"+get", b"~a"], 1)
     by_request = {

@@ -79,7 +79,7 @@ def test_passwords_are_kept_as_hashes_only() -> None:
         ("db=-1", "'db=-1': The provided database ID is out of range"),
     ],
 )
-def test_a_wrong_rule_is_named_and_nothing_is_changed(rules: str, why: str) -> None:
+def test_invalid_acl_rule_is_named_and_leaves_the_user_unchanged(rules: str, why: str) -> None:
     made = User(b"alice")
     with pytest.raises(CommandError) as caught:
         made.change([b"on", b"+get", *rules.encode().split()])
@@ -87,7 +87,7 @@ def test_a_wrong_rule_is_named_and_nothing_is_changed(rules: str, why: str) -> N
     assert made.describe() == b"off resetchannels -@all"
 
 
-def test_a_parenthesis_must_close() -> None:
+def test_acl_selector_with_an_unmatched_parenthesis_is_refused() -> None:
     with pytest.raises(
         CommandError, match=r"^ERR Unmatched parenthesis in acl selector starting at '\(\+get'\.$"
     ):
@@ -137,7 +137,7 @@ def test_rules_allow_or_refuse_a_request(rules: str, request_line: str, why: str
     assert refusal(rules, request_line) == why
 
 
-def test_an_administrator_sees_which_key_was_refused() -> None:
+def test_verbose_acl_denial_names_the_refused_key_or_database() -> None:
     def words(rules: str, request: str) -> str:
         args = request.split()
         denial = user(rules).denial(lookup([arg.encode() for arg in args]), [arg.encode() for arg in args])
@@ -184,7 +184,9 @@ def test_unrestricted_commands_need_no_check_of_arguments() -> None:
 @pytest.mark.slow
 @settings(derandomize=True, deadline=None, max_examples=100)
 @given(rules=GOOD_RULES, more=RULES)
-def test_a_definition_makes_the_same_user(rules: list[bytes], more: list[bytes]) -> None:
+def test_acl_user_rebuilt_from_its_definition_has_the_same_permissions(
+    rules: list[bytes], more: list[bytes]
+) -> None:
     made, again = User(b"alice"), User(b"alice")
     made.change(rules)
     try:
@@ -203,7 +205,7 @@ def test_a_definition_makes_the_same_user(rules: list[bytes], more: list[bytes])
     ]
 
 
-def test_a_category_has_its_containers_subcommands() -> None:
+def test_acl_category_includes_subcommands() -> None:
     connection = members("connection")
     assert connection is not None
     assert {"ping", "client|id", "command", "command|docs"} <= connection

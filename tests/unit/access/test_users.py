@@ -7,14 +7,14 @@ from trio_dynomite.access.users import Users
 from trio_dynomite.errors import CommandError
 
 
-def test_a_new_node_lets_everybody_do_everything() -> None:
+def test_default_user_of_a_new_node_has_no_password_and_all_permissions() -> None:
     users = Users()
     assert users.newcomer() is users.default
     assert users.default.is_all
     assert users.default.describe() == b"on nopass ~* &* +@all"
 
 
-def test_client_that_must_log_in_is_a_stranger() -> None:
+def test_new_client_has_no_permissions_while_the_default_user_needs_a_login() -> None:
     users = Users()
     for rules in ([b">a"], [b"off", b"nopass"], [b"resetpass", b"on"]):
         users.default.change(rules)
@@ -90,7 +90,7 @@ def test_the_later_of_two_changes_of_a_user_wins_on_every_node() -> None:
     assert here.merge(there.changes()) == []
 
 
-def test_a_session_keeps_its_user_through_every_change() -> None:
+def test_replicated_acl_change_updates_the_user_object_of_open_sessions() -> None:
     here, there = Users(), Users()
     alice = here.change(b"alice", [b"on", b"+get", b"~*"], 1)
     there.change(b"alice", [b"on", b"+set", b"~*"], 2)
@@ -126,7 +126,7 @@ def test_the_default_user_cannot_be_deleted() -> None:
     assert users.default.is_all
 
 
-def test_a_definition_of_another_version_refuses_logins_and_is_relayed() -> None:
+def test_acl_user_with_rules_of_a_newer_version_cannot_log_in_but_is_replicated() -> None:
     users = Users()
     users.change(b"alice", [b"on", b"nopass", b"+@all"], 1)
     newer = (b"alice", (2).to_bytes(12, "big"), [[b"on", b"nopass"], [b"+@all", b"-@invented"]])
@@ -136,12 +136,12 @@ def test_a_definition_of_another_version_refuses_logins_and_is_relayed() -> None
 
 
 @pytest.mark.parametrize("name", [b"a b", b"a\0", b"a\n"])
-def test_names_have_no_spaces(name: bytes) -> None:
+def test_acl_username_with_a_space_or_null_is_refused(name: bytes) -> None:
     with pytest.raises(CommandError, match=r"^ERR Usernames can't contain spaces or null characters$"):
         Users().change(name, [], 1)
 
 
-def test_user_limit_does_not_hold_up_a_changed_file() -> None:
+def test_user_limit_does_not_block_users_from_a_reloaded_config_file() -> None:
     users = Users(most=2)
     users.change(b"ann", [b"on"], 1)
     users.reconfigure([(b"bob", [b"on"]), (b"default", [b"on", b">secret"])], 2)
@@ -149,7 +149,7 @@ def test_user_limit_does_not_hold_up_a_changed_file() -> None:
     assert not users.is_open
 
 
-def test_users_of_a_file_are_new_unless_a_node_has_read_or_written_them() -> None:
+def test_config_file_users_count_as_changed_unless_a_node_has_read_or_written_them() -> None:
     old, new = [(b"ann", [b"on", b">old"])], [(b"ann", [b"on", b">new"])]
     users, others = Users(), Users()
     users.configure(old)
@@ -163,7 +163,9 @@ def test_users_of_a_file_are_new_unless_a_node_has_read_or_written_them() -> Non
 
 
 @pytest.mark.parametrize(("file_id", "is_shared"), [(b"one", True), (b"copy", False), (b"", False)])
-def test_restored_file_is_an_edit_for_all_nodes_that_share_it(file_id: bytes, is_shared: bool) -> None:
+def test_restoring_an_old_config_file_changes_the_users_on_all_nodes_that_share_it(
+    file_id: bytes, is_shared: bool
+) -> None:
     old, new = [(b"ann", [b"on"])], [(b"bob", [b"on"])]
     writer, between, users = Users(file_id=b"one"), Users(), Users(file_id=file_id)
     for one in (writer, between, users):
@@ -193,7 +195,7 @@ def test_user_limit_refuses_local_users_but_not_replicated_ones() -> None:
     assert users.find(b"bob") is not None
 
 
-def test_saved_password_ends_with_its_removal_from_the_file_whatever_its_place() -> None:
+def test_saved_password_is_invalid_after_its_removal_from_the_config_file() -> None:
     running, restarted = Users(), Users()
     for users in (running, restarted):
         users.configure([(b"ann", [b"on", b">first"])])

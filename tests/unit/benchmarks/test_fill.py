@@ -24,7 +24,7 @@ def test_buffers_are_full_except_the_last_and_count_commands() -> None:
     assert [len(sent(buffer)) for buffer, _ in buffers] == [5, 5, 2]
 
 
-def test_a_hash_tag_is_kept() -> None:
+def test_fill_keeps_the_hash_tag_in_generated_keys() -> None:
     assert written(Fill(words=("SET", f"{{t7}}:{ELEMENT}", value_of(8)), elements=1)) == [
         [b"SET", b"{t7}:000000000000", b"00000000"]
     ]

@@ -39,5 +39,5 @@ def test_own_loader_percentiles_are_in_ms_in_any_order() -> None:
     assert (result.p50_ms, result.p99_ms) == pytest.approx((50.0, 99.0))
 
 
-def test_one_latency_is_every_percentile() -> None:
+def test_summary_of_one_latency_gives_it_as_p50_and_p99() -> None:
     assert summary([0.002], 1, 1.0) == LoadResult(rps=1.0, p50_ms=2.0, p99_ms=2.0)

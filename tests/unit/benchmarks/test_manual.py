@@ -14,7 +14,7 @@ from benchmarks.workloads import WORKLOADS
 PAGE = manual.TOP / "docs/performance.md"
 
 
-def test_a_run_replaces_every_part_of_both_pages() -> None:
+def test_benchmark_run_replaces_all_generated_sections_of_manual_and_readme() -> None:
     names = re.findall(r"<!-- (\S+) begin", PAGE.read_text(encoding="utf-8"))
     ratios = {name: [1.0, 2.0, 3.0, 44.44] for name in manual.TITLES} | {"lru-full": [5.0, 6.0]}
 
@@ -44,7 +44,7 @@ def test_the_manual_names_existing_workloads() -> None:
     assert {*manual.IN_README} <= {*manual.TITLES} <= {workload.name for workload in WORKLOADS}
 
 
-def test_a_core_serves_the_inverse_of_the_cpu_time() -> None:
+def test_latency_table_derives_requests_per_core_from_cpu_time() -> None:
     ours = Sample(result=LoadResult(rps=81_234, p50_ms=0.4, p99_ms=1.5), cpu_us=20)
     valkey = Sample(result=LoadResult(rps=150_000, p50_ms=0.2, p99_ms=0.6), cpu_us=5)
 

@@ -30,7 +30,9 @@ class Steady:
         return LoadResult(rps=1, p50_ms=1, p99_ms=1)
 
 
-def test_turns_are_equally_long_and_count_all_servers(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_benchmark_rounds_last_equally_long_and_sum_the_cpu_time_of_all_servers(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     clock = SimpleNamespace(now_s=0.0, sleep=lambda _: None, perf_counter=lambda: clock.now_s)
     monkeypatch.setattr(measure, "time", clock)
     monkeypatch.setattr(measure.proc, "cpu_s", lambda _: clock.now_s)
@@ -42,7 +44,7 @@ def test_turns_are_equally_long_and_count_all_servers(monkeypatch: pytest.Monkey
     assert (cheap.last, dear.last) == (5000, 500)
 
 
-def test_one_disturbed_round_does_not_change_the_result() -> None:
+def test_median_of_benchmark_rounds_ignores_one_outlier() -> None:
     def sample(slowness: float) -> Sample:
         result = LoadResult(rps=100 / slowness, p50_ms=slowness, p99_ms=3 * slowness)
         return Sample(result=result, cpu_us=5 * slowness)

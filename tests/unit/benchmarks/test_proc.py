@@ -22,7 +22,7 @@ def test_a_missing_size_is_an_error_and_not_zero() -> None:
         proc.parse_kilobytes(STATUS, "VmSwap")
 
 
-def test_the_first_processor_names_the_machine() -> None:
+def test_cpu_model_is_read_from_the_first_processor_in_cpuinfo() -> None:
     assert (
         proc.parse_cpu_model("processor\t: 0\nmodel name\t: Fast One\n\nmodel name\t: Other\n") == "Fast One"
     )
@@ -43,7 +43,7 @@ def test_cpu_time_counts_all_threads() -> None:
     assert proc.cpu_s(os.getpid()) - before > 0.001
 
 
-def test_a_process_that_is_gone_has_no_clock() -> None:
+def test_cpu_time_of_an_exited_process_raises_oserror() -> None:
     with subprocess.Popen(["true"]) as ended:
         pass
     with pytest.raises(OSError, match="Invalid argument"):

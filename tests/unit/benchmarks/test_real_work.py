@@ -26,7 +26,7 @@ def test_operation_is_routed_by_its_first_key(workload: Workload) -> None:
 
 
 @pytest.mark.parametrize("workload", IN_A_CLUSTER, ids=lambda workload: workload.name)
-def test_connection_has_only_keys_of_its_primary(workload: Workload) -> None:
+def test_workload_connection_sends_only_keys_of_its_primary(workload: Workload) -> None:
     site = Site([7001 + 3 * slot // SLOTS for slot in range(SLOTS)])
 
     prepared = Pipelines(evolve(workload, connections=3), site, 16).prepared
@@ -38,7 +38,7 @@ def test_connection_has_only_keys_of_its_primary(workload: Workload) -> None:
         assert {site.port_of(key.decode()) for args in requests for key in lookup(args).keys(args)} == {port}
 
 
-def test_a_row_compares_the_ratio_with_its_target() -> None:
+def test_workload_table_shows_whether_the_cpu_ratio_meets_its_target() -> None:
     result = LoadResult(rps=1234, p50_ms=0.5, p99_ms=1.25)
     theirs, ours = (Sample(result=result, cpu_us=cpu_us) for cpu_us in (2.0, 12.0))
 

@@ -65,7 +65,7 @@ async def is_silent(stream: trio.SocketStream) -> bool:
 
 
 @pytest.mark.parametrize("pair", [(1, 2), (2, 1)])
-def test_data_cut_in_one_direction_arrives_after_healing(pair: tuple[int, int]) -> None:
+def test_relay_delivers_data_sent_during_a_one_way_partition_after_healing(pair: tuple[int, int]) -> None:
     async def act(lab: RelayLab) -> None:
         async with await connected(lab) as stream:
             await lab.cut([pair])
@@ -80,7 +80,7 @@ def test_data_cut_in_one_direction_arrives_after_healing(pair: tuple[int, int]) 
     with_relay(act)
 
 
-def test_a_new_connection_gets_nowhere_while_it_is_cut() -> None:
+def test_relay_keeps_a_new_connection_silent_until_the_partition_heals() -> None:
     async def act(lab: RelayLab) -> None:
         await lab.cut([(1, 2)])
         async with await call(lab) as stream:
@@ -91,7 +91,7 @@ def test_a_new_connection_gets_nowhere_while_it_is_cut() -> None:
     with_relay(act)
 
 
-def test_a_cut_spares_other_links_and_a_delay_holds_data_back() -> None:
+def test_relay_partition_spares_other_links_and_a_delay_holds_data_back() -> None:
     async def act(lab: RelayLab) -> None:
         async with await connected(lab) as stream:
             await lab.cut([(2, 2)])
@@ -106,7 +106,7 @@ def test_a_cut_spares_other_links_and_a_delay_holds_data_back() -> None:
     with_relay(act)
 
 
-def test_connections_are_reset() -> None:
+def test_relay_reset_breaks_open_connections() -> None:
     async def act(lab: RelayLab) -> None:
         async with await connected(lab) as stream:
             await lab.reset(2, 1)

@@ -49,7 +49,7 @@ def words(found: list[str]) -> set[str]:
     return {word for text in found for word in known if word in text}
 
 
-async def test_a_set_may_lack_what_is_unknown_and_nothing_else() -> None:
+async def test_set_checker_reports_lost_and_refused_members_and_tolerates_unknown_writes() -> None:
     load = Elements("SADD", random.Random(1), keys=1)
     sure, unsure, refused = [args[2] for args in await wrote(load, ACKED, UNKNOWN, REFUSED)]
     assert not await load.check(Holding([sure]))
@@ -58,7 +58,7 @@ async def test_a_set_may_lack_what_is_unknown_and_nothing_else() -> None:
     assert words(await load.check(Holding([sure, refused]))) == {"nobody added"}
 
 
-async def test_a_counter_is_exact_but_for_what_is_unknown() -> None:
+async def test_counter_checker_reports_lost_and_doubled_increments_and_tolerates_unknown_ones() -> None:
     load = Tallies("INCRBY", random.Random(1), keys=1)
     await wrote(load, *[ACKED] * 30, *[UNKNOWN] * 5)
     key = next(load.names())
@@ -69,7 +69,7 @@ async def test_a_counter_is_exact_but_for_what_is_unknown() -> None:
     assert words(await load.check(Holding(b"%d" % (most + 1)))) == {"DOUBLED"}
 
 
-async def test_a_list_has_each_piece_once() -> None:
+async def test_list_checker_reports_lost_and_doubled_elements() -> None:
     load = Pieces("LPUSH", "dc1")
     sure, unsure = [args[2] for args in await wrote(load, ACKED, UNKNOWN)]
     assert not await load.check(Holding([sure]))
@@ -78,7 +78,7 @@ async def test_a_list_has_each_piece_once() -> None:
     assert words(await load.check(Holding([sure, sure]))) == {"DOUBLED"}
 
 
-def test_a_register_shows_its_newest_acknowledged_version_or_a_newer_one() -> None:
+def test_register_checker_rejects_versions_older_than_the_last_acknowledged_one() -> None:
     register = Register("key", [None, b"1", None, b"3"], acked=2)
     assert register.allows(None, 2)
     assert register.allows(b"3", 2)
@@ -87,7 +87,7 @@ def test_a_register_shows_its_newest_acknowledged_version_or_a_newer_one() -> No
     assert words([register.complaint(None, 3)]) == {"STALE"}
 
 
-async def test_readers_note_what_was_acknowledged_before_they_asked() -> None:
+async def test_register_reader_reports_a_stale_read() -> None:
     load = Registers("dc1", random.Random(1))
     register = Register("key", [None, b"1", b"2"], acked=2)
     load.recent.append(register)
@@ -97,7 +97,7 @@ async def test_readers_note_what_was_acknowledged_before_they_asked() -> None:
     assert words(load.wrong) == {"STALE"}
 
 
-async def test_a_register_is_left_alone_after_an_unknown_write() -> None:
+async def test_register_gets_no_more_writes_after_one_with_an_unknown_outcome() -> None:
     load = Registers("dc1", random.Random(4))
     while not load.done or not load.done[0].is_done:
         await wrote(load, UNKNOWN)
@@ -106,7 +106,7 @@ async def test_a_register_is_left_alone_after_an_unknown_write() -> None:
     assert load.done[0].acked == 0
 
 
-def test_a_key_is_there_before_its_deadline_and_gone_after_it() -> None:
+def test_expiry_checker_reports_keys_that_expire_early_or_late() -> None:
     one = Deadline("key", early_s=100, late_s=101, is_sure=True)
     assert one.complaint(True, 100, 100) is None
     assert one.complaint(False, 100, 100) is None
@@ -116,7 +116,7 @@ def test_a_key_is_there_before_its_deadline_and_gone_after_it() -> None:
     assert one.complaint(False, 90, 99 - SKEW_S) is None
 
 
-def test_peers_agree_after_a_comparison_since_the_last_fault() -> None:
+def test_peers_count_as_converged_only_after_a_comparison_since_the_last_fault() -> None:
     def info(**changed: str) -> dict[str, str]:
         facts = {"liveness": "up", "state": "NORMAL", "hints": "0", "agreed_s_ago": "2.0", **changed}
         return {"peer_node2": ",".join(f"{name}={value}" for name, value in facts.items())}

@@ -35,7 +35,7 @@ def connect(cluster: FakeCluster, **settings: Any) -> Any:
     return client
 
 
-def test_everything_of_redis_py_works_and_outlives_a_node(cluster: FakeCluster) -> None:
+def test_compat_client_runs_redis_py_calls_and_survives_the_loss_of_a_node(cluster: FakeCluster) -> None:
     client = connect(cluster, decode_responses=True)
     assert isinstance(client, redis.Redis)
     assert client.set("{k}a", 1, ex=100) is True
@@ -64,7 +64,7 @@ def test_everything_of_redis_py_works_and_outlives_a_node(cluster: FakeCluster) 
     heard.close()
 
 
-def test_pipelines_are_redis_pys(cluster: FakeCluster) -> None:
+def test_compat_pipelines_and_transactions_behave_like_those_of_redis_py(cluster: FakeCluster) -> None:
     client = connect(cluster, decode_responses=True)
     with client.pipeline(transaction=False) as queue:
         queue.set("list", "no").lpush("list", 1).hset("h", mapping={"f": 1}).hgetall("h")
@@ -99,7 +99,7 @@ def test_a_write_without_an_answer_is_never_sent_again(cluster: FakeCluster) -> 
     assert client.get("n") == b"1"
 
 
-def test_pools_support_the_uses_of_libraries(cluster: FakeCluster) -> None:
+def test_compat_connection_pool_can_be_rebuilt_and_pickled_by_libraries(cluster: FakeCluster) -> None:
     client = connect(cluster)
     pool = client.connection_pool
     again = compat.Redis(
@@ -137,7 +137,7 @@ def test_client_is_closed_when_no_pool_has_its_credential_provider(cluster: Fake
     assert [core.is_ended for core in cores] == [False, True]
 
 
-def test_level_holds_as_an_argument_and_in_any_url(cluster: FakeCluster) -> None:
+def test_compat_takes_the_consistency_level_from_an_argument_or_the_url(cluster: FakeCluster) -> None:
     host, port = cluster.addresses["node1"]
     for url, settings in (
         (cluster.url, {"level": "DC_QUORUM"}),
@@ -148,7 +148,7 @@ def test_level_holds_as_an_argument_and_in_any_url(cluster: FakeCluster) -> None
             assert list(compat.client_of(client._options)._core.pools) == ["DC_QUORUM"]
 
 
-def test_settings_of_both_clients_are_arguments(cluster: FakeCluster) -> None:
+def test_compat_accepts_both_its_own_and_redis_py_settings(cluster: FakeCluster) -> None:
     host, port = cluster.addresses["node1"]
     ours = {"timeout": 61, "hedge": True, "level": "DC_QUORUM", "cache": 5}
     theirs = {"charset": "latin-1", "connection_class": redis.Connection}
@@ -164,7 +164,7 @@ def test_settings_of_both_clients_are_arguments(cluster: FakeCluster) -> None:
             assert client.echo("é") == b"\xe9"
 
 
-def test_setting_that_cannot_be_honoured_is_refused() -> None:
+def test_compat_refuses_an_invalid_or_misplaced_setting() -> None:
     with pytest.raises(redis.DataError, match="compress=much is no int"):
         compat.Redis.from_url("redis://localhost?compress=much")
     with pytest.raises(redis.DataError, match="give it to the pool"):
@@ -181,7 +181,9 @@ def test_pool_for_plain_redis_py_refuses_to_read_compressed_values(cluster: Fake
             client.get("k")
 
 
-def test_compressed_bytes_never_pass_for_a_value(cluster: FakeCluster) -> None:
+def test_compat_decompresses_a_value_or_raises_and_never_returns_compressed_bytes(
+    cluster: FakeCluster,
+) -> None:
     url = f"{cluster.url}?compress=10&level=DC_QUORUM&timeout=60"
     with compat.Redis.from_url(url) as client:
         client.set("k", "a" * 100)
@@ -211,7 +213,7 @@ def test_unwatch_after_multi_is_queued_and_leaves_the_keys_watched(cluster: Fake
     assert client.get("k") == b"3"
 
 
-def test_text_for_a_boolean_of_redis_py_is_true_as_there(cluster: FakeCluster) -> None:
+def test_compat_treats_any_text_for_a_redis_py_boolean_as_true_like_redis_py(cluster: FakeCluster) -> None:
     client = connect(cluster, decode_responses="False", hedge="no")
     assert client.echo("text") == "text"
     assert not client._options.hedge

@@ -257,7 +257,9 @@ def test_refused_command_of_a_pipeline_does_not_overtake_a_later_one() -> None:
 @pytest.mark.parametrize(
     ("error", "repeated"), [("NOREPLICAS x", [[0, 1]]), ("UNKNOWN x", []), (None, [[1]])]
 )
-def test_skipped_push_is_repeated_unless_its_write_stays_failed(error: str | None, repeated: Any) -> None:
+def test_skipped_lpush_of_a_pipeline_is_retried_unless_the_write_before_it_stays_failed(
+    error: str | None, repeated: Any
+) -> None:
     client = Virtual(SimulatedCluster(ADDRESSES))
     pool, now = client.core.pool(""), client.timeline.now_s
     final = Asked(pool, WHOLE, 0, b"", now, now + 3)
@@ -309,7 +311,7 @@ def test_dead_connection_to_the_only_node_is_replaced_while_callers_go_on() -> N
     assert isinstance(client.until_over(call)[0], int)
 
 
-def test_copies_to_a_second_cluster_keep_their_order_while_the_client_connects() -> None:
+def test_dual_writes_keep_their_order_while_the_second_client_connects() -> None:
     cluster = SimulatedCluster(ADDRESSES)
     client = Virtual(cluster)
     (key,), pool = keys_of(client, "node1", 1), client.core.pool("DC_ONE")  # it has no connections yet

@@ -113,7 +113,7 @@ def test_messages_reach_their_subscribers(cluster: FakeCluster, driver: str) -> 
 
 @pytest.mark.slow
 @every_driver
-def test_a_lock_is_held_by_one_and_renewed(cluster: FakeCluster, driver: str, clock: Clock) -> None:
+def test_lock_is_exclusive_and_renewed_while_held(cluster: FakeCluster, driver: str, clock: Clock) -> None:
     async def program(db: Any) -> None:
         async with db.lock("job", ttl=1.5) as held:
             first, until_s = held.token, clock() + 2
@@ -131,7 +131,7 @@ def test_a_lock_is_held_by_one_and_renewed(cluster: FakeCluster, driver: str, cl
 
 
 @every_driver
-def test_scans_find_everything(cluster: FakeCluster, driver: str) -> None:
+def test_scan_iter_and_hscan_iter_return_all_items(cluster: FakeCluster, driver: str) -> None:
     async def program(db: Any) -> None:
         await db.mset({f"user:{number}": number for number in range(300)})
         await db.hset("hash", mapping={f"f{number}": number for number in range(30)})
@@ -143,7 +143,7 @@ def test_scans_find_everything(cluster: FakeCluster, driver: str) -> None:
 
 
 @every_driver
-def test_scripts_are_sent_once(cluster: FakeCluster, driver: str) -> None:
+def test_registered_script_can_be_called_repeatedly(cluster: FakeCluster, driver: str) -> None:
     async def program(db: Any) -> None:
         double = db.register_script("return ARGV[1] * 2")
         assert [await double(args=[number]) for number in range(3)] == [0, 2, 4]
@@ -152,7 +152,7 @@ def test_scripts_are_sent_once(cluster: FakeCluster, driver: str) -> None:
 
 
 @every_driver
-def test_the_cache_hears_of_changes(cluster: FakeCluster, driver: str) -> None:
+def test_client_side_cache_is_invalidated_when_a_key_changes(cluster: FakeCluster, driver: str) -> None:
     async def program(db: Any) -> None:
         await db.set("cached", "old")
         assert [await db.get("cached") for _ in range(3)] == ["old"] * 3
@@ -185,7 +185,9 @@ def test_large_values_are_compressed(cluster: FakeCluster, driver: str) -> None:
 
 @pytest.mark.slow
 @every_driver
-def test_writes_go_to_a_second_cluster_too(cluster: FakeCluster, driver: str) -> None:
+def test_write_also_to_copies_the_given_share_of_writes_to_a_second_cluster(
+    cluster: FakeCluster, driver: str
+) -> None:
     async def program(db: Any) -> None:
         async with (
             type(db).from_url(second.url) if driver != "threads" else threads_client(second.url) as other
@@ -204,7 +206,7 @@ def test_writes_go_to_a_second_cluster_too(cluster: FakeCluster, driver: str) ->
         run(driver, cluster.url, program)
 
 
-def test_second_cluster_loses_the_members_that_were_popped() -> None:
+def test_dual_write_of_spop_removes_the_same_members_in_the_second_cluster() -> None:
     with (
         FakeCluster(1) as first,
         FakeCluster(1) as second,
@@ -221,7 +223,7 @@ def test_second_cluster_loses_the_members_that_were_popped() -> None:
         assert other.smembers("set") == {b"%d" % number for number in range(1000)} - set(popped)
 
 
-def test_reader_of_new_entries_misses_none_when_it_is_sent_again() -> None:
+def test_retried_xread_from_dollar_misses_no_entry() -> None:
     with FakeCluster(1) as cluster, Dynomite.from_url(cluster.url) as db, ThreadPoolExecutor() as threads:
         db.xadd("old", {"n": 1}, id="1-1")
         cluster.lose_answers("node1", "XREAD")
@@ -232,7 +234,9 @@ def test_reader_of_new_entries_misses_none_when_it_is_sent_again() -> None:
         assert reading.result() == [[b"old", [(b"1-2", {b"n": b"2"})]]]
 
 
-def test_queued_commands_are_neither_dropped_nor_overtaken(cluster: FakeCluster) -> None:
+def test_pipeline_unwatch_keeps_queued_commands_and_watch_after_multi_is_refused(
+    cluster: FakeCluster,
+) -> None:
     with Dynomite.from_url(cluster.url) as db, db.pipeline() as queue:
         queue.set("queued", 1)
         queue.unwatch()

@@ -47,7 +47,9 @@ def limited(db: Any) -> dict[str, Any]:
     return {"username": "app", "password": "pw", "timeout": 60}
 
 
-def test_refused_level_tracking_or_channel_is_an_error(cluster: FakeCluster, limited: Any) -> None:
+def test_client_raises_when_acl_denies_its_level_tracking_or_channel(
+    cluster: FakeCluster, limited: Any
+) -> None:
     with Dynomite.from_url(cluster.url, **limited) as db:
         assert db.set("k", "v")
         for call in (lambda: db.at("DC_QUORUM").set("k", "w"), db.lock("job").acquire):
@@ -81,7 +83,9 @@ def test_script_runs_once_whatever_it_returns(db: Any, error: str) -> None:
 
 
 @every_driver
-def test_map_with_a_table_as_key_fails_only_its_call(cluster: FakeCluster, db: Any, driver: str) -> None:
+def test_script_reply_with_a_table_as_map_key_fails_only_its_own_call(
+    cluster: FakeCluster, db: Any, driver: str
+) -> None:
     source = "return {map={[{1}]=1}}"
 
     async def program(client: Any) -> None:
@@ -132,7 +136,7 @@ def test_pipeline_keeps_its_order_across_nodes(db: Any) -> None:
     assert queue.execute() == [True, *[b"v"] * 10, 1, (b"list", b"job"), 2, True, None]
 
 
-def test_wait_counts_the_replicas_that_are_left() -> None:
+def test_wait_counts_only_replicas_that_answer() -> None:
     with FakeCluster() as cluster, Dynomite.from_url(cluster.url, level="DC_QUORUM", timeout=60) as db:
         assert db.set("", "v")  # in the first slot, whose primary is asked
         cluster.pause(next(name for name, at in cluster.addresses.items() if at == db.where("")[-1]))
@@ -140,7 +144,9 @@ def test_wait_counts_the_replicas_that_are_left() -> None:
         assert db.wait(2, 300) == 1
 
 
-def test_compression_and_encoding_hold_on_every_path(cluster: FakeCluster, db: Any) -> None:
+def test_compression_and_encoding_apply_to_commands_and_transactions_alike(
+    cluster: FakeCluster, db: Any
+) -> None:
     settings = {"compress": 100, "encoding": "latin-1", "decode_responses": True, "level": "DC_QUORUM"}
 
     def append(queue: Any) -> None:
@@ -161,7 +167,9 @@ def test_compression_and_encoding_hold_on_every_path(cluster: FakeCluster, db: A
     assert db.hstrlen("h", "f") < 100
 
 
-def test_cache_forgets_own_writes_and_shares_no_objects(cluster: FakeCluster, db: Any) -> None:
+def test_client_side_cache_is_invalidated_by_own_writes_and_returns_copies(
+    cluster: FakeCluster, db: Any
+) -> None:
     with Dynomite.from_url(cluster.url, cache=100, level="DC_QUORUM") as client:
         assert client.ping()
         for number in range(3):
@@ -189,7 +197,7 @@ def test_caller_that_polls_a_cached_key_sees_it_change(
     run(driver, cluster.url, program, cache=10, level="DC_QUORUM", timeout=60)
 
 
-def test_second_cluster_and_spans_get_transactions(db: Any) -> None:
+def test_transactions_are_copied_to_the_second_cluster_and_traced(db: Any) -> None:
     from opentelemetry.sdk.trace import TracerProvider
     from opentelemetry.sdk.trace.export import SimpleSpanProcessor
     from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
@@ -210,7 +218,7 @@ def test_second_cluster_and_spans_get_transactions(db: Any) -> None:
 
 
 @pytest.mark.parametrize("how", ["transaction", "script", "rename"])
-def test_copy_with_several_keys_keeps_its_place_among_the_writes_to_each(db: Any, how: str) -> None:
+def test_dual_write_with_several_keys_stays_in_order_with_the_writes_to_each_key(db: Any, how: str) -> None:
     with FakeCluster() as second, Dynomite.from_url(second.url, level="DC_QUORUM", timeout=60) as other:
         key = next(key for key in map(str, range(100)) if other.where(key)[0] != other.where("first")[0])
         slow = next(name for name, address in second.addresses.items() if address == other.where("first")[0])
@@ -262,7 +270,7 @@ def test_lock_has_the_same_keys_for_text_and_bytes(db: Any, name: str, counter: 
     assert db.get(counter) == b"1"
 
 
-def test_bits_may_be_text_and_be_counted_without_an_end(db: Any) -> None:
+def test_setbit_accepts_text_and_bitcount_needs_no_end(db: Any) -> None:
     for offset, bit in enumerate(["0", b"0", "1", True, 0], 8):
         db.setbit("bits", offset, bit)
     assert db.get("bits") == bytes([0, 0b00110000])
@@ -280,7 +288,7 @@ def test_numbers_and_views_are_converted_before_hiredis_gets_them(db: Any) -> No
         db.set("k", 10**5000)
 
 
-def test_large_values_pass_full_sockets(db: Any) -> None:
+def test_client_sends_a_value_larger_than_the_socket_buffer(db: Any) -> None:
     value = bytes(range(256)) * 30_000
     assert db.pipeline().set("large", value).strlen("large").execute() == [True, len(value)]
 
@@ -309,7 +317,7 @@ def test_compat_honours_or_refuses_arguments(cluster: FakeCluster, db: Any, limi
         compat.Redis(host, port, ssl=True, ssl_ciphers="all")
 
 
-def test_os_error_of_a_signal_handler_is_not_taken_for_the_sockets() -> None:
+def test_oserror_from_a_signal_handler_is_not_treated_as_a_socket_error() -> None:
     def handler(*_: object) -> None:
         raise TimeoutError(errno.ETIME, "the job took too long")
 

@@ -62,7 +62,7 @@ def test_each_error_is_public() -> None:
 
 
 @pytest.mark.parametrize("name", [name for name in vars(RefusedMethods) if not name.startswith("_")])
-def test_refused_method_says_what_to_use(name: str) -> None:
+def test_unsupported_client_method_raises_an_error_that_names_an_alternative(name: str) -> None:
     with pytest.raises((errors.DataError, NotImplementedError), match="; use ") as raised:
         getattr(Commands(), name)(1, option=2)
     assert METHODS[name].__doc__.startswith(f"Raises {raised.type.__name__}")

@@ -170,7 +170,7 @@ def clients() -> Iterator[tuple[Any, ...]]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("decodes", [False, True])
-def test_results_are_redis_pys(clients: tuple[Any, ...], decodes: bool) -> None:
+def test_client_methods_return_the_same_results_as_redis_py(clients: tuple[Any, ...], decodes: bool) -> None:
     client, model = clients[2 * decodes : 2 * decodes + 2]
     client.flushall(), model.flushall()
     different = []

@@ -11,7 +11,7 @@ from trio_dynomite.client.testing import FakeCluster
 
 
 @pytest.mark.slow
-def test_the_first_example_runs() -> None:
+def test_first_example_of_the_client_manual_runs() -> None:
     page = (ROOT / "docs" / "client.md").read_text(encoding="utf-8")
     lines = page.split("```python\n")[1].partition("```")[0]
     program = "async def main():\n" + textwrap.indent(lines, "    ")

@@ -30,7 +30,7 @@ def owner(topology: Topology, key: bytes, rack: str) -> str:
     return next(host for host, _ in topology.nodes_of(key) if host.startswith(rack))
 
 
-def test_a_token_owns_the_positions_up_to_it() -> None:
+def test_key_is_routed_to_the_first_token_at_or_above_its_hash() -> None:
     topology = of_tokens(ring())
     hashed = HASHES["murmur"]
     rng = Random(1)
@@ -50,7 +50,7 @@ def test_keys_hash_by_their_tag_or_else_whole() -> None:
     assert topology.nodes_of(b"untagged") == plain.nodes_of(b"untagged")
 
 
-def test_dynomites_own_description_is_understood_too() -> None:
+def test_topology_is_parsed_from_dynomites_cluster_description() -> None:
     racks = [
         {
             "name": rack,
@@ -101,7 +101,7 @@ def test_reads_go_to_the_own_rack_then_the_own_datacenter_then_the_fastest() -> 
     assert order() == [2, 3, 1, 0]
 
 
-def test_a_primary_is_asked_at_the_port_for_all_keys() -> None:
+def test_topology_uses_the_client_port_of_a_primary_and_not_its_shard_port() -> None:
     from trio_dynomite.client.topology import _cluster_id
 
     where = {"n1": ("dc1", "a"), "n2": ("dc1", "b")}

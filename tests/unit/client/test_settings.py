@@ -44,7 +44,7 @@ def test_help_describes_each_setting() -> None:
         ({"credential_provider": len}, "must be an object with the method get_credentials"),
     ],
 )
-def test_wrong_setting_is_named(kind: Any, settings: dict[str, Any], words: str) -> None:
+def test_client_error_names_an_invalid_setting(kind: Any, settings: dict[str, Any], words: str) -> None:
     with pytest.raises(DataError, match=re.escape(words)):
         kind(**settings)
     with pytest.raises(DataError, match=re.escape(words)):
@@ -57,7 +57,7 @@ def test_each_setting_refuses_a_wrong_type_without_showing_the_value(name: str) 
         sync.Dynomite(**{name: ["secret"]})
 
 
-def test_wrong_port_is_named() -> None:
+def test_client_error_names_an_invalid_port() -> None:
     with pytest.raises(DataError, match="port must be a whole number, not None"):
         sync.Dynomite("db", None)
 
@@ -80,7 +80,7 @@ def test_compat_refuses_a_wrong_setting_before_it_connects() -> None:
             compat.ConnectionPool.from_url(url, rack=1)
 
 
-def test_compat_leaves_the_arguments_of_a_librarys_connections_alone() -> None:
+def test_compat_pool_passes_unknown_arguments_to_a_custom_connection_class() -> None:
     compat = pytest.importorskip("trio_dynomite.client.compat", exc_type=ImportError)
 
     class Coloured(redis.Connection):

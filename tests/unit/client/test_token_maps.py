@@ -64,7 +64,9 @@ def rows(cluster: FakeCluster, *names: str) -> list[dict[str, str]]:
 @pytest.mark.slow
 @every_driver
 @pytest.mark.parametrize("partitioner", ["slots", "murmur"])
-def test_a_token_map_is_as_good_as_an_address(driver: str, partitioner: str) -> None:
+def test_client_finds_its_nodes_through_an_http_token_map_and_fails_over(
+    driver: str, partitioner: str
+) -> None:
     with FakeCluster(partitioner=partitioner) as cluster:
         pages = {MANAGER: rows(cluster, "node1", "node2")}
 

@@ -10,7 +10,7 @@ def string(value: bytes) -> bytes:
     return b"$%d\r\n%b\r\n" % (len(value), value)
 
 
-def test_setbit_describes_one_byte(ks: StoreKeyspace, run: Run) -> None:
+def test_setbit_replicates_only_the_changed_byte(ks: StoreKeyspace, run: Run) -> None:
     run("SET key ab EX 10")
     assert run("SETBIT key 9 0") == b":1\r\n"
     assert run("SETBIT key 33 1") == b":0\r\n"
@@ -20,7 +20,9 @@ def test_setbit_describes_one_byte(ks: StoreKeyspace, run: Run) -> None:
     assert ks.expires_ms(b"key") == ks.now_ms + 10_000
 
 
-def test_command_without_a_change_writes_nothing(ks: StoreKeyspace, run: Run, events: Events) -> None:
+def test_setbit_and_bitfield_without_a_change_write_nothing(
+    ks: StoreKeyspace, run: Run, events: Events
+) -> None:
     run("SET key ab")
     events.clear()
     run("SETBIT key 1 1")
@@ -28,13 +30,13 @@ def test_command_without_a_change_writes_nothing(ks: StoreKeyspace, run: Run, ev
     assert (patches(ks), events) == ([], [])
 
 
-def test_zero_bit_that_lengthens_the_string_is_a_change(run: Run, events: Events) -> None:
+def test_setbit_zero_that_lengthens_the_string_publishes_an_event(run: Run, events: Events) -> None:
     assert run("SETBIT key 15 0") == b":0\r\n"
     assert run("GET key") == string(b"\0\0")
     assert events == [("setbit", b"key")]
 
 
-def test_bitfield_describes_the_span_that_it_wrote(ks: StoreKeyspace, run: Run, events: Events) -> None:
+def test_bitfield_replicates_only_the_changed_byte_range(ks: StoreKeyspace, run: Run, events: Events) -> None:
     run("SET key abcdefgh EX 10")
     events.clear()
     run("BITFIELD key GET u8 0 SET u8 16 65 INCRBY u8 32 1")
@@ -81,7 +83,9 @@ def test_bitop_of_redis_8_wants_two_sources(run: Run, operation: str) -> None:
     assert run("BITOP ONE to x") == b":0\r\n"
 
 
-def test_bitop_reports_what_became_of_its_target(ks: StoreKeyspace, run: Run, events: Events) -> None:
+def test_bitop_clears_the_ttl_of_its_target_and_publishes_set_or_del(
+    ks: StoreKeyspace, run: Run, events: Events
+) -> None:
     run("SET x a")
     run("SET to v EX 10")
     events.clear()
@@ -92,7 +96,7 @@ def test_bitop_reports_what_became_of_its_target(ks: StoreKeyspace, run: Run, ev
     assert events == [("set", b"to"), ("del", b"to")]
 
 
-def test_a_long_string_is_counted_at_once(run: Run) -> None:
+def test_bitcount_and_bitpos_are_correct_on_a_long_string(run: Run) -> None:
     run("SETBIT key 40000000 1")
     run("SETBIT key 7 1")
     assert run("BITCOUNT key") == b":2\r\n"

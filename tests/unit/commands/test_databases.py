@@ -31,7 +31,7 @@ REQUESTS = {
 
 
 @pytest.mark.parametrize(("line", "args"), REQUESTS.items())
-def test_keys_become_names(line: str, args: list[bytes]) -> None:
+def test_key_arguments_get_the_prefix_of_their_database(line: str, args: list[bytes]) -> None:
     request = [word.encode() for word in line.split()]
     assert named(lookup(request), request, 1, int)[1] == args
 
@@ -42,7 +42,7 @@ def test_keys_become_names(line: str, args: list[bytes]) -> None:
     [row for rows in (ROWS, *SUBCOMMANDS.values()) for row in rows.values() if row.spread is Spread.KEY],
     ids=lambda row: row.name,
 )
-def test_the_keys_of_a_named_request_are_names(row: object) -> None:
+def test_each_command_finds_its_keys_after_they_got_a_database_prefix(row: object) -> None:
     """Whatever finds the keys must find them where they stand, and not make others."""
     assert isinstance(row, type(lookup([b"GET", b"k"])))
     if row.name in ("copy", "move") or not key_specs(row.name):
@@ -52,11 +52,11 @@ def test_the_keys_of_a_named_request_are_names(row: object) -> None:
     assert after == [name_of(1, key) for key in before]
 
 
-def test_a_key_of_database_0_that_looks_like_a_name_stays_distinct() -> None:
+def test_key_of_database_0_that_looks_like_a_prefixed_key_is_escaped() -> None:
     assert named(lookup([b"GET", K]), [b"GET", K], 0, int)[1] == [b"GET", b"\xff{db0}" + K]
 
 
-def test_a_database_that_may_not_be_used_is_refused() -> None:
+def test_move_and_copy_to_a_forbidden_database_are_refused() -> None:
     def refuse(word: bytes) -> int:
         raise CommandError("ERR no")
 

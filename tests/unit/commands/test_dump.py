@@ -26,20 +26,20 @@ def payload_in(reply: bytes) -> bytes:
 
 
 @given(st.integers(0, len(VALKEY_LZF) - 1), st.integers(1, 255))
-def test_a_flipped_byte_is_noticed(position: int, flip: int) -> None:
+def test_dump_payload_with_a_flipped_byte_fails_its_checksum(position: int, flip: int) -> None:
     damaged = bytearray(VALKEY_LZF)
     damaged[position] ^= flip
     with pytest.raises(CommandError, match=r"^ERR DUMP payload version or checksum are wrong$"):
         decode(bytes(damaged))
 
 
-def test_a_newer_version_is_refused() -> None:
+def test_dump_payload_of_a_newer_rdb_version_is_refused() -> None:
     unsigned = b"\x00\x01a" + (81).to_bytes(2, "little")
     with pytest.raises(CommandError, match="version"):
         decode(unsigned + crc64(unsigned).to_bytes(8, "little"))
 
 
-def test_restore_gives_relative_and_absolute_deadlines(ks: StoreKeyspace, run: Run) -> None:
+def test_restore_sets_a_relative_or_with_absttl_an_absolute_ttl(ks: StoreKeyspace, run: Run) -> None:
     payload = payload_of(b"value")
     assert run("RESTORE key 5000", payload) == b"+OK\r\n"
     assert (ks.get(b"key"), ks.expires_ms(b"key")) == (b"value", ks.now_ms + 5_000)
@@ -83,7 +83,7 @@ def test_the_dump_of_a_stream_does_not_depend_on_the_order_of_its_groups(run: Ru
     assert run("DUMP one") == run("DUMP other") != run("DUMP absent")
 
 
-def test_fields_keep_their_deadlines(ks: StoreKeyspace, run: Run) -> None:
+def test_dump_and_restore_keep_the_ttls_of_hash_fields(ks: StoreKeyspace, run: Run) -> None:
     run("HSET key a 1 b 2 c 3")
     run("HPEXPIREAT key 2000000000000 FIELDS 1 b")
     run("HPEXPIREAT key 3000000000000 FIELDS 1 c")
@@ -99,7 +99,7 @@ def test_fields_keep_their_deadlines(ks: StoreKeyspace, run: Run) -> None:
     assert sorted(field for field, _ in ks.hash_at(b"late").items()) == [b"a", b"c"]
 
 
-def test_a_hash_whose_fields_have_all_passed_is_absent(ks: StoreKeyspace, run: Run) -> None:
+def test_restore_of_a_hash_whose_fields_have_all_expired_creates_no_key(ks: StoreKeyspace, run: Run) -> None:
     run("HSET key a 1")
     run("HPEXPIREAT key 2000000000000 FIELDS 1 a")
     payload = payload_in(run("DUMP key"))
@@ -108,13 +108,13 @@ def test_a_hash_whose_fields_have_all_passed_is_absent(ks: StoreKeyspace, run: R
     assert ks.kind(b"late") is None
 
 
-def test_a_damaged_payload_leaves_the_old_value(ks: StoreKeyspace, run: Run) -> None:
+def test_restore_of_a_damaged_payload_keeps_the_old_value(ks: StoreKeyspace, run: Run) -> None:
     run("SET key old EX 100")
     assert run("RESTORE key 0", encode(STRING, b"\x05abc"), b"REPLACE") == b"-ERR Bad data format"
     assert (ks.get(b"key"), ks.expires_ms(b"key")) == (b"old", ks.now_ms + 100_000)
 
 
-def test_restore_reports_what_happened(run: Run, events: Events) -> None:
+def test_restore_publishes_restore_or_del_events(run: Run, events: Events) -> None:
     payload = payload_of(b"value")
     run("RESTORE key 0", payload)
     run("RESTORE key 1", payload, b"REPLACE", b"ABSTTL")
@@ -122,7 +122,7 @@ def test_restore_reports_what_happened(run: Run, events: Events) -> None:
     assert events == [("restore", b"key"), ("del", b"key")]
 
 
-def test_a_modules_value_is_kept_as_it_is(ks: StoreKeyspace, run: Run) -> None:
+def test_module_value_survives_restore_and_dump_unchanged(ks: StoreKeyspace, run: Run) -> None:
     payload = sealed(b"\x07\x81" + bytes.fromhex("bde72cb1eb5e7400") + b"whatever\x00", 12)
     assert run("RESTORE k 0", payload) == b"+OK\r\n"
     assert ks.kind(b"k") == module_type(payload[:-10])
@@ -148,7 +148,9 @@ def test_a_modules_type_name_is_read_from_its_payload() -> None:
     assert not may_be_module_type(b"rejson.rl")
 
 
-def test_a_type_that_the_storage_refuses_leaves_the_old_value(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_restore_of_a_type_that_the_engine_refuses_keeps_the_old_value(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     ks = memory_keyspace()
     ks.put(b"k", b"v")
     monkeypatch.setattr(type(ks.store), "capabilities", ENGINES["memcached"])

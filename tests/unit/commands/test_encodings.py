@@ -26,7 +26,7 @@ def test_the_encoding_of_a_hash_depends_on_its_size(
     assert encoding(run) == expected
 
 
-def test_a_hash_with_a_long_field_or_one_that_expires_is_large(ks: StoreKeyspace, run: Run) -> None:
+def test_hash_with_a_long_or_expiring_field_has_the_hashtable_encoding(ks: StoreKeyspace, run: Run) -> None:
     ks.hash_at(b"key").put([(b"f", b"v")], ks.now_ms + 1000)
     assert encoding(run) == "hashtable"
     ks.hash_at(b"key").put([(b"f", b"v")])

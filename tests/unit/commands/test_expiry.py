@@ -17,7 +17,7 @@ FAR_S = 2_000_000_000
         ("PEXPIREAT key 1000000000010", 10),
     ],
 )
-def test_every_form_sets_an_absolute_deadline(
+def test_each_expire_command_stores_an_absolute_expiry_time(
     ks: StoreKeyspace, run: Run, line: str, milliseconds: int
 ) -> None:
     run("SET key v")
@@ -28,7 +28,7 @@ def test_every_form_sets_an_absolute_deadline(
 @pytest.mark.parametrize(
     "line", ["EXPIRE key 0", "EXPIRE key -1", "PEXPIREAT key 0", "EXPIREAT key -5", "PEXPIREAT key 1"]
 )
-def test_a_passed_deadline_deletes(run: Run, line: str) -> None:
+def test_expire_with_a_past_time_deletes_the_key(run: Run, line: str) -> None:
     run("SET key v")
     assert run(line) == b":1\r\n"
     assert run("EXISTS key") == b":0\r\n"
@@ -51,7 +51,7 @@ def test_a_passed_deadline_deletes(run: Run, line: str) -> None:
         (9, "XX GT", 10, True),
     ],
 )
-def test_conditions_compare_with_the_old_deadline(
+def test_expire_nx_xx_gt_and_lt_compare_with_the_old_expiry_time(
     run: Run, old: int, condition: str, new: int, changed: bool
 ) -> None:
     run("SET key v")
@@ -80,7 +80,7 @@ def test_persist_removes_the_expiry_time(ks: StoreKeyspace, run: Run) -> None:
     assert run("TTL absent") == b":-2\r\n"
 
 
-def test_a_key_is_absent_from_its_deadline_on(ks: StoreKeyspace, run: Run) -> None:
+def test_key_is_absent_from_its_expiry_time_on(ks: StoreKeyspace, run: Run) -> None:
     run("SET key v PX 100")
     ks.clock.advance(ks.now_ms + 99)
     assert run("TYPE key") == b"+string\r\n"
@@ -91,7 +91,7 @@ def test_a_key_is_absent_from_its_deadline_on(ks: StoreKeyspace, run: Run) -> No
 @pytest.mark.parametrize(
     "line", ["EXPIRE k 9223372036854775807", "PEXPIRE k 9223372036854775807", "SET k v EX 0"]
 )
-def test_a_time_out_of_range_is_refused(run: Run, line: str) -> None:
+def test_expire_with_a_time_out_of_range_is_refused(run: Run, line: str) -> None:
     run("SET k v")
     name = line.split()[0].lower()
     assert run(line) == f"-ERR invalid expire time in '{name}' command".encode()

@@ -50,7 +50,7 @@ def test_any_score_decodes_to_a_valid_position(score: float) -> None:
     assert len(text_of(score)) == 11
 
 
-def test_neighbours_go_around_the_earth() -> None:
+def test_geohash_neighbours_wrap_around_the_edges_of_the_grid() -> None:
     corner = Cell(column=7, row=0, steps=3)
     assert corner.beside(1, -1) == Cell(column=0, row=7, steps=3)
     assert corner.beside(-1, 1) == Cell(column=6, row=1, steps=3)
@@ -97,7 +97,7 @@ def test_an_infinite_radius_finds_everything(run: Run) -> None:
     assert run("GEORADIUSBYMEMBER_RO k here 1e308 km COUNT 1") == b"*1\r\n$4\r\nhere\r\n"
 
 
-def test_the_nearest_come_first_and_the_count_cuts_the_rest(run: Run) -> None:
+def test_geosearch_count_returns_the_nearest_or_with_desc_the_farthest(run: Run) -> None:
     corners = " ".join(f"{number / 100} 0 m{number:02}" for number in range(50))
     run(f"GEOADD k {corners}")
     search = "GEOSEARCH k FROMLONLAT 0 0 BYRADIUS 100 km COUNT 2"

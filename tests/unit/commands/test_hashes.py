@@ -37,7 +37,7 @@ def test_field_value_pairs_follow_the_clients_protocol(
     assert run("HRANDFIELD key 1 WITHVALUES") == drawn
 
 
-def test_the_last_field_takes_the_key_with_it(ks: StoreKeyspace, run: Run) -> None:
+def test_hdel_of_the_last_field_deletes_the_key_and_its_ttl(ks: StoreKeyspace, run: Run) -> None:
     run("HSET key f v")
     run("EXPIRE key 100")
     assert run("HDEL key f f absent") == b":1\r\n"
@@ -46,7 +46,7 @@ def test_the_last_field_takes_the_key_with_it(ks: StoreKeyspace, run: Run) -> No
     assert run("TTL key") == b":-1\r\n"
 
 
-def test_a_refused_increment_changes_nothing(ks: StoreKeyspace, run: Run) -> None:
+def test_failed_hincrby_changes_nothing(ks: StoreKeyspace, run: Run) -> None:
     run("HSET key text x big 9223372036854775807")
     before = run("HGETALL key")
     for line in ("HINCRBY key text 1", "HINCRBYFLOAT key text 1", "HINCRBY key big 1", "HINCRBY new f x"):
@@ -62,7 +62,7 @@ def test_field_increment_keeps_its_ttl_and_set_drops_it(run: Run) -> None:
     assert run("HTTL key FIELDS 2 f g") == integers(100, -1)
 
 
-def test_draws_with_repeats_reach_every_field(run: Run) -> None:
+def test_hrandfield_with_a_negative_count_can_return_every_field(run: Run) -> None:
     run("HSET key f 1 g 2 h 3")
     drawn = run("HRANDFIELD key -60").split(b"\r\n")[2::2]
     assert len(drawn) == 60
@@ -70,7 +70,7 @@ def test_draws_with_repeats_reach_every_field(run: Run) -> None:
     assert {run("HRANDFIELD key") for _ in range(60)} == {b"$1\r\nf\r\n", b"$1\r\ng\r\n", b"$1\r\nh\r\n"}
 
 
-def test_a_scan_goes_through_everything_page_by_page(run: Run) -> None:
+def test_hscan_returns_all_fields_over_several_pages(run: Run) -> None:
     for number in range(200):
         run(f"HSET key f{number:03} v")
     cursor, found, pages = "0", list[bytes](), 0
@@ -83,7 +83,7 @@ def test_a_scan_goes_through_everything_page_by_page(run: Run) -> None:
 
 
 class TestFieldsExpire:
-    def test_a_field_goes_when_its_time_has_come(self, ks: StoreKeyspace, run: Run) -> None:
+    def test_hash_field_disappears_at_its_expiry_time(self, ks: StoreKeyspace, run: Run) -> None:
         run("HSET key f v g w")
         assert run("HEXPIRE key 10 FIELDS 2 f absent") == integers(1, -2)
         ks.clock.advance(ks.now_ms + 9_999)
@@ -101,7 +101,7 @@ class TestFieldsExpire:
             ("HPEXPIREAT key 1000000000010", 10),
         ],
     )
-    def test_every_time_becomes_a_deadline(
+    def test_each_hexpire_command_stores_an_absolute_expiry_time(
         self, ks: StoreKeyspace, run: Run, line: str, left_ms: int
     ) -> None:
         run("HSET key f v")
@@ -138,7 +138,7 @@ class TestFieldsExpire:
         run("HSETEX key KEEPTTL FIELDS 3 f w g w h w")
         assert run("HTTL key FIELDS 3 f g h") == integers(10, 20, -1)
 
-    def test_a_key_may_be_called_fields(self, run: Run) -> None:
+    def test_hsetex_and_hgetex_accept_a_key_named_fields(self, run: Run) -> None:
         """Valkey 9.1 takes it for the word FIELDS."""
         assert run("HSETEX fields FIELDS 1 f v") == b":1\r\n"
         assert run("HGETEX FIELDS FIELDS 1 f") == b"*1\r\n$-1\r\n"

@@ -21,21 +21,23 @@ ALL = RANKS.map(lambda many: many[:REGISTERS])
 
 
 @given(ALL)
-def test_packed_registers_come_back(ranks: bytes) -> None:
+def test_hyperloglog_registers_survive_packing_and_unpacking(ranks: bytes) -> None:
     dense = pack(EMPTY, ranks)
     assert len(dense) == DENSE_SIZE
     assert unpack(dense) == ranks
 
 
 @given(ALL, ALL)
-def test_a_merge_takes_the_maximum_of_each_register(left: bytes, right: bytes) -> None:
+def test_hyperloglog_merge_takes_the_maximum_of_each_register(left: bytes, right: bytes) -> None:
     assert merge(left, right) == bytes(map(max, left, right))
 
 
 @given(
     st.dictionaries(st.integers(0, REGISTERS - 1) | st.integers(500, 520), st.integers(1, 32), max_size=60)
 )
-def test_a_raised_register_is_the_one_that_is_read(ranks: dict[int, int]) -> None:
+def test_raising_a_hyperloglog_register_gives_the_same_in_dense_and_sparse_form(
+    ranks: dict[int, int],
+) -> None:
     dense, sparse = bytearray(pack(EMPTY, bytes(REGISTERS))), parse(EMPTY)
     for index, rank in ranks.items():
         assert raise_register(dense, index, rank)
@@ -56,7 +58,7 @@ def test_pfadd_to_a_dense_hyperloglog_replicates_at_most_two_bytes(ks: StoreKeys
     assert ks.expires_ms(b"key") == ks.now_ms + 10_000
 
 
-def test_pfcount_reads_only(ks: StoreKeyspace, run: Run) -> None:
+def test_pfcount_neither_changes_nor_replicates_the_key(ks: StoreKeyspace, run: Run) -> None:
     run("PFADD key a b c")
     ks.effects = []
     value = ks.get(b"key")
@@ -65,7 +67,7 @@ def test_pfcount_reads_only(ks: StoreKeyspace, run: Run) -> None:
     assert ks.get(b"key") == value
 
 
-def test_only_changes_publish_events(run: Run, events: Events) -> None:
+def test_pfadd_and_pfmerge_publish_events_only_for_changes(run: Run, events: Events) -> None:
     run("PFADD key")
     run("PFADD key a")
     run("PFADD key a")
@@ -90,5 +92,5 @@ def test_a_string_that_claims_too_many_registers_is_refused_soon(run: Run) -> No
     assert run("PFCOUNT k") == b"-INVALIDOBJ Corrupted HLL object detected"
 
 
-def test_the_self_test_passes(run: Run) -> None:
+def test_pfselftest_passes(run: Run) -> None:
     assert run("PFSELFTEST") == b"+OK\r\n"

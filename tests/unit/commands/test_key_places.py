@@ -27,7 +27,7 @@ from trio_dynomite.errors import CommandError
         ("GEORADIUS k 1 1 1 m STORE d STOREDIST e", "k:RO,access e:OW,update"),
     ],
 )
-def test_each_key_has_its_flags(line: str, expected: str) -> None:
+def test_command_getkeysandflags_gives_the_flags_of_each_key(line: str, expected: str) -> None:
     found = get_keys_and_flags([word.encode() for word in line.split()])
     assert " ".join([f"{key.decode()}:{','.join(flags)}" for key, flags in found]) == expected
 
@@ -41,6 +41,6 @@ def test_each_key_has_its_flags(line: str, expected: str) -> None:
         ("NOSUCH a", "ERR Invalid command specified"),
     ],
 )
-def test_a_request_without_keys_is_refused(line: str, refusal: str) -> None:
+def test_command_getkeysandflags_refuses_a_command_without_keys(line: str, refusal: str) -> None:
     with pytest.raises(CommandError, match=refusal):
         get_keys_and_flags([word.encode() for word in line.split()])

@@ -6,7 +6,7 @@ from tests.keyspace import Run
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
 
-def test_counting_commands_count_each_key(run: Run) -> None:
+def test_exists_touch_unlink_and_del_count_the_existing_keys(run: Run) -> None:
     run("MSET a 1 b 2 c 3")
     assert run("EXISTS a a absent b") == b":3\r\n"
     assert run("TOUCH a absent c") == b":2\r\n"
@@ -14,7 +14,7 @@ def test_counting_commands_count_each_key(run: Run) -> None:
     assert run("DEL a b c c") == b":2\r\n"
 
 
-def test_rename_takes_deadline_and_type_along(ks: StoreKeyspace, run: Run) -> None:
+def test_rename_keeps_the_ttl_and_the_type(ks: StoreKeyspace, run: Run) -> None:
     run("SET old v EX 10")
     run("SET new w")
     assert run("RENAME old new") == b"+OK\r\n"

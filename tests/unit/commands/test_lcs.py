@@ -26,7 +26,7 @@ def test_the_lcs_length_equals_that_of_the_plain_table(left: bytes, right: bytes
 
 
 @given(TEXTS, TEXTS)
-def test_the_runs_are_a_common_subsequence_of_that_length(left: bytes, right: bytes) -> None:
+def test_lcs_matches_form_a_longest_common_subsequence(left: bytes, right: bytes) -> None:
     runs = lcs_runs(left, right)
     assert sum(run.length for run in runs) == table(left, right)[-1][-1]
     for run in runs:
@@ -46,7 +46,7 @@ def test_the_lcs_example_of_redis_gets_its_documented_replies(ks: StoreKeyspace,
     assert run("LCS key1 key2 IDX MINMATCHLEN 4 WITHMATCHLEN") == expected
 
 
-def test_strings_too_long_for_redis_are_refused(run: Run) -> None:
+def test_lcs_refuses_strings_that_exceed_its_memory_limit(run: Run) -> None:
     run("SET a", b"x" * 20_000)
     run("SET b", b"y" * 20_000)
     assert run("LCS a b") == (
@@ -54,6 +54,6 @@ def test_strings_too_long_for_redis_are_refused(run: Run) -> None:
     )
 
 
-def test_other_types_are_refused(ks: StoreKeyspace, run: Run) -> None:
+def test_lcs_refuses_keys_that_are_not_strings(ks: StoreKeyspace, run: Run) -> None:
     run("RPUSH a x")
     assert run("LCS a b") == b"-ERR The specified keys must contain string values"

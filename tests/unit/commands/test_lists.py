@@ -60,14 +60,16 @@ def test_list_commands_publish_their_events(run: Run, events: Events, line: str,
 
 
 @pytest.mark.parametrize("line", ["LMOVE k k LEFT RIGHT", "RPOPLPUSH k k", "BLMOVE k k LEFT LEFT 0"])
-def test_a_list_that_is_its_own_target_keeps_its_deadline(ks: StoreKeyspace, run: Run, line: str) -> None:
+def test_moving_the_only_element_of_a_list_onto_itself_keeps_its_ttl(
+    ks: StoreKeyspace, run: Run, line: str
+) -> None:
     run("RPUSH k only")
     run("EXPIRE k 100")
     assert run(line) == b"$4\r\nonly\r\n"
     assert ks.expires_ms(b"k") == ks.now_ms + 100_000
 
 
-def test_an_emptied_list_takes_its_deadline_with_it(ks: StoreKeyspace, run: Run) -> None:
+def test_popping_the_last_element_clears_the_ttl_of_a_list(ks: StoreKeyspace, run: Run) -> None:
     run("RPUSH k x")
     run("EXPIRE k 100")
     run("LPOP k")
@@ -87,7 +89,7 @@ def test_pop_of_an_empty_list_blocks_if_allowed(ks: StoreKeyspace, run: Run, lin
 
 
 @pytest.mark.parametrize("line", BLOCKING)
-def test_the_row_of_a_blocking_command_reads_its_timeout(line: str) -> None:
+def test_blocking_list_commands_parse_their_timeout_or_refuse_it(line: str) -> None:
     args = [word.encode() for word in line.split()]
     blocking = lookup(args).blocking
     assert blocking is not None
@@ -113,7 +115,7 @@ def test_the_row_of_a_blocking_command_reads_its_timeout(line: str) -> None:
         ("LMPOP 9 k LEFT", b"-ERR syntax error"),
     ],
 )
-def test_the_order_of_checks_is_redis(run: Run, line: str, refusal: bytes) -> None:
+def test_list_commands_report_errors_in_the_same_order_as_redis(run: Run, line: str, refusal: bytes) -> None:
     run("SET string v")
     run("RPUSH k a")
     assert run(line) == refusal
@@ -122,7 +124,7 @@ def test_the_order_of_checks_is_redis(run: Run, line: str, refusal: bytes) -> No
 @pytest.mark.parametrize(
     "line", ["LMOVE k string LEFT LEFT", "BRPOPLPUSH k string 0", "LMPOP 2 string k LEFT", "BLPOP string k 0"]
 )
-def test_a_key_of_another_type_is_refused_before_anything_moves(run: Run, line: str) -> None:
+def test_list_move_or_pop_with_a_wrong_type_leaves_the_list_unchanged(run: Run, line: str) -> None:
     run("SET string v")
     run("RPUSH k a")
     assert run(line).startswith(b"-WRONGTYPE")

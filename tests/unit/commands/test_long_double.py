@@ -49,7 +49,7 @@ def test_a_tie_goes_to_the_even_significand() -> None:
         "9" * 6000,
     ],
 )
-def test_other_texts_are_no_floats(text: str) -> None:
+def test_long_double_parser_refuses_invalid_text(text: str) -> None:
     with pytest.raises(CommandError, match=r"^ERR value is not a valid float$"):
         parse(text.encode())
 

@@ -51,7 +51,7 @@ def begun(ks: StoreKeyspace, request: str) -> Iterator[bytes]:
 @pytest.mark.slow
 @pytest.mark.parametrize(("is_python", "resp"), [(False, 2), (False, 3), (True, 2)])
 @pytest.mark.parametrize("kind", WRITES)
-def test_long_reply_shows_the_moment_of_its_command(
+def test_reply_sent_in_pieces_is_unaffected_by_later_writes(
     kind: str, is_python: bool, resp: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ks = memory_keyspace(is_python=is_python, resp=resp, effects=None)

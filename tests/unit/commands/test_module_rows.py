@@ -42,7 +42,7 @@ def row_of(*told: list[Any]) -> Row:
     return row
 
 
-def test_only_commands_of_modules_are_taken() -> None:
+def test_only_module_commands_are_imported_from_a_servers_command_reply() -> None:
     assert rows_of([entry(b"get", b"readonly fast", 1, 1, 1)]) == []
     row = row_of(entry(b"JSON.GET", b"readonly module", 1, 1, 1, specs=[spec()]))
     assert (row.name, row.arity, row.first, row.last, row.step) == ("json.get", -2, 1, 1, 1)
@@ -100,7 +100,7 @@ def test_counted_keys_of_a_module_command_are_found_and_unknown_ones_are_not() -
     assert lost.keys([b"X.Y", b"k"]) == []
 
 
-def test_an_index_of_search_is_no_key() -> None:
+def test_index_name_of_ft_create_is_not_a_key() -> None:
     told = [spec()]
     create = row_of(entry(b"FT.CREATE", b"write module", 1, 1, 1, specs=told))
     assert create.keys([b"FT.CREATE", b"index", b"SCHEMA"]) == []
@@ -108,7 +108,7 @@ def test_an_index_of_search_is_no_key() -> None:
     assert suggest.keys([b"FT.SUGADD", b"k", b"word", b"1"]) == [b"k"]
 
 
-def test_readonly_command_needs_only_read_access() -> None:
+def test_readonly_module_command_needs_only_read_access() -> None:
     learn(rows_of([entry(b"X.R", b"readonly module", 1, 1, 1, specs=[spec()])]))
     assert introspection.get_keys_and_flags([b"x.r", b"k"]) == [(b"k", ["RO", "access"])]
     told = introspection.command_info(ROWS[b"x.r"], 2)
@@ -122,7 +122,7 @@ def refusal(rules: bytes, row: Row, *args: bytes) -> str | None:
     return user.may_run(row, [row.name.encode(), *args])
 
 
-def test_keys_without_a_specification_need_permission() -> None:
+def test_acl_checks_module_command_keys_that_have_no_key_specification() -> None:
     row = row_of(entry(b"m.get", b"readonly module", 1, 1, 1, specs=[spec(find=UNKNOWN)]))
     assert refusal(b"+@all ~a", row, b"a") is None
     assert refusal(b"+@all ~a", row, b"b") == "NOPERM No permissions to access a key"
@@ -141,13 +141,13 @@ def test_categories_forbid_commands_of_modules_and_do_not_permit_them() -> None:
 
 
 @pytest.mark.parametrize("rules", [b"+m.get", b"+@all -m.get", b"+m.get|a"])
-def test_rules_cannot_name_commands_of_modules(rules: bytes) -> None:
+def test_acl_rule_that_names_a_module_command_is_refused(rules: bytes) -> None:
     [row] = learn(rows_of([entry(b"m.get", b"readonly module")]))
     with pytest.raises(CommandError, match="Unknown command"):
         refusal(rules, row, b"a")
 
 
-def test_search_needs_all_databases() -> None:
+def test_ft_search_needs_access_to_all_databases() -> None:
     row = row_of(entry(b"ft.search", b"readonly module", 1, 1, 1))
     assert refusal(b"+@all ~a", row, b"index", b"*") is None
     assert refusal(b"+@all ~* db=0", row, b"index", b"*") == "NOPERM No permissions to access database"

@@ -7,14 +7,14 @@ from trio_dynomite.commands.table import lookup
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
 
-def test_all_keys_share_the_lifetime(ks: StoreKeyspace, run: Run, events: Events) -> None:
+def test_msetex_gives_all_keys_the_same_ttl(ks: StoreKeyspace, run: Run, events: Events) -> None:
     assert run("MSETEX 2 a 1 b 2 PX 500") == b":1\r\n"
     assert (ks.get(b"a"), ks.get(b"b")) == (b"1", b"2")
     assert ks.expires_ms(b"a") == ks.expires_ms(b"b") == ks.now_ms + 500
     assert events == [("set", b"a"), ("expire", b"a"), ("set", b"b"), ("expire", b"b")]
 
 
-def test_keepttl_keeps_each_keys_own(ks: StoreKeyspace, run: Run) -> None:
+def test_msetex_keepttl_keeps_the_ttl_of_each_key(ks: StoreKeyspace, run: Run) -> None:
     ks.put(b"a", b"0", ks.now_ms + 1000)
     run("MSETEX 2 a 1 b 2 KEEPTTL")
     assert (ks.expires_ms(b"a"), ks.expires_ms(b"b")) == (ks.now_ms + 1000, 0)
@@ -23,7 +23,7 @@ def test_keepttl_keeps_each_keys_own(ks: StoreKeyspace, run: Run) -> None:
 
 
 @pytest.mark.parametrize(("condition", "done"), [("NX", b":0\r\n"), ("XX", b":0\r\n"), ("", b":1\r\n")])
-def test_nx_and_xx_apply_to_all_keys_together(
+def test_msetex_nx_and_xx_apply_to_all_keys_together(
     ks: StoreKeyspace, run: Run, condition: str, done: bytes
 ) -> None:
     ks.list_at(b"old").push([b"x"], left=True)
@@ -46,7 +46,7 @@ def test_nx_and_xx_apply_to_all_keys_together(
         ("MSETEX 1 k v EX x NX", b"-ERR value is not an integer or out of range"),
     ],
 )
-def test_bad_arguments_are_refused_before_anything_is_looked_at(run: Run, line: str, refusal: bytes) -> None:
+def test_msetex_refuses_bad_arguments_before_it_reads_any_key(run: Run, line: str, refusal: bytes) -> None:
     run("SET k v")
     assert run(line) == refusal
 
@@ -55,6 +55,6 @@ def test_bad_arguments_are_refused_before_anything_is_looked_at(run: Run, line: 
     ("line", "keys"),
     [("MSETEX 2 a 1 b 2 NX", [b"a", b"b"]), ("MSETEX 3 a 1 b 2 NX", []), ("MSETEX x a 1", [])],
 )
-def test_every_second_argument_is_a_key(line: str, keys: list[bytes]) -> None:
+def test_msetex_has_a_key_at_every_second_argument(line: str, keys: list[bytes]) -> None:
     args = [word.encode() for word in line.split()]
     assert lookup(args).keys(args) == keys

@@ -7,7 +7,7 @@ from trio_dynomite.errors import CommandError
 
 
 @pytest.mark.parametrize("number", [0, 1, -1, 10, INT64_MAX, INT64_MIN])
-def test_an_integer_reads_as_it_is_written(number: int) -> None:
+def test_parse_int64_reads_a_decimal_integer(number: int) -> None:
     assert parse_int64(b"%d" % number) == number
 
 
@@ -18,18 +18,18 @@ def test_an_integer_reads_as_it_is_written(number: int) -> None:
         *(b"%d" % (INT64_MAX + 1), b"%d" % (INT64_MIN - 1)),
     ],
 )
-def test_nothing_else_reads_as_an_integer(text: bytes) -> None:
+def test_parse_int64_refuses_invalid_text(text: bytes) -> None:
     assert parse_int64(text) is None
     with pytest.raises(CommandError, match=r"^ERR value is not an integer or out of range$"):
         integer_argument(text)
 
 
 @pytest.mark.parametrize(("text", "number"), [(b"-10000000", -10_000_000), (b"%d" % INT64_MAX, INT64_MAX)])
-def test_valid_counts_of_random_draws_are_parsed(text: bytes, number: int) -> None:
+def test_valid_count_of_random_elements_is_parsed(text: bytes, number: int) -> None:
     assert draws_argument(text) == number
 
 
 @pytest.mark.parametrize("text", [b"-10000001", b"%d" % INT64_MIN])
-def test_too_many_draws_are_refused(text: bytes) -> None:
+def test_count_of_random_elements_out_of_range_is_refused(text: bytes) -> None:
     with pytest.raises(CommandError, match="out of range"):
         draws_argument(text)

@@ -47,22 +47,22 @@ def test_a_glob_does_not_match_other_texts(pattern: str, text: str) -> None:
     assert not matches(pattern.encode(), text.encode())
 
 
-def test_case_can_be_ignored() -> None:
+def test_glob_can_ignore_case() -> None:
     assert matches(b"MAX[a-m]*", b"maxmemory", ignore_case=True)
 
 
-def test_many_stars_do_not_try_every_way() -> None:
+def test_glob_with_many_stars_does_not_backtrack_exponentially() -> None:
     """With backtracking this pattern would take longer than the age of the universe."""
     assert not matches(b"*a" * 30 + b"*b", b"a" * 10_000)
 
 
-def test_with_too_many_stars_nothing_is_found() -> None:
+def test_glob_with_more_than_1000_stars_matches_nothing() -> None:
     assert matches(b"*?" * 1000, b"a" * 1000)
     assert not matches(b"*?" * 1001, b"a" * 1001)
 
 
 @pytest.mark.parametrize("ignore_case", [False, True])
-def test_comparisons_agree_with_expressions(ignore_case: bool) -> None:
+def test_glob_fast_paths_agree_with_the_regular_expression(ignore_case: bool) -> None:
     texts = [bytes(text) for size in range(4) for text in product(b"aA*\n", repeat=size)]
     for pattern in [*texts, b"aa*aa", b"*aA*"]:
         expression = patterns._expression(pattern, ignore_case=ignore_case)

@@ -94,17 +94,17 @@ def test_streams_of_any_ids_are_dumped_and_read(ids: list[tuple[int, int]], text
 
 
 @given(st.lists(TEXTS, max_size=30))
-def test_listpacks_come_back(elements: list[bytes]) -> None:
+def test_listpack_survives_packing_and_unpacking(elements: list[bytes]) -> None:
     assert listpack.unpack(listpack.pack(elements)) == elements
 
 
 @given(TEXTS)
-def test_every_string_comes_back(value: bytes) -> None:
+def test_rdb_string_survives_encoding_and_decoding(value: bytes) -> None:
     assert decode(encode(STRING, string_bytes(value))) == ("string", value)
 
 
 @pytest.mark.parametrize("size", [63, 64, 16383, 16384, 70_000])
-def test_every_form_of_length_comes_back(size: int) -> None:
+def test_rdb_string_is_read_with_each_length_encoding(size: int) -> None:
     assert Reader(string_bytes(b"x" * size)).string() == b"x" * size
 
 
@@ -120,7 +120,9 @@ def test_every_form_of_length_comes_back(size: int) -> None:
     ),
 )
 @settings(max_examples=500, deadline=None)
-def test_damaged_payloads_are_read_or_refused(payload: bytes, damages: list[tuple[float, int, str]]) -> None:
+def test_damaged_rdb_payload_decodes_to_a_bounded_size_or_is_refused(
+    payload: bytes, damages: list[tuple[float, int, str]]
+) -> None:
     """The checksum is right, the rest is damaged: it decodes or is refused, and nothing else happens."""
     body = bytearray(payload[:-10])
     for place, byte, how in damages:
@@ -146,7 +148,7 @@ def weight(kind: str, value: Any) -> int:
 
 @given(st.integers(0, 30), st.binary(max_size=40))
 @settings(max_examples=500)
-def test_noise_is_read_or_refused(code: int, body: bytes) -> None:
+def test_random_rdb_payload_decodes_to_a_bounded_size_or_is_refused(code: int, body: bytes) -> None:
     with contextlib.suppress(CommandError):
         kind, value = decode(signed(bytes([code]) + body))
         assert weight(kind, value) <= 300 * len(body)
@@ -185,7 +187,7 @@ def test_a_damaged_body_is_refused(body: bytes) -> None:
         decode(signed(body))
 
 
-def test_valkeys_code_means_something_else_in_payloads_of_redis() -> None:
+def test_valkey_type_code_for_hashes_with_ttls_is_refused_in_a_redis_payload() -> None:
     body = b"\x16\x01\x01f\x01v" + b"\xff" * 8
     assert decode(signed(body, version=80)) == ("hash", [(b"f", b"v", 0)])
     with pytest.raises(CommandError, match=BAD_FORMAT):
@@ -217,5 +219,5 @@ def test_damaged_lzf_is_noticed(data: bytes) -> None:
     assert decompress(data, 3) is None
 
 
-def test_lzf_copies_may_run_into_themselves() -> None:
+def test_lzf_decompresses_overlapping_back_references() -> None:
     assert decompress(b"\x01ab\xe0\x05\x01", 16) == b"ab" * 8

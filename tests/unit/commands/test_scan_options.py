@@ -10,7 +10,7 @@ from trio_dynomite.errors import CommandError
     ("text", "cursor"),
     [(b"0", 0), (b"007", 7), (b"+5", 5), (b" \t6", 6), (b"18446744073709551615", 2**64 - 1)],
 )
-def test_a_cursor_is_read_as_c_reads_it(text: bytes, cursor: int) -> None:
+def test_scan_cursor_is_parsed_as_in_c(text: bytes, cursor: int) -> None:
     assert cursor_argument(text) == cursor
 
 
@@ -22,7 +22,7 @@ def test_invalid_cursor_is_refused(text: bytes) -> None:
         cursor_argument(text)
 
 
-def test_the_last_of_each_option_counts() -> None:
+def test_repeated_scan_option_uses_its_last_value() -> None:
     options = scan_options(
         [b"", b"", b"", *b"COUNT 1 match a* count 20 MATCH b* novalues".split()], b"NOVALUES"
     )
@@ -32,7 +32,7 @@ def test_the_last_of_each_option_counts() -> None:
     assert not options.picks(b"ab")
 
 
-def test_a_star_matches_all() -> None:
+def test_scan_match_star_needs_no_pattern() -> None:
     assert scan_options([b"", b"", b"", b"MATCH", b"*"]).pattern is None
 
 
@@ -47,6 +47,6 @@ def test_a_star_matches_all() -> None:
         (b"NOVALUES", "only be used in HSCAN"),
     ],
 )
-def test_bad_options_are_refused(words: bytes, refusal: str) -> None:
+def test_invalid_scan_options_are_refused(words: bytes, refusal: str) -> None:
     with pytest.raises(CommandError, match=refusal):
         scan_options([b"ZSCAN", b"key", b"0", *words.split()], b"NOSCORES")

@@ -34,7 +34,7 @@ def test_invalid_score_is_refused(text: bytes) -> None:
 @pytest.mark.parametrize(
     ("text", "number"), [(b"1e400", float("inf")), (b"1e-400", 0.0), (b"", 0.0), (b"3\0x", 3.0)]
 )
-def test_the_end_of_a_range_is_read_as_c_does(text: bytes, number: float) -> None:
+def test_score_range_bound_accepts_text_that_is_refused_as_a_score(text: bytes, number: float) -> None:
     assert bound(text) == number
     with pytest.raises(CommandError):
         score_argument(text)

@@ -30,7 +30,7 @@ def test_set_replies_follow_the_clients_protocol(ks: StoreKeyspace, run: Run, re
     assert run("SRANDMEMBER key 1") == b"*1\r\n$1\r\na\r\n"
 
 
-def test_pop_removes_what_it_returns_and_reports_it(run: Run, events: Events) -> None:
+def test_spop_removes_the_returned_members_and_publishes_events(run: Run, events: Events) -> None:
     run("SADD key a b c d")
     events.clear()
     popped = members(run("SPOP key 3"))
@@ -42,7 +42,7 @@ def test_pop_removes_what_it_returns_and_reports_it(run: Run, events: Events) ->
     assert events == [("spop", b"key"), ("spop", b"key"), ("del", b"key")]
 
 
-def test_draws_with_repeats_reach_every_member(run: Run) -> None:
+def test_srandmember_with_a_negative_count_can_return_every_member(run: Run) -> None:
     run("SADD key a b c")
     drawn = members(run("SRANDMEMBER key -60"))
     assert len(drawn) == 60
@@ -50,7 +50,7 @@ def test_draws_with_repeats_reach_every_member(run: Run) -> None:
     assert members(run("SRANDMEMBER key 60")) == [b"a", b"b", b"c"]
 
 
-def test_a_scan_goes_through_everything_page_by_page(run: Run) -> None:
+def test_sscan_returns_all_members_over_several_pages(run: Run) -> None:
     run("SADD key " + " ".join(f"m{number:03}" for number in range(200)))
     cursor, found, pages = "0", list[bytes](), 0
     while cursor != "0" or not found:
@@ -82,7 +82,9 @@ def test_union_intersection_and_difference_are_returned_and_stored(run: Run, lin
     assert members(run("SMEMBERS a")) == sorted(letter.encode() for letter in found)
 
 
-def test_a_stored_result_replaces_a_key_of_any_type_with_its_deadline(ks: StoreKeyspace, run: Run) -> None:
+def test_set_store_commands_replace_a_target_of_any_type_and_clear_its_ttl(
+    ks: StoreKeyspace, run: Run
+) -> None:
     run("SADD a x")
     run("SET target text EX 100")
     assert run("SUNIONSTORE target a") == b":1\r\n"
@@ -91,7 +93,9 @@ def test_a_stored_result_replaces_a_key_of_any_type_with_its_deadline(ks: StoreK
     assert ks.kind(b"target") is None
 
 
-def test_a_source_of_another_type_leaves_the_destination_alone(ks: StoreKeyspace, run: Run) -> None:
+def test_set_store_commands_with_a_wrong_type_leave_the_destination_unchanged(
+    ks: StoreKeyspace, run: Run
+) -> None:
     run("SADD target x")
     run("SET text x")
     for name in ("SINTERSTORE", "SUNIONSTORE", "SDIFFSTORE"):

@@ -20,7 +20,7 @@ def bulks(*values: bytes) -> bytes:
 
 @pytest.mark.parametrize("key", ["list", "set", "zset"])
 @pytest.mark.parametrize("name", ["SORT", "SORT_RO"])
-def test_every_collection_is_sorted(run: Run, key: str, name: str) -> None:
+def test_sort_works_on_every_collection_type(run: Run, key: str, name: str) -> None:
     assert run(f"{name} {key}") == bulks(b"1", b"2", b"3")
     assert run(f"{name} {key} ALPHA DESC LIMIT 1 2") == bulks(b"2", b"1")
 
@@ -41,7 +41,7 @@ def test_sort_by_a_pattern_without_a_star_keeps_the_order(
     assert run(f"SORT {key} BY nosort {words}") == bulks(*expected)
 
 
-def test_transaction_sees_a_set_in_order(ks: StoreKeyspace, run: Run) -> None:
+def test_sort_by_nosort_in_a_transaction_returns_a_set_sorted(ks: StoreKeyspace, run: Run) -> None:
     ks.may_block = False
     assert run("SORT set BY nosort") == bulks(b"1", b"2", b"3")
 
@@ -63,7 +63,9 @@ def test_missing_weight_sorts_before_an_empty_weight(ks: StoreKeyspace, run: Run
     assert run("SORT list BY w* ALPHA") == bulks(b"2", b"1", b"3")
 
 
-def test_store_replaces_whatever_was_there(ks: StoreKeyspace, run: Run, events: Events) -> None:
+def test_sort_store_replaces_a_target_of_any_type_and_its_ttl(
+    ks: StoreKeyspace, run: Run, events: Events
+) -> None:
     ks.put(b"target", b"text", ks.now_ms + 1000)
     assert run("SORT list STORE target") == b":3\r\n"
     assert run("LRANGE target 0 -1") == bulks(b"1", b"2", b"3")
@@ -71,13 +73,15 @@ def test_store_replaces_whatever_was_there(ks: StoreKeyspace, run: Run, events: 
     assert events == [("sortstore", b"target")]
 
 
-def test_nothing_to_store_deletes_the_target(ks: StoreKeyspace, run: Run, events: Events) -> None:
+def test_sort_store_of_an_empty_result_deletes_the_target(
+    ks: StoreKeyspace, run: Run, events: Events
+) -> None:
     assert run("SORT absent STORE set") == run("SORT absent STORE set") == b":0\r\n"
     assert ks.kind(b"set") is None
     assert events == [("del", b"set")]
 
 
-def test_a_list_is_sorted_in_place(run: Run) -> None:
+def test_sort_store_can_overwrite_its_own_source(run: Run) -> None:
     assert run("SORT list DESC STORE list") == b":3\r\n"
     assert run("LRANGE list 0 -1") == bulks(b"3", b"2", b"1")
 
@@ -102,6 +106,6 @@ def test_sort_of_a_non_number_leaves_the_target_unchanged(ks: StoreKeyspace, run
         ("SORT_RO a STORE b", [b"a"]),
     ],
 )
-def test_the_key_to_store_in_is_the_last_one(line: str, keys: list[bytes]) -> None:
+def test_sort_with_several_store_options_has_the_last_as_its_key(line: str, keys: list[bytes]) -> None:
     args = [word.encode() for word in line.split()]
     assert lookup(args).keys(args) == keys

@@ -49,7 +49,7 @@ def test_scores_are_pairs_in_resp3(ks: StoreKeyspace, run: Run) -> None:
         "ZPOPMIN k 0",
     ],
 )
-def test_a_command_that_changes_nothing_writes_and_publishes_nothing(
+def test_sorted_set_command_without_a_change_replicates_and_publishes_nothing(
     ks: StoreKeyspace, run: Run, events: Events, line: str
 ) -> None:
     run("ZADD k 1 a inf top")
@@ -59,7 +59,7 @@ def test_a_command_that_changes_nothing_writes_and_publishes_nothing(
     assert events == ks.effects == []
 
 
-def test_one_zadd_is_one_write(ks: StoreKeyspace, run: Run) -> None:
+def test_zadd_of_several_members_is_replicated_as_one_operation(ks: StoreKeyspace, run: Run) -> None:
     assert run("ZADD k 1 a 2 b 3 a -0 c") == b":3\r\n"
     assert ks.effects is not None
     [(kind, payload)] = zip(ks.effects[::FIELDS], ks.effects[4::FIELDS], strict=True)
@@ -82,7 +82,7 @@ def test_one_zadd_is_one_write(ks: StoreKeyspace, run: Run) -> None:
         "ZREMRANGEBYLEX k - x",
     ],
 )
-def test_a_refused_command_leaves_everything_as_it_was(ks: StoreKeyspace, run: Run, line: str) -> None:
+def test_failed_sorted_set_command_changes_nothing(ks: StoreKeyspace, run: Run, line: str) -> None:
     run("ZADD k 1 a inf top")
     run("SET string x")
     assert run(line).startswith(b"-")
@@ -116,7 +116,7 @@ def test_the_timeout_of_a_blocking_pop_is_parsed(line: str, timeout_s: float) ->
 
 
 @pytest.mark.parametrize("line", ["BZPOPMIN k -1", "BZMPOP x 1 k MAX"])
-def test_the_row_refuses_a_wrong_timeout(line: str) -> None:
+def test_blocking_sorted_set_pop_refuses_an_invalid_timeout(line: str) -> None:
     args = line.encode().split()
     row = lookup(args)
     assert row.blocking is not None
@@ -178,7 +178,7 @@ def test_a_range_reads_no_more_members_than_it_returns(
 @pytest.mark.parametrize(
     "line", ["ZRANGESTORE to from 0 -1", "ZUNIONSTORE to 1 from", "ZDIFFSTORE to 1 from"]
 )
-def test_a_stored_result_replaces_what_was_there(
+def test_sorted_set_store_commands_replace_or_delete_their_target(
     ks: StoreKeyspace, run: Run, line: str, events: Events
 ) -> None:
     run("SET to text EX 100")
@@ -203,7 +203,7 @@ def test_aggregate_count_returns_in_how_many_sets_a_member_is(run: Run) -> None:
     assert run("ZINTER 2 b c AGGREGATE count WITHSCORES") == b"*2\r\n$3\r\nfoo\r\n$1\r\n2\r\n"
 
 
-def test_a_set_takes_part_with_scores_of_one(run: Run) -> None:
+def test_zinter_and_zdiff_treat_set_members_as_having_score_one(run: Run) -> None:
     run("SADD s a b")
     run("ZADD z 5 a 7 c")
     assert run("ZINTER 2 z s WEIGHTS 1 10 WITHSCORES") == b"*2\r\n$1\r\na\r\n$2\r\n15\r\n"

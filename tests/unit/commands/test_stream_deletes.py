@@ -42,11 +42,11 @@ def filled(run: Run) -> Run:
         ("IDS 1 x", "ERR Invalid stream ID specified as stream command argument"),
     ],
 )
-def test_bad_arguments_are_refused(run: Run, command: str, rest: str, text: str) -> None:
+def test_xdelex_and_xackdel_refuse_bad_arguments(run: Run, command: str, rest: str, text: str) -> None:
     assert run(f"{command} {rest}") == b"-" + text.encode()
 
 
-def test_absent_entries_give_minus_one(run: Run) -> None:
+def test_xdelex_and_xackdel_return_minus_one_for_absent_entries(run: Run) -> None:
     assert run("XACKDEL s g IDS 2 1-1 2-2") == run("XDELEX s IDS 2 1-1 2-2") == codes(-1, -1)
     run("XADD s 1-0 f v")
     assert run("XACKDEL s g IDS 2 1-0 2-2") == codes(-1, -1)
@@ -54,7 +54,7 @@ def test_absent_entries_give_minus_one(run: Run) -> None:
     assert run("TYPE s") == b"+stream\r\n"
 
 
-def test_delref_takes_entries_out_of_every_group(filled: Run) -> None:
+def test_xackdel_delref_removes_pending_entries_from_every_group(filled: Run) -> None:
     assert filled("XACKDEL s g DELREF IDS 2 1-0 2-0") == codes(1, 1)
     assert filled("XLEN s") == b":0\r\n"
     assert not is_pending(filled, "g")
@@ -62,7 +62,7 @@ def test_delref_takes_entries_out_of_every_group(filled: Run) -> None:
     assert filled("XACKDEL s h DELREF IDS 2 1-0 2-0") == codes(-1, -1)
 
 
-def test_acked_deletes_what_every_group_has_acknowledged(filled: Run) -> None:
+def test_xackdel_acked_deletes_entries_once_every_group_has_acknowledged_them(filled: Run) -> None:
     assert filled("XDELEX s ACKED IDS 2 1-0 2-0") == codes(2, 2)
     assert filled("XACKDEL s g ACKED IDS 2 1-0 2-0") == codes(2, 2)
     assert filled("XLEN s") == b":2\r\n"
@@ -72,7 +72,7 @@ def test_acked_deletes_what_every_group_has_acknowledged(filled: Run) -> None:
     assert filled("XLEN s") == b":0\r\n"
 
 
-def test_acked_leaves_what_a_group_has_still_to_read(filled: Run) -> None:
+def test_xackdel_acked_keeps_entries_that_a_group_has_not_read(filled: Run) -> None:
     filled("XGROUP CREATE s late 1")
     assert filled("XACKDEL s g ACKED IDS 2 1-0 2-0") == codes(2, 2)
     assert filled("XACKDEL s h ACKED IDS 2 1-0 2-0") == codes(1, 2)
@@ -80,7 +80,7 @@ def test_acked_leaves_what_a_group_has_still_to_read(filled: Run) -> None:
     assert filled("XDELEX s ACKED IDS 1 2-0") == codes(1)
 
 
-def test_keepref_leaves_references_in_other_groups(filled: Run) -> None:
+def test_xackdel_keepref_keeps_pending_entries_of_other_groups(filled: Run) -> None:
     assert filled("XACKDEL s g IDS 2 1-0 2-0") == codes(1, 1)
     assert filled("XLEN s") == b":0\r\n"
     assert not is_pending(filled, "g")
@@ -89,14 +89,14 @@ def test_keepref_leaves_references_in_other_groups(filled: Run) -> None:
     assert not is_pending(filled, "h")
 
 
-def test_delref_cleans_up_after_what_is_gone(filled: Run) -> None:
+def test_xdelex_delref_removes_pending_references_to_deleted_entries(filled: Run) -> None:
     filled("XDEL s 1-0")
     assert filled("XDELEX s DELREF IDS 2 1-0 2-0") == codes(-1, 1)
     assert not is_pending(filled, "g")
     assert not is_pending(filled, "h")
 
 
-def test_the_deletion_is_reported(filled: Run, events: Events) -> None:
+def test_xdelex_publishes_xdel_and_updates_max_deleted_entry_id(filled: Run, events: Events) -> None:
     events.clear()
     filled("XACKDEL s g ACKED IDS 1 1-0")
     assert events == []

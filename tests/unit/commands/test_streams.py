@@ -42,7 +42,7 @@ def told(ks: StoreKeyspace) -> list[Any]:
         (b"5-7\x00rest", b"5-7"),
     ],
 )
-def test_ids_are_read_as_redis_reads_them(text: bytes, shown: bytes) -> None:
+def test_stream_ids_are_parsed_as_in_redis(text: bytes, shown: bytes) -> None:
     entry_id = parse_id(text)
     assert entry_id is not None
     assert spelled(entry_id) == shown
@@ -51,7 +51,7 @@ def test_ids_are_read_as_redis_reads_them(text: bytes, shown: bytes) -> None:
 @pytest.mark.parametrize(
     "text", [b"", b"-", b"+", b"5-", b"-5", b"5--7", b"5-6-7", b"x", b"18446744073709551616", b"1" * 128]
 )
-def test_invalid_id_is_refused(text: bytes) -> None:
+def test_invalid_stream_id_is_refused(text: bytes) -> None:
     assert parse_id(text) is None
 
 
@@ -61,7 +61,7 @@ def test_range_bounds_are_parsed() -> None:
     assert any_id_argument(b"5", 9) == 5 << 64 | 9
 
 
-def test_an_id_is_chosen_by_the_clock_and_never_goes_back(ks: StoreKeyspace, run: Run) -> None:
+def test_xadd_generates_ids_from_the_clock_that_never_decrease(ks: StoreKeyspace, run: Run) -> None:
     assert run("XADD s * f v") == b"$15\r\n1000000000000-0\r\n"
     assert run("XADD s * f v") == b"$15\r\n1000000000000-1\r\n"
     ks.clock.advance(ks.now_ms - 50)
@@ -70,7 +70,7 @@ def test_an_id_is_chosen_by_the_clock_and_never_goes_back(ks: StoreKeyspace, run
     assert run("XADD s * f v") == b"$15\r\n1000000000050-0\r\n"
 
 
-def test_no_id_is_left_after_the_last(run: Run) -> None:
+def test_xadd_is_refused_after_the_largest_possible_id(run: Run) -> None:
     run("XADD s 18446744073709551615-18446744073709551615 f v")
     assert run("XADD s * f v").startswith(b"-ERR The stream has exhausted the last possible ID")
 
@@ -98,7 +98,7 @@ def test_the_timeout_of_a_blocking_read_is_parsed(line: str, seconds: float) -> 
 @pytest.mark.parametrize(
     "line", ["XREAD BLOCK -1 STREAMS s $", "XREAD BLOCK 1.5 STREAMS s $", "XREAD BLOCK 1"]
 )
-def test_a_bad_wait_is_refused(line: str) -> None:
+def test_blocking_stream_read_refuses_an_invalid_timeout(line: str) -> None:
     row = find(words(line))
     assert row is not None
     assert row.blocking is not None
@@ -123,7 +123,7 @@ def test_the_keys_of_a_read_follow_the_word_streams(line: str, keys: str) -> Non
     assert row.keys(words(line)) == words(keys)
 
 
-def test_a_read_that_finds_nothing_waits_only_where_it_may(ks: StoreKeyspace, run: Run) -> None:
+def test_xread_without_entries_blocks_only_where_blocking_is_allowed(ks: StoreKeyspace, run: Run) -> None:
     run("XADD s 1-1 f v")
     assert run("XREAD BLOCK 5 STREAMS s none $ 0") == BLOCKED
     assert run("XREAD STREAMS s $") == b"*-1\r\n"
@@ -133,7 +133,7 @@ def test_a_read_that_finds_nothing_waits_only_where_it_may(ks: StoreKeyspace, ru
     assert run("XREAD BLOCK 5 STREAMS s $") == b"_\r\n"
 
 
-def test_dollar_is_resolved_before_the_wait(ks: StoreKeyspace, run: Run) -> None:
+def test_xread_resolves_dollar_to_the_last_id_before_it_blocks(ks: StoreKeyspace, run: Run) -> None:
     run("XADD s 1-1 f v")
     line = "XREAD COUNT 9 BLOCK 0 STREAMS s none t $ $ 5"
     resolved = resolve_ids(ks, words(line))
@@ -146,12 +146,12 @@ def test_dollar_is_resolved_before_the_wait(ks: StoreKeyspace, run: Run) -> None
     )
 
 
-def test_resolving_leaves_other_requests_alone(ks: StoreKeyspace) -> None:
+def test_resolve_ids_leaves_keys_and_groups_named_dollar_unchanged(ks: StoreKeyspace) -> None:
     for line in ("XREAD BLOCK 0 STREAMS $ +", "XREADGROUP GROUP $ $ STREAMS $ >"):
         assert resolve_ids(ks, words(line)) == words(line)
 
 
-def test_a_consumer_that_waits_gets_what_comes(run: Run) -> None:
+def test_blocked_xreadgroup_gets_a_new_entry_once(run: Run) -> None:
     run("XGROUP CREATE s g $ MKSTREAM")
     request = "XREADGROUP GROUP g c BLOCK 0 STREAMS s >"
     assert run(request) == BLOCKED
@@ -201,7 +201,7 @@ def test_a_consumer_records_when_it_was_seen_and_active(ks: StoreKeyspace, run: 
     assert (consumer(ks, b"c").seen_ms, consumer(ks, b"c").active_ms) == (began + 20, began + 10)
 
 
-def test_idle_entries_are_claimed_when_their_time_has_come(ks: StoreKeyspace, run: Run) -> None:
+def test_xclaim_and_xautoclaim_take_entries_only_after_the_min_idle_time(ks: StoreKeyspace, run: Run) -> None:
     run("XADD s 1-1 f v")
     run("XGROUP CREATE s g 0")
     run("XREADGROUP GROUP g c STREAMS s >")
@@ -243,7 +243,7 @@ def test_idle_entries_are_claimed_when_their_time_has_come(ks: StoreKeyspace, ru
         ("XSETID s 1-1", []),
     ],
 )
-def test_replicas_are_sent_only_what_changed(
+def test_stream_commands_replicate_only_their_changes(
     ks: StoreKeyspace, run: Run, line: str, operations: list[bytes]
 ) -> None:
     for number in (1, 2, 3, 4):

@@ -27,14 +27,14 @@ def test_null_replies_follow_the_clients_protocol(
     ("option", "expires_ms"),
     [("EX 10", 10_000), ("px 10", 10), ("EXAT 2000000000", 1_000_000_000_000), ("PXAT 1000000000001", 1)],
 )
-def test_set_turns_every_time_into_a_deadline(
+def test_each_expiry_option_of_set_stores_an_absolute_expiry_time(
     ks: StoreKeyspace, run: Run, option: str, expires_ms: int
 ) -> None:
     run(f"SET key v {option}")
     assert ks.expires_ms(b"key") == ks.now_ms + expires_ms
 
 
-def test_set_drops_the_deadline_and_keepttl_keeps_it(ks: StoreKeyspace, run: Run) -> None:
+def test_set_clears_the_ttl_unless_keepttl_is_given(ks: StoreKeyspace, run: Run) -> None:
     run("SET key v EX 3600")
     run("SET key w KEEPTTL")
     assert ks.expires_ms(b"key") == ks.now_ms + HOUR_MS
@@ -42,7 +42,7 @@ def test_set_drops_the_deadline_and_keepttl_keeps_it(ks: StoreKeyspace, run: Run
     assert ks.expires_ms(b"key") == 0
 
 
-def test_a_passed_deadline_makes_the_key_absent_at_once(run: Run) -> None:
+def test_set_with_a_past_expiry_time_deletes_the_key(run: Run) -> None:
     run("SET key v")
     assert run("SET key w PXAT 1 GET") == b"$1\r\nv\r\n"
     assert run("EXISTS key") == b":0\r\n"
@@ -66,7 +66,7 @@ def test_getex_persist_drops_the_deadline(ks: StoreKeyspace, run: Run) -> None:
     assert ks.expires_ms(b"key") == 0
 
 
-def test_append_and_setrange_describe_the_change(ks: StoreKeyspace, run: Run) -> None:
+def test_append_and_setrange_replicate_only_the_changed_bytes(ks: StoreKeyspace, run: Run) -> None:
     run("SET key Hello EX 10")
     run("APPEND key !")
     run("SETRANGE key 8 end")
@@ -103,7 +103,7 @@ def test_append_above_the_limit_is_refused(run: Run, ks: StoreKeyspace) -> None:
         (99, 100, ""),
     ],
 )
-def test_getrange_takes_both_ends(run: Run, start: int, end: int, part: str) -> None:
+def test_getrange_includes_both_start_and_end(run: Run, start: int, end: int, part: str) -> None:
     run("SET key 'This is a string'")
     expected = b"$%d\r\n%b\r\n" % (len(part), part.encode())
     assert run(f"GETRANGE key {start} {end}") == run(f"SUBSTR key {start} {end}") == expected
@@ -118,13 +118,15 @@ def test_mget_answers_null_for_other_types(ks: StoreKeyspace, run: Run) -> None:
 @pytest.mark.parametrize(
     "line", ["GET k", "SET k v GET", "SET k v IFEQ x", "APPEND k x", "INCR k", "GETSET k v"]
 )
-def test_other_types_are_refused_and_kept(ks: StoreKeyspace, run: Run, line: str) -> None:
+def test_string_commands_on_another_type_give_wrongtype_and_keep_the_key(
+    ks: StoreKeyspace, run: Run, line: str
+) -> None:
     run("HSET k f v")
     assert run(line).startswith(b"-WRONGTYPE Operation against a key holding the wrong kind of value")
     assert ks.kind(b"k") == "hash"
 
 
-def test_counters_keep_the_deadline(ks: StoreKeyspace, run: Run) -> None:
+def test_incr_and_decr_commands_keep_the_ttl(ks: StoreKeyspace, run: Run) -> None:
     run("SET key 5 EX 10")
     assert [run("INCR key"), run("DECRBY key 10"), run("INCRBY key 7")] == [b":6\r\n", b":-4\r\n", b":3\r\n"]
     assert run("INCRBYFLOAT key 0.5") == b"$3\r\n3.5\r\n"

@@ -55,7 +55,7 @@ def test_subcommands_are_found_although_the_fast_table_lacks_containers() -> Non
         ("object", "ERR wrong number of arguments for 'object' command"),
     ],
 )
-def test_lookup_refuses_in_the_words_of_redis(line: str, text: str) -> None:
+def test_command_lookup_gives_the_error_texts_of_redis(line: str, text: str) -> None:
     with pytest.raises(CommandError) as caught:
         lookup(words(line))
     assert str(caught.value) == text
@@ -86,7 +86,7 @@ def test_flags_of_set_depend_on_its_options() -> None:
     assert get_keys_and_flags(words("SET k v get")) == [(b"k", ["RW", "access", "update"])]
 
 
-def test_dynomites_own_command_is_listed() -> None:
+def test_dyno_config_conn_consistency_is_in_the_command_table() -> None:
     row = named(b"DYNO_CONFIG:CONN_CONSISTENCY")
     assert row is not None
     assert row.takes(2)

@@ -37,6 +37,6 @@ def test_timeouts_are_whole_milliseconds_rounded_up(text: bytes, expected: float
         *[(text, NEGATIVE) for text in (b"-1", b"-0.001", b"-inf", b"-1e30")],
     ],
 )
-def test_other_timeouts_are_refused(text: bytes, refusal: str) -> None:
+def test_invalid_blocking_timeout_is_refused(text: bytes, refusal: str) -> None:
     with pytest.raises(CommandError, match=refusal):
         seconds(text)

@@ -48,7 +48,7 @@ def users_of(settings: Settings) -> Users:
     "given",
     ['"secret"', f'"sha256:{HASH}"', '{ file = "password" }', '{ env = "PASSWORD" }', '{ file = "hash" }'],
 )
-def test_a_password_may_stand_here_or_elsewhere(file: File, given: str) -> None:
+def test_password_may_be_given_inline_in_a_file_or_in_a_variable(file: File, given: str) -> None:
     (file.folder / "password").write_text("secret\n", encoding="utf-8")
     (file.folder / "hash").write_text(f"sha256:{HASH}", encoding="utf-8")
     text = f'requirepass = {given}\n[[access.users]]\nname = "bob"\nrules = "on +get"\npassword = {given}\n'
@@ -65,13 +65,13 @@ def test_a_password_may_stand_here_or_elsewhere(file: File, given: str) -> None:
     assert HASH not in repr(settings)
 
 
-def test_a_password_may_come_from_outside_the_file(file: File) -> None:
+def test_requirepass_may_come_from_the_environment_or_the_command_line(file: File) -> None:
     settings = file.load("", {"TRIO_DYNOMITE__ACCESS__REQUIREPASS": "secret"})
     assert settings.access.requirepass == HASH.encode()
     assert file.load("", {}, "access.requirepass=secret").access == settings.access
 
 
-def test_rules_are_those_of_acl_setuser(file: File) -> None:
+def test_configured_user_rules_have_the_syntax_of_acl_setuser(file: File) -> None:
     text = """
     [[access.users]]
     name = "alice"
@@ -91,7 +91,7 @@ def test_rules_are_those_of_acl_setuser(file: File) -> None:
     assert users.newcomer() is users.default
 
 
-def test_every_mistake_is_reported_with_its_path_and_no_password(file: File) -> None:
+def test_access_config_mistakes_are_reported_with_their_paths_and_without_passwords(file: File) -> None:
     text = """
     requirepass = "sha256:secret"
     allow_unprotected = "yes"

@@ -60,7 +60,7 @@ def test_invalid_admin_settings_are_refused_without_showing_a_token(file: File, 
     assert "touch" not in str(caught.value)
 
 
-def test_no_token_is_shown(file: File) -> None:
+def test_admin_tokens_are_hidden_in_repr_and_in_setting_changes(file: File) -> None:
     before = file.load("[admin]\ntoken = 'touch'\n" + VIEWER + node("a"))
     now = file.load("[admin]\ntoken = 'change'\n" + VIEWER.replace("look", "see") + node("a"))
     assert "touch" not in repr(before)
@@ -68,7 +68,7 @@ def test_no_token_is_shown(file: File) -> None:
     assert [change.is_secret for change in changes(before, now)] == [True, True]
 
 
-def test_secrets_that_others_can_see_are_a_remark(tmp_path: Path) -> None:
+def test_secret_on_the_command_line_gives_a_warning_without_its_value(tmp_path: Path) -> None:
     remarks: list[str] = []
     path = tmp_path / "cluster.toml"
     path.write_text(node("a"))

@@ -23,7 +23,9 @@ def write(folder: Path, text: str = "", names: Iterable[str] = ("a",)) -> Path:
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
-def test_a_file_is_read_as_any_editor_saves_it(tmp_path: Path, encoding: str, end: str) -> None:
+def test_config_file_is_read_in_common_encodings_and_line_endings(
+    tmp_path: Path, encoding: str, end: str
+) -> None:
     path = write(tmp_path, '[cluster] # größer\nname = "shop"')
     path.write_bytes(path.read_text(encoding="utf-8").replace("\n", end).encode(encoding))
 
@@ -37,7 +39,7 @@ def test_a_file_is_read_as_any_editor_saves_it(tmp_path: Path, encoding: str, en
         ('[cluster]\nname\u00a0= "shop"', "line 2, column 5: not TOML: .* NO-BREAK SPACE"),
     ],
 )
-def test_a_character_that_looks_like_another_is_named(tmp_path: Path, text: str, named: str) -> None:
+def test_config_error_names_a_lookalike_character(tmp_path: Path, text: str, named: str) -> None:
     with pytest.raises(ConfigError, match=named):
         load(write(tmp_path, text), {})
 
@@ -71,7 +73,7 @@ def test_password_file_is_read_as_typed_or_refused_with_advice(
         assert "secret" not in remarks[0]
 
 
-def test_password_in_environment_is_literal_with_a_remark(tmp_path: Path) -> None:
+def test_password_variable_with_a_line_break_is_kept_literally_with_a_warning(tmp_path: Path) -> None:
     path = write(tmp_path, '[access]\nrequirepass = { env = "PASS" }')
     remarks: list[str] = []
 
@@ -94,7 +96,7 @@ def test_durations_may_have_other_spellings(given: str, expected: float) -> None
 
 
 @pytest.mark.parametrize("given", ["30m1h", "1m1m", "1h30", "1.5h30m", "1h30x", "1h-30m"])
-def test_sums_that_may_mean_something_else_are_refused(given: str) -> None:
+def test_ambiguous_compound_durations_are_refused(given: str) -> None:
     with pytest.raises(ValueError, match=r"must be a duration|unknown unit"):
         seconds(given)
 
@@ -115,7 +117,9 @@ def test_sizes_may_have_other_spellings(given: str, expected: int) -> None:
         ("ALL", ""),
     ],
 )
-def test_no_hint_suggests_a_weaker_level(tmp_path: Path, typed: str, hint: str) -> None:
+def test_misspelled_consistency_level_never_gets_a_weaker_one_suggested(
+    tmp_path: Path, typed: str, hint: str
+) -> None:
     path = write(tmp_path, f'[consistency]\nwrite = "{typed}"')
 
     with pytest.raises(ConfigError) as caught:
@@ -164,7 +168,7 @@ def test_misspelled_variable_is_refused_with_a_suggestion(tmp_path: Path) -> Non
         load(write(tmp_path), {"TRIO_DYNOMITE_LIMIT_CLIENTS": "5"})
 
 
-def test_other_variables_are_left_alone(tmp_path: Path) -> None:
+def test_environment_variables_that_name_no_setting_change_nothing(tmp_path: Path) -> None:
     path = write(tmp_path)
     others = {
         "TRIO_DYNOMITE_NATIVE": "0",

@@ -26,7 +26,7 @@ def test_distinct_nodes_pass_the_checks() -> None:
     assert list(checks.check_tokens(nodes, Cluster())) == []
 
 
-def test_a_name_is_given_once() -> None:
+def test_duplicate_node_name_is_refused() -> None:
     problems = list(checks.check_nodes(numbered(node("a", 1), node("b", 11), node("a", 21))))
 
     assert problems == [(("nodes", 2, "name"), "'a' is the name of nodes[0] too")]
@@ -44,7 +44,7 @@ def test_two_names_with_the_same_id_are_refused() -> None:
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost", "LocalHost"])
-def test_a_port_of_a_host_is_given_once(host: str) -> None:
+def test_duplicate_port_on_one_host_is_refused(host: str) -> None:
     problems = list(checks.check_nodes(numbered(node("a", 1), node("b", 3, host=host))))
 
     assert problems == [(("nodes", 1, "client_port"), "127.0.0.1:3 is taken by nodes[0].admin_port")]
@@ -73,7 +73,7 @@ def test_memcached_port_is_optional_but_not_shared() -> None:
     assert [place for place, _ in checks.check_nodes(shared)] == [("nodes", 1, "peer_port")]
 
 
-def test_machines_that_listen_everywhere_may_use_the_same_ports() -> None:
+def test_nodes_on_wildcard_addresses_of_different_machines_may_share_ports() -> None:
     nodes = numbered(
         node("a", 1, host="0.0.0.0", announce_host="db1"), node("b", 1, host="0.0.0.0", announce_host="db2")
     )
@@ -93,7 +93,7 @@ def test_containers_share_port_numbers_and_announce_others() -> None:
 
 
 @pytest.mark.parametrize("host", ["0.0.0.0", "::"])
-def test_a_node_that_listens_everywhere_must_say_where_it_is(host: str) -> None:
+def test_node_on_a_wildcard_address_needs_announce_host(host: str) -> None:
     problems = list(checks.check_nodes(numbered(node("a", 1, host=host))))
 
     assert problems == [
@@ -108,7 +108,7 @@ def test_a_node_that_listens_everywhere_must_say_where_it_is(host: str) -> None:
     ("cluster", "token", "token_max"),
     [(Cluster(), 16384, 16383), (HASHED, 2**32, 2**32 - 1), (HASHED, -1, 2**32 - 1)],
 )
-def test_a_token_off_the_ring_is_refused(cluster: Cluster, token: int, token_max: int) -> None:
+def test_token_outside_the_ring_is_refused(cluster: Cluster, token: int, token_max: int) -> None:
     problems = list(checks.check_tokens(numbered(node("a", 1, tokens=(0, token))), cluster))
 
     assert [place for place, _ in problems] == [("nodes", 0, "tokens", 1)]
@@ -116,11 +116,11 @@ def test_a_token_off_the_ring_is_refused(cluster: Cluster, token: int, token_max
 
 
 @pytest.mark.parametrize(("cluster", "token"), [(Cluster(), 16383), (HASHED, 2**32 - 1)])
-def test_the_last_token_is_on_the_ring(cluster: Cluster, token: int) -> None:
+def test_largest_token_of_the_ring_is_accepted(cluster: Cluster, token: int) -> None:
     assert list(checks.check_tokens(numbered(node("a", 1, tokens=(0, token))), cluster)) == []
 
 
-def test_a_token_is_given_once_in_a_rack_and_freely_in_another() -> None:
+def test_duplicate_token_is_refused_only_within_a_rack() -> None:
     nodes = numbered(
         node("a", 1, tokens=(1, 2)),
         node("b", 11, tokens=(2,)),
@@ -133,7 +133,7 @@ def test_a_token_is_given_once_in_a_rack_and_freely_in_another() -> None:
     assert problems == [(("nodes", 1, "tokens", 0), "2 is a token of 'a' in the same rack too")]
 
 
-def test_in_a_rack_all_nodes_give_tokens_or_none() -> None:
+def test_rack_where_only_some_nodes_have_tokens_is_refused() -> None:
     nodes = numbered(node("a", 1), node("b", 11, tokens=(2,)), node("c", 21, rack="r2"))
 
     problems = list(checks.check_tokens(nodes, Cluster()))
@@ -148,7 +148,7 @@ def test_an_empty_list_of_tokens_is_refused() -> None:
     assert [place for place, _ in problems] == [("nodes", 0, "tokens")]
 
 
-def test_a_refused_setting_names_the_engine_of_the_nodes() -> None:
+def test_snapshot_every_error_names_the_engine_of_the_node() -> None:
     ((_, why),) = checks.check_storage(Storage(snapshot_every=60.0), numbered(node("a", 1, storage="redis")))
 
     assert why.startswith("must be 0 with storage.engine 'redis'")
@@ -167,7 +167,7 @@ def test_read_repair_is_refused_on_memcached() -> None:
     assert "must be 0 with storage.engine 'memcached'" in problems[0][1]
 
 
-def test_a_limit_of_memory_needs_an_engine_in_memory() -> None:
+def test_max_memory_is_refused_with_rocksdb() -> None:
     limit = Limits(max_memory=1)
     assert list(checks.check_memory(Storage(), limit)) == []
     assert list(checks.check_memory(Storage(engine="rocksdb"), Limits())) == []

@@ -72,7 +72,7 @@ def test_the_shipped_file_mentions_every_setting_of_access_and_admin(
     assert getattr(file.load(text), section) == tables[0]()
 
 
-def test_a_list_of_nodes_is_enough(file: File) -> None:
+def test_config_with_only_nodes_loads_with_defaults(file: File) -> None:
     settings = file.load(node("a"))
 
     assert settings == Settings(nodes=settings.nodes)
@@ -80,7 +80,7 @@ def test_a_list_of_nodes_is_enough(file: File) -> None:
     assert settings.timeouts.heartbeat == 0.2
 
 
-def test_every_mistake_is_reported_at_once_at_its_place(file: File) -> None:
+def test_all_config_mistakes_are_reported_together_with_their_paths(file: File) -> None:
     text = (
         """
     extra = 3
@@ -115,7 +115,7 @@ def test_every_mistake_is_reported_at_once_at_its_place(file: File) -> None:
     }
 
 
-def test_the_error_reads_as_a_list(file: File) -> None:
+def test_config_error_lists_its_mistakes_one_per_line(file: File) -> None:
     with pytest.raises(ConfigError) as caught:
         file.load(node("a", colour="red"))
 
@@ -191,7 +191,7 @@ def test_a_file_that_is_not_text_is_refused(file: File) -> None:
 
 
 @pytest.mark.parametrize("value", ["9" * 5000, "[" * 2000])
-def test_file_that_python_cannot_read_is_a_normal_mistake(file: File, value: str) -> None:
+def test_toml_value_that_python_cannot_parse_is_reported_as_a_config_error(file: File, value: str) -> None:
     assert "cannot be read" in file.problems(f"cluster = {value}")[""]
 
 
@@ -280,7 +280,7 @@ def test_an_override_that_names_nothing_is_refused(file: File, override: str, me
     assert problems[""].startswith(f"--set {override}: {message}")
 
 
-def test_an_engine_from_outside_the_file_drops_the_snapshots_of_the_file(file: File) -> None:
+def test_engine_override_turns_off_the_snapshots_of_the_config_file(file: File) -> None:
     text = '[storage]\nsnapshot_every = "1m"\n' + node("a")
     assert file.load(text, {}, "storage.engine=redis").storage.snapshot_every == 0
     assert file.load(text, {}, "nodes.a.storage=redis").storage.snapshot_every == 0
@@ -301,7 +301,7 @@ def test_changing_only_the_engine_of_the_shipped_file_is_enough(tmp_path: Path, 
     assert remarks == ['storage.snapshot_every has no effect, because no node has the engine "memory"']
 
 
-def test_the_token_beside_the_file_counts_only_if_the_file_has_none(file: File) -> None:
+def test_cluster_token_file_is_used_only_if_the_config_has_no_admin_token(file: File) -> None:
     assert file.load(node("a")).admin.known == ()
     file.path.with_name("cluster.token").write_text("beside")
     assert file.load(node("a")).admin == file.load('[admin]\ntoken = "beside"\n' + node("a")).admin
@@ -309,7 +309,7 @@ def test_the_token_beside_the_file_counts_only_if_the_file_has_none(file: File) 
     assert file.load(viewer + node("a")).admin.token is None
 
 
-def test_the_data_of_a_checkout_stays_in_it_unless_the_caller_names_a_path(file: File) -> None:
+def test_storage_path_defaults_to_the_checkout_unless_it_is_overridden(file: File) -> None:
     env = {"DYNOMITE_RUN_IN": str(file.path.parent)}
     assert file.load(node("a"), env).storage.path == str(file.path.with_name("data"))
     assert file.load(node("a"), env, "storage.path=here").storage.path == "here"

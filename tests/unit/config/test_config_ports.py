@@ -22,7 +22,7 @@ def ports_of(settings: Settings) -> list[Ports]:
     return [(node.client_port, node.peer_port, node.admin_port) for node in settings.nodes]
 
 
-def test_nodes_without_ports_have_blocks_of_ten(tmp_path: Path) -> None:
+def test_default_ports_of_successive_nodes_are_ten_apart(tmp_path: Path) -> None:
     settings = load(write(tmp_path, 7000, "", "", "admin_port = 0"), {})
 
     assert ports_of(settings) == [(7000, 7001, 7002), (7010, 7011, 7012), (7020, 7021, 0)]
@@ -44,7 +44,7 @@ def test_given_ports_are_kept_and_taken_ones_skipped(tmp_path: Path) -> None:
     assert all(member.shard_port for member in settings.members)
 
 
-def test_each_machine_begins_with_the_base_port(tmp_path: Path) -> None:
+def test_default_ports_start_at_the_base_port_on_each_host(tmp_path: Path) -> None:
     path = write(tmp_path, 7000, 'host = "10.0.0.1"', 'host = "10.0.0.2"', 'host = "10.0.0.1"')
 
     settings = load(path, {}, ["access.allow_unprotected=true"])
@@ -64,7 +64,7 @@ def test_base_port_moves_file_ports_but_not_overrides() -> None:
     assert settings.nodes[2].memcached_port == 98
 
 
-def test_a_port_for_memcached_moves_too(tmp_path: Path) -> None:
+def test_base_port_also_moves_the_memcached_and_shard_ports(tmp_path: Path) -> None:
     path = write(tmp_path, 1, "memcached_port = 11211", "shard_port = 5")
 
     settings = load(path, {}, base_port=7000)
@@ -73,7 +73,7 @@ def test_a_port_for_memcached_moves_too(tmp_path: Path) -> None:
     assert settings.members[1].shard_port == 17010
 
 
-def test_shard_ports_below_do_not_collide_either(tmp_path: Path) -> None:
+def test_shard_ports_do_not_collide_when_the_base_port_is_high(tmp_path: Path) -> None:
     settings = load(write(tmp_path, 55530, "", "", "client_port = 45540\npeer_port = 1"), {})
 
     found = [port for node in settings.members for port in (node.client_port, node.shard_port)]
@@ -107,7 +107,7 @@ def test_a_base_port_without_room_is_refused(tmp_path: Path, base: object, messa
         ('host = "10.0.0.1"\nshard_port = 9000', 9000),
     ],
 )
-def test_dyno_gets_no_port_that_a_firewall_may_block_unless_it_is_set(
+def test_murmur_node_gets_a_default_shard_port_only_on_loopback(
     tmp_path: Path, lines: str, expected: int
 ) -> None:
     path = tmp_path / "cluster.toml"

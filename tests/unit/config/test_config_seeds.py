@@ -9,7 +9,7 @@ from trio_dynomite.config import checks, load
 from trio_dynomite.membership.seeds import DnsSeeds, FileSeeds, HttpSeeds, ListedSeeds, Seed, SeedsFrom
 
 
-def test_without_seeds_the_file_names_everybody() -> None:
+def test_cluster_seeds_is_unset_in_the_shipped_config() -> None:
     assert load(CLUSTER_TOML, {}).cluster.seeds is None
 
 
@@ -96,7 +96,9 @@ def test_with_seeds_and_a_hash_nodes_of_one_rack_must_give_tokens(file: File) ->
     assert file.load(seeds + node("a", tokens=[8191]) + node("b", 2000, tokens=[16383])).members
 
 
-def test_a_package_that_is_missing_is_named(file: File, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_dns_seeds_without_dnspython_give_the_install_command(
+    file: File, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(checks, "find_spec", lambda name: None)
     problems = file.problems('[cluster]\nseeds = { dns = "x" }\n' + node())
 

@@ -102,7 +102,7 @@ def test_invalid_server_settings_are_refused_at_their_place(
     assert message in problems[place]
 
 
-def test_certificates_are_where_the_file_is(file: File) -> None:
+def test_relative_redis_tls_paths_are_resolved_against_the_config_file(file: File) -> None:
     text = '[redis]\naddress = "a:1"\ntls = true\ntls_ca = "ca.pem"\ntls_cert = "/etc/c.pem"\n'
     redis = file.load(text + node(), {"TRIO_DYNOMITE__REDIS__TLS_KEY": "c.key"}).redis
 
@@ -130,7 +130,7 @@ def test_loopback_address_is_a_different_server_per_machine(file: File) -> None:
     assert list(problems) == ["nodes[1].storage_address"]
 
 
-def test_an_address_without_a_server_means_nothing(file: File) -> None:
+def test_storage_address_is_refused_with_the_memory_engine(file: File) -> None:
     assert file.problems(node(storage_address="a:1")) == {
         "nodes[0].storage_address": "means nothing with storage 'memory'"
     }
@@ -145,7 +145,7 @@ def test_an_address_without_a_server_means_nothing(file: File) -> None:
         ('engine = "memcached"', False),
     ],
 )
-def test_hints_are_kept_where_the_records_are(file: File, text: str, outlive: bool) -> None:
+def test_hints_are_durable_only_with_durable_storage(file: File, text: str, outlive: bool) -> None:
     assert file.load(f"[storage]\n{text}" + node()).of_node("a").hints_are_durable is outlive
 
 
@@ -155,7 +155,7 @@ def test_memcached_cannot_be_mixed_with_other_engines(file: File) -> None:
     assert file.load('[storage]\nengine = "memcached"' + node("a") + node("b", base=2000))
 
 
-def test_plain_cache_needs_redis_and_weak_levels(file: File) -> None:
+def test_redis_stamps_false_needs_the_redis_engine_and_weak_consistency_levels(file: File) -> None:
     plain = '[storage]\nengine = "redis"\n[redis]\nstamps = false\n'
     settings = file.load(plain + '[consistency]\nwrite = "DC_QUORUM"\n' + node())
     assert settings.is_passthrough
@@ -172,7 +172,9 @@ def test_plain_cache_needs_redis_and_weak_levels(file: File) -> None:
 
 
 @pytest.mark.parametrize(("engine", "advice"), [("redis", "own tools"), ("memory", "storage.snapshot_every")])
-def test_scheduled_backups_need_a_node_that_makes_them(file: File, engine: str, advice: str) -> None:
+def test_backup_every_needs_a_node_whose_engine_can_make_backups(
+    file: File, engine: str, advice: str
+) -> None:
     text = '[rocksdb]\nbackup_every = "1d"\n' + node("a", storage=engine)
     if engine == "redis":
         assert file.load(text).rocksdb.backup_every == 86400

@@ -59,7 +59,7 @@ def test_a_node_is_found_by_its_name() -> None:
         ("0.0.0.0", "10.0.0.2", False),
     ],
 )
-def test_a_node_belongs_to_the_machine_it_listens_on(
+def test_node_is_local_if_its_address_belongs_to_this_machine(
     host: str, announce_host: str | None, local: bool
 ) -> None:
     settings = Settings(nodes=(node("a", host=host, announce_host=announce_host),))

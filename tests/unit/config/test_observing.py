@@ -23,11 +23,11 @@ REFERENCE = Path(__file__).parents[3] / "cluster.toml"
         f"limits.tracked_keys={2**63}",
     ],
 )
-def test_a_value_that_config_set_refuses_is_a_mistake(setting: str) -> None:
+def test_config_file_refuses_values_that_config_set_refuses(setting: str) -> None:
     with pytest.raises(ConfigError, match=setting.partition("=")[0]):
         load(REFERENCE, {}, [setting])
 
 
 @pytest.mark.parametrize(("value", "seconds"), [("off", -1), ("-1", -1), ("0", 0), ("0.5ms", 0.0005)])
-def test_the_slow_log_can_have_no_command_or_all(value: str, seconds: float) -> None:
+def test_slowlog_threshold_accepts_off_zero_and_durations(value: str, seconds: float) -> None:
     assert load(REFERENCE, {}, [f"latency.slowlog_threshold={value}"]).latency.slowlog_threshold == seconds

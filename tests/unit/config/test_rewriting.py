@@ -31,7 +31,7 @@ def test_the_reference_file_keeps_its_comments_and_its_order() -> None:
     assert after[after.index('bulk = "1gb"') - 1].startswith("# bulk = "), "below the comment about it"
 
 
-def test_a_user_comes_and_goes_without_a_trace() -> None:
+def test_config_rewrite_that_adds_and_removes_a_user_restores_the_original_text() -> None:
     text = REFERENCE.read_text(encoding="utf-8")
     user = UserEdit("shop", "on ~shop:*")
     with_user = rewritten(text, [user])
@@ -66,7 +66,7 @@ def test_a_setting_is_rewritten_in_any_layout_of_the_file(text: str, edit: AnyEd
     assert rewritten(text, [edit]) == after
 
 
-def test_header_inside_a_string_is_no_table() -> None:
+def test_config_rewrite_does_not_take_a_header_inside_a_string_for_a_table() -> None:
     with pytest.raises(ValueError, match=r"there is no place for limits\.bulk"):
         rewritten('[cluster]\nname = """\n[limits]\n"""\n', [Edit("limits.bulk", 5)])
 
@@ -83,7 +83,9 @@ def test_a_rewrite_follows_a_symbolic_link(tmp_path: Path) -> None:
     assert "\nclients = 500 " in real.read_text(encoding="utf-8")
 
 
-def test_a_folder_that_cannot_be_written_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_config_rewrite_names_a_directory_that_it_cannot_write(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def refuse(**_: object) -> None:
         raise PermissionError(13, "Permission denied")
 
@@ -97,7 +99,7 @@ def test_a_folder_that_cannot_be_written_is_named(tmp_path: Path, monkeypatch: p
     assert path.read_bytes() == REFERENCE.read_bytes()
 
 
-def test_a_change_that_makes_the_file_wrong_is_not_written(tmp_path: Path) -> None:
+def test_config_rewrite_refuses_a_change_that_makes_the_file_invalid(tmp_path: Path) -> None:
     path = tmp_path / "cluster.toml"
     path.write_bytes(REFERENCE.read_bytes())
     with pytest.raises(ConfigError, match=r"would be wrong: timeouts.down_after: must be longer"):

@@ -30,7 +30,7 @@ def test_gossip_is_not_encrypted_without_a_key(file: File) -> None:
     assert "gossip.encrypt: needs peers.secret" in refused(file, "[gossip]\nencrypt = true")
 
 
-def test_a_port_has_tls_once(file: File) -> None:
+def test_client_tls_port_is_refused_if_client_port_already_uses_tls(file: File) -> None:
     with pytest.raises(ConfigError, match="client_port speaks TLS itself"):
         file.load("[tls]\nports = ['client_port']\n" + node("a", client_tls_port=9000))
 

@@ -38,7 +38,7 @@ def facts(body: Cells) -> tuple[object, ...]:
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", VALUES)
 @pytest.mark.parametrize("size", [0, 1, 100, 512, 513, 5000])
-def test_a_body_is_equal_after_packing_and_unpacking(kind: str, size: int) -> None:
+def test_collection_is_equal_after_packing_and_unpacking(kind: str, size: int) -> None:
     body = a_body(kind, size, seed=size)
     copy = unpack_cells(body.pack())
     assert facts(copy) == facts(body)
@@ -48,7 +48,7 @@ def test_a_body_is_equal_after_packing_and_unpacking(kind: str, size: int) -> No
 
 
 @pytest.mark.parametrize("sizes", [(10, 2000), (2000, 10), (1500, 2000), (5000, 5000)])
-def test_merging_gives_each_side_what_the_other_has(sizes: tuple[int, int]) -> None:
+def test_merging_sets_keeps_the_newest_timestamp_of_each_member(sizes: tuple[int, int]) -> None:
     mine, theirs = (a_body(SET, size, seed) for seed, size in enumerate(sizes))
     newest: dict[bytes, int] = {}
     for body in (mine, theirs):
@@ -59,7 +59,7 @@ def test_merging_gives_each_side_what_the_other_has(sizes: tuple[int, int]) -> N
     assert mine.verify()
 
 
-def test_a_part_has_the_elements_that_were_asked_for() -> None:
+def test_partial_pack_of_a_set_has_only_the_requested_members() -> None:
     body = a_body(SET, 1000, seed=1)
     part = unpack_cells(body.pack([b"element:3", b"element:5", b"unknown"]))
     assert dict(part.cells.items()) == {name: body.cells.get(name) for name in (b"element:3", b"element:5")}

@@ -13,7 +13,7 @@ DATABASES = st.sampled_from([0, 0, 1, 2, 15, 4_000_000_000])
 
 
 @given(database=DATABASES, key=KEYS)
-def test_a_name_says_which_database_and_which_key(database: int, key: bytes) -> None:
+def test_stored_key_name_splits_back_into_database_and_key(database: int, key: bytes) -> None:
     name = name_of(database, key)
     assert split(name) == (database, key)
     assert key_of(name) == key
@@ -21,7 +21,7 @@ def test_a_name_says_which_database_and_which_key(database: int, key: bytes) -> 
 
 
 @given(database=DATABASES, key=KEYS)
-def test_a_key_has_one_place_in_all_databases(database: int, key: bytes) -> None:
+def test_key_has_the_same_slot_in_all_databases(database: int, key: bytes) -> None:
     for partitioner in (make("slots", ""), make("murmur", "{}"), make("fnv1a_32", "")):
         name = name_of(database, key)
         assert partitioner.position(name) == partitioner.position(name_of(0, key))
@@ -31,11 +31,11 @@ def test_a_key_has_one_place_in_all_databases(database: int, key: bytes) -> None
 @pytest.mark.parametrize(
     "key", [b"\xff", b"\xff{db", b"\xff{dbx}a", b"\xff{db1", b"\xff{db01}a", b"\xff{db}a"]
 )
-def test_key_that_only_begins_like_a_name_is_unchanged(key: bytes) -> None:
+def test_key_that_only_resembles_a_database_prefix_is_stored_unchanged(key: bytes) -> None:
     assert name_of(0, key) == key
     assert split(key) == (0, key)
 
 
-def test_tags_count_behind_the_database() -> None:
+def test_hash_tag_is_found_after_the_database_prefix() -> None:
     assert redis_slot(name_of(3, b"x{user}y")) == redis_slot(b"user")
     assert redis_slot(name_of(3, b"x}y")) == redis_slot(b"x}y")

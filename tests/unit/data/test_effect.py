@@ -17,7 +17,7 @@ SHELL: Record = (S2, None, S2, NOW, None)
 
 
 @pytest.mark.parametrize("record", [ABSENT, LIVE, DELETED, EXPIRED, SHELL])
-def test_a_newer_put_replaces_everything(record: Record) -> None:
+def test_newer_replicated_put_replaces_value_and_ttl(record: Record) -> None:
     assert apply(record, PUT, S3, b"new", 0) == (S3, b"new", 0, 0, None)
     assert apply(record, PUT, S3, b"new", 99) == (S3, b"new", S3, 99, None)
     assert apply(record, PUT, S3, None, 0) == (S3, None, 0, 0, None)
@@ -25,23 +25,23 @@ def test_a_newer_put_replaces_everything(record: Record) -> None:
 
 @pytest.mark.parametrize("record", [LIVE, DELETED, EXPIRED, SHELL])
 @pytest.mark.parametrize(("kind", "payload"), [(PUT, b"old"), (PUT, None), (EXPIRE, None)])
-def test_older_effect_changes_nothing(record: Record, kind: int, payload: bytes | None) -> None:
+def test_older_replicated_write_changes_nothing(record: Record, kind: int, payload: bytes | None) -> None:
     assert apply(record, kind, S1, payload, 0) is record
 
 
-def test_a_deadline_moves_and_goes() -> None:
+def test_replicated_expire_changes_or_removes_the_ttl() -> None:
     moved = apply(LIVE, EXPIRE, S3, None, NOW + 7)
 
     assert moved == (S2, b"ab", S3, NOW + 7, None)
     assert apply(moved, EXPIRE, S3 + 1, None, 0) == (S2, b"ab", S3 + 1, 0, None)
 
 
-def test_effect_on_an_expired_value_is_a_gap() -> None:
+def test_replicated_expire_or_increment_of_an_expired_value_cannot_be_applied() -> None:
     assert apply(SHELL, EXPIRE, S3, None, NOW + 7) is None
     assert apply(SHELL, COUNT, S3, [pack(S2), pack(77), 1, 5], 0) is None
 
 
-def test_a_patch_applies_only_to_its_parent_version() -> None:
+def test_replicated_append_applies_only_to_its_parent_version() -> None:
     append = [pack(S2), b"append", b"c"]
 
     assert apply(LIVE, PATCH, S3, append, 0) == (S3, b"abc", 0, 0, None)
@@ -51,7 +51,7 @@ def test_a_patch_applies_only_to_its_parent_version() -> None:
     assert apply(SHELL, PATCH, S3, append, 0) is None
 
 
-def test_a_patch_keeps_the_expiry_time_that_the_primary_sent() -> None:
+def test_replicated_append_keeps_the_expiry_time_that_the_primary_sent() -> None:
     record: Record = (S1, b"a", S2, NOW + 7, None)
 
     assert apply(record, PATCH, S3, [pack(S1), b"append", b"b"], NOW + 7) == (
@@ -63,7 +63,7 @@ def test_a_patch_keeps_the_expiry_time_that_the_primary_sent() -> None:
     )
 
 
-def test_remote_deadline_survives_an_older_patch() -> None:
+def test_newer_ttl_survives_an_older_replicated_append() -> None:
     dated: Record = (S1, b"a", S3, NOW + 7, None)
 
     assert apply(dated, PATCH, S2, [pack(S1), b"append", b"b"], 0) == (S2, b"ab", S3, NOW + 7, None)
@@ -83,7 +83,7 @@ def test_patches_do_what_append_and_setrange_do(value: bytes, operation: list[ob
     assert patched(value, operation) == result
 
 
-def test_counts_build_on_their_base() -> None:
+def test_replicated_increment_applies_once_and_only_to_its_base_version() -> None:
     number: Record = (S2, b"10", 0, 0, None)
     payload = [pack(S2), pack(77), 1, 5]
     counted = apply(number, COUNT, S3, payload, 0)

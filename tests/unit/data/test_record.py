@@ -39,27 +39,27 @@ def test_record_is_live_only_with_an_unexpired_value(record: Record, live: bool)
     assert is_live(record, NOW) is live
 
 
-def test_the_newer_write_wins_with_its_deadline() -> None:
+def test_merge_takes_the_newer_write_with_its_ttl() -> None:
     old: Record = (OLD, b"old", OLD, NOW + 5, None)
     new: Record = (NEW, b"new", 0, 0, None)
 
     assert merge_cells(old, new) == new
 
 
-def test_a_delete_beats_an_older_deadline_move() -> None:
+def test_merge_prefers_a_delete_to_an_older_ttl_change() -> None:
     moved: Record = (OLD, b"v", OLD + 1, NOW + 5, None)
     deleted: Record = (NEW, None, 0, 0, None)
 
     assert merge_cells(moved, deleted) == deleted
 
 
-def test_a_newer_deadline_stays_on_an_older_value() -> None:
+def test_merge_keeps_a_newer_ttl_on_an_older_value() -> None:
     written: Record = (OLD, b"v", 0, 0, None)
 
     assert merge_cells(written, (OLD, b"v", NEW, NOW + 5, None)) == (OLD, b"v", NEW, NOW + 5, None)
 
 
-def test_a_stripped_record_gets_its_value_back_in_a_merge() -> None:
+def test_merge_restores_a_value_that_only_one_replica_has_expired() -> None:
     """One replica noticed the expiry, another not yet: they know the same, and neither forgets."""
     record: Record = (OLD, b"v", OLD, NOW, None)
 
@@ -74,29 +74,29 @@ def test_a_counted_record_is_the_sum_of_all_origins() -> None:
     assert text(record) == b"12"
 
 
-def test_per_origin_the_later_total_wins_even_when_it_is_smaller() -> None:
+def test_counter_merge_takes_the_later_total_of_each_node_even_if_smaller() -> None:
     assert merge_counts(((1, 1, 50),), ((1, 2, 3), (2, 1, 1))) == ((1, 2, 3), (2, 1, 1))
 
 
-def test_a_write_ends_the_counts_before_it() -> None:
+def test_merge_of_a_newer_write_discards_older_increments() -> None:
     counted: Record = (OLD, b"1", 0, 0, ((1, 3, 3),))
 
     assert merge_cells(counted, (NEW, b"0", 0, 0, None)) == (NEW, b"0", 0, 0, None)
 
 
-def test_counts_on_either_side_are_kept() -> None:
+def test_merge_adds_the_increments_of_both_replicas() -> None:
     here: Record = (OLD, b"1", 0, 0, ((1, 1, 1),))
     there: Record = (OLD, b"1", 0, 0, ((2, 1, 2),))
 
     assert text(merge_cells(here, there)) == b"4"
 
 
-def test_newest_timestamp_may_be_that_of_the_expiry() -> None:
+def test_newest_timestamp_of_a_record_includes_its_ttl_change() -> None:
     assert newest((OLD, b"v", NEW, 0, None)) == NEW
     assert newest((NEW, b"v", 0, 0, None)) == NEW
 
 
-def test_different_knowledge_has_different_digests() -> None:
+def test_records_with_different_timestamps_or_increments_have_different_digests() -> None:
     records: list[Record] = [
         ABSENT,
         (OLD, b"v", 0, 0, None),
@@ -122,7 +122,7 @@ def test_client_flags_are_not_taken_for_increments() -> None:
     assert (client_flags((OLD, b"v", 0, 0, None)), client_flags((OLD, b"v", 0, 0, ((NEW, 1, 1),)))) == (0, 0)
 
 
-def test_the_version_distinguishes_values_and_nothing_else() -> None:
+def test_record_version_changes_with_the_value_but_not_with_ttl_or_flags() -> None:
     first: Record = (OLD, b"v", 0, 0, None)
     same = [(OLD, b"v", NEW, NOW, None), (OLD, b"v", 0, 0, ((0, 2, 9),))]
     later: list[Record] = [

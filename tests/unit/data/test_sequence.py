@@ -20,7 +20,7 @@ def test_removing_a_few_elements_near_the_ends_leaves_the_others_alone() -> None
     assert body.slice(0, 2) + body.slice(95, 97) == [b"1", b"3", b"97", b"99"]
 
 
-def test_every_removal_is_taken_back() -> None:
+def test_every_removal_from_a_list_can_be_undone() -> None:
     elements = [b"v" * number for number in range(7)]
     for count in range(1, 7):
         for indexes in combinations(range(7), count):

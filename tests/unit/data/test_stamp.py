@@ -24,7 +24,7 @@ def test_stamps_of_one_millisecond_differ() -> None:
     assert len({clock.next() for _ in range(1000)}) == 1000
 
 
-def test_a_wall_clock_that_jumps_back_changes_nothing() -> None:
+def test_timestamps_keep_rising_when_the_wall_clock_jumps_back() -> None:
     clock = HybridClock(1)
     clock.advance(2000)
     before = clock.next()
@@ -34,7 +34,7 @@ def test_a_wall_clock_that_jumps_back_changes_nothing() -> None:
     assert clock.now_ms == 1000, "the time that commands see is the wall clock's"
 
 
-def test_a_full_counter_carries_into_the_milliseconds() -> None:
+def test_logical_counter_of_a_timestamp_overflows_into_the_milliseconds() -> None:
     clock = HybridClock(7)
     clock.advance(1000)
     stamps = [clock.next() for _ in range(70_000)]
@@ -45,7 +45,7 @@ def test_a_full_counter_carries_into_the_milliseconds() -> None:
 
 
 @pytest.mark.parametrize("stamp", [(1 << 96) - 1, 1 << 95, 1 << 200, -1])
-def test_no_peer_brings_a_clock_to_the_last_timestamps(stamp: int) -> None:
+def test_hybrid_clock_refuses_a_peer_timestamp_near_the_maximum(stamp: int) -> None:
     clock = HybridClock(1)
     with pytest.raises(ValueError, match="impossible timestamp"):
         clock.hear(stamp)
@@ -78,7 +78,7 @@ def test_packed_timestamps_keep_their_order(a: int, b: int) -> None:
     assert unpack(pack(a)) == a
 
 
-def test_stamps_ahead_of_the_clock_advance_until_it_catches_up() -> None:
+def test_timestamps_ahead_of_the_wall_clock_advance_slightly_slower_than_it() -> None:
     clock = HybridClock(node=7)
     wall_ms, mono_ms = 1_000_000, 5_000
     clock.advance(wall_ms, mono_ms=mono_ms)

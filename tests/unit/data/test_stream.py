@@ -29,18 +29,18 @@ def body_with_group() -> StreamBody:
         [b"claim", b"g", b"c", [encode(1)], 0, []],
     ],
 )
-def test_an_operation_that_does_not_fit_is_refused(operation: list[object]) -> None:
+def test_invalid_stream_operation_raises_a_protocol_error(operation: list[object]) -> None:
     with pytest.raises(ProtocolError):
         body_with_group().apply(operation)
 
 
-def test_ids_sort_as_their_bytes_do() -> None:
+def test_encoded_stream_ids_sort_like_the_ids() -> None:
     ids = [0, 1, 255, 256, 1 << 64, (1 << 64) + 5, ID_MAX]
     assert sorted(map(encode, reversed(ids))) == [encode(number) for number in ids]
     assert [decode(encode(number)) for number in ids] == ids
 
 
-def test_copy_is_independent() -> None:
+def test_changing_a_copy_of_a_stream_leaves_the_original_unchanged() -> None:
     body = body_with_group()
     copy = body.on(MEMORY)
     assert copy == body
@@ -51,14 +51,14 @@ def test_copy_is_independent() -> None:
     assert copy != body
 
 
-def test_an_addition_and_its_trimming_are_one_operation() -> None:
+def test_stream_add_operation_also_trims() -> None:
     body = body_with_group()
     assert body.apply([b"add", encode(4), [b"f", b"4"], encode(2)]) == 2
     assert list(body.entries) == [3, 4]
     assert (body.added, body.last_id, body.max_deleted_id) == (4, 4, 0)
 
 
-def test_a_claim_takes_an_entry_from_who_had_it() -> None:
+def test_stream_claim_moves_a_pending_entry_to_the_new_consumer() -> None:
     body = body_with_group()
     body.apply([b"see", b"g", b"d", 200, 200])
     body.apply([b"claim", b"g", b"d", [encode(1)], 150, [5]])

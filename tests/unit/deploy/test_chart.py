@@ -59,7 +59,7 @@ def test_nodes_listen_on_all_addresses_of_the_family(ipv6: bool, host: str, tmp_
     assert settings.admin.host == settings.nodes[0].host == host
 
 
-def test_with_an_existing_secret_each_rendering_is_the_same() -> None:
+def test_helm_chart_renders_identically_each_time_with_an_existing_secret() -> None:
     values = {"existingSecret": "mine", "serviceMonitor": {"enabled": True}}
     assert render(**values) == render(**values)
 
@@ -75,7 +75,7 @@ def test_the_service_monitor_reads_each_node_once_as_a_viewer(tmp_path: Path) ->
     assert [one.role for one in settings_of(objects, tmp_path).admin.tokens] == ["viewer"]
 
 
-def test_an_empty_setting_is_refused_by_its_name() -> None:
+def test_helm_chart_refuses_an_empty_setting_and_names_it() -> None:
     with pytest.raises(AssertionError, match=r"settings\.access\.requirepass is empty"):
         render(settings={"access": {"requirepass": ""}})
 

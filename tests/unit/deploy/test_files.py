@@ -48,7 +48,7 @@ def test_image_exposes_and_probes_the_configured_ports() -> None:
     assert "trio-dynomite" in project["scripts"]
 
 
-def test_the_image_is_built_from_what_there_is() -> None:
+def test_dockerfile_copies_only_existing_files_of_the_build_context() -> None:
     sent = [line[1:] for line in text(CONTAINER / "Dockerfile.dockerignore").splitlines() if line[0] == "!"]
     assert [path for path in sent if not (TOP / path).exists()] == []
     for source in re.findall(r"^COPY (deploy\S+)", text(CONTAINER / "Dockerfile"), re.MULTILINE):
@@ -76,7 +76,7 @@ def chart_configuration() -> str:
     return re.sub(r"\{\{.*?\}\}", lambda found: known.get(found[0], "x"), whole)
 
 
-def test_the_chart_configures_nodes_that_start(tmp_path: Path) -> None:
+def test_helm_chart_config_loads_and_matches_the_ports_and_probes_of_its_pods(tmp_path: Path) -> None:
     path = tmp_path / "cluster.toml"
     path.write_text(chart_configuration(), encoding="utf-8")
     pods = text(CHART / "templates" / "racks.yaml")
@@ -94,13 +94,13 @@ def test_the_chart_configures_nodes_that_start(tmp_path: Path) -> None:
     assert f"mountPath: {settings.storage.path}" in pods
 
 
-def test_an_upgrade_does_not_move_the_primaries() -> None:
+def test_deployment_files_leave_the_primaries_setting_unset() -> None:
     """Nodes that differ in this setting refuse each other, so the files only offer it."""
     for path in (CONTAINER / "racks.toml", CHART / "values.yaml", CHART / "templates" / "config.yaml"):
         assert not re.search(r"^\s*primaries\b", text(path), re.MULTILINE), path
 
 
-def test_the_values_of_the_chart_are_settings() -> None:
+def test_helm_values_name_only_existing_settings() -> None:
     block = re.search(r"^settings:\n((?:  .*\n)+)", text(CHART / "values.yaml"), re.MULTILINE)
     assert block is not None
     section = ""
@@ -111,7 +111,7 @@ def test_the_values_of_the_chart_are_settings() -> None:
             assert key in KEYS[section], f"{section}.{key}"
 
 
-def test_the_unit_runs_a_node_and_knows_its_exit_codes() -> None:
+def test_systemd_unit_matches_the_command_line_exit_codes_and_stop_timeout() -> None:
     unit = dict(
         line.split("=", 1)
         for line in text(DEPLOY / "systemd" / "trio-dynomite@.service").splitlines()

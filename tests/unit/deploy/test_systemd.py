@@ -42,7 +42,9 @@ async def serve(
     await stop.wait()
 
 
-async def test_systemd_follows_a_node_from_its_start_to_its_end(manager: trio.socket.SocketType) -> None:
+async def test_systemd_is_notified_when_a_node_is_ready_and_when_it_stops(
+    manager: trio.socket.SocketType,
+) -> None:
     codes = []
 
     async def run() -> None:
@@ -63,7 +65,7 @@ async def test_systemd_follows_a_node_from_its_start_to_its_end(manager: trio.so
     assert codes == [exits.CLEAN]
 
 
-async def test_the_watchdog_hears_the_event_loop(
+async def test_systemd_watchdog_is_pinged_periodically_from_the_event_loop(
     manager: trio.socket.SocketType, autojump_clock: MockClock
 ) -> None:
     env = {**os.environ, "WATCHDOG_USEC": "30000000", "WATCHDOG_PID": str(os.getpid())}
@@ -76,9 +78,9 @@ async def test_the_watchdog_hears_the_event_loop(
         nursery.cancel_scope.cancel()
 
 
-def test_a_supervised_process_of_another_service_is_not_watched() -> None:
+def test_systemd_watchdog_is_off_if_watchdog_pid_names_another_process() -> None:
     assert Service.of({"WATCHDOG_USEC": "1000", "WATCHDOG_PID": "1"}) == Service()
 
 
-def test_missing_manager_is_harmless(tmp_path: Path) -> None:
+def test_systemd_notification_to_a_missing_socket_raises_nothing(tmp_path: Path) -> None:
     Service(str(tmp_path / "nobody")).ready()

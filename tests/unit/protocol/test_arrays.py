@@ -16,7 +16,7 @@ def test_an_encoded_array_splits_into_its_elements(parts: list[bytes]) -> None:
 
 
 @pytest.mark.parametrize("value", [b"", b"\r\n", b"$5\r\nhello\r\n", b"*2\r\n", b"\n" * 2000, b"x" * 5000])
-def test_values_that_look_like_the_protocol_are_values(value: bytes) -> None:
+def test_array_splitting_ignores_resp_syntax_inside_bulk_strings(value: bytes) -> None:
     parts = [bulk(value), NULL[2], bulk(value)]
 
     assert elements(array(parts)) == parts

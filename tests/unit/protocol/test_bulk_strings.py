@@ -17,7 +17,7 @@ def test_values_of_any_size_are_encoded_as_bulk_strings(encode: object, sizes: l
     assert encode(values) == b"".join(map(bulk, values))  # type: ignore[operator]
 
 
-def test_a_map_comes_in_portions() -> None:
+def test_bulk_mapping_joins_batches_into_one_resp2_array_or_resp3_map() -> None:
     portions = [[b"a", b"1"], [], [b"b", b"2", b"c", b"33"]]
     body = b"$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$1\r\n2\r\n$1\r\nc\r\n$2\r\n33\r\n"
     assert bulk_mapping(portions, 2) == b"*6\r\n" + body

@@ -34,7 +34,7 @@ def test_frames_in_one_piece_are_read() -> None:
 
 
 @pytest.mark.parametrize("at", range(1, len(STREAM)))
-def test_frames_may_be_cut_anywhere(at: int) -> None:
+def test_frames_are_read_wherever_the_stream_is_split(at: int) -> None:
     reader = FrameReader()
 
     assert reader.feed(STREAM[:at]) + reader.feed(STREAM[at:]) == REQUEST
@@ -49,7 +49,9 @@ def test_frames_in_small_pieces_are_read(step: int) -> None:
     assert said == REQUEST
 
 
-def test_long_lengths_may_be_cut_anywhere(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_frames_with_long_length_headers_are_read_wherever_they_are_split(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(frames, "SHORT_MAX", 8)
     stream = (
         encode(Kind.GOODBYE, "because")
@@ -64,12 +66,12 @@ def test_long_lengths_may_be_cut_anywhere(monkeypatch: pytest.MonkeyPatch) -> No
 
 
 @pytest.mark.parametrize(("most", "size"), [(frames.HELLO_MAX, SHORT_MAX), (frames.FRAME_MAX, 1 << 60)])
-def test_a_long_length_has_a_limit_too(most: int, size: int) -> None:
+def test_frame_with_a_long_length_header_above_the_maximum_is_refused(most: int, size: int) -> None:
     with pytest.raises(ProtocolError, match=f"the maximum is {most}"):
         FrameReader(most).feed(effects_head(Kind.EFFECTS, 0, size))
 
 
-def test_a_frame_is_given_with_its_last_byte() -> None:
+def test_frame_reader_returns_a_frame_when_its_last_byte_arrives() -> None:
     reader, frame = FrameReader(), encode(Kind.ACK, 1, [])
 
     assert [reader.feed(frame[at : at + 1]) for at in range(len(frame))][-2:] == [[], [(Kind.ACK, [1, []])]]
@@ -101,7 +103,7 @@ def test_an_effects_frame_too_short_for_its_token_is_refused(size: int) -> None:
         FrameReader().feed(frames.frame(Kind.EFFECTS, b"\x90"[:size] + b"\0" * (size - 1)))
 
 
-def test_a_long_frame_is_joined_once(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_long_frame_in_many_pieces_is_decoded_only_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """20 MB in pieces of 64 KB: read as it ends, not with every piece."""
     reads: list[int] = []
     read = frames.decode_array

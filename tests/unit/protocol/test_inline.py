@@ -39,7 +39,7 @@ def test_quotes_that_do_not_close_are_refused(line: bytes) -> None:
 
 
 @given(st.lists(st.binary(max_size=20), max_size=5))
-def test_everything_can_be_said_in_double_quotes(arguments: list[bytes]) -> None:
+def test_inline_command_can_carry_any_bytes_as_quoted_hex_escapes(arguments: list[bytes]) -> None:
     line = b" ".join([b'"%b"' % b"".join([b"\\x%02x" % byte for byte in arg]) for arg in arguments])
 
     assert split_arguments(line) == arguments

@@ -63,7 +63,7 @@ def test_a_conversation_is_parsed_into_requests_and_refusals() -> None:
     ]
 
 
-def test_requests_may_be_cut_anywhere() -> None:
+def test_memcached_requests_are_read_wherever_the_stream_is_split() -> None:
     for at in range(len(CONVERSATION)):
         cut = reader()
         assert told(cut.feed(CONVERSATION[:at]) + cut.feed(CONVERSATION[at:])) == WHOLE, at
@@ -111,7 +111,7 @@ def test_a_long_get_is_read_up_to_a_limit() -> None:
         feed_all(one, [b"a " * 500] * 100)
 
 
-def test_requests_before_a_mistake_are_kept() -> None:
+def test_memcached_protocol_error_keeps_the_requests_before_it() -> None:
     with pytest.raises(ProtocolError) as caught:
         reader().feed(b"get a\r\nGET / HTTP/1.1\r\n")
     assert told(caught.value.commands_before) == [(b"get", [b"a"], b"0", None, b"", False)]  # type: ignore[attr-defined]
@@ -136,7 +136,7 @@ def test_requests_before_a_mistake_are_kept() -> None:
         (b"1" * 5000, (None, None, None)),
     ],
 )
-def test_numbers_are_read_as_in_c(word: bytes, wanted: tuple[int | None, ...]) -> None:
+def test_memcached_numbers_are_parsed_as_in_c(word: bytes, wanted: tuple[int | None, ...]) -> None:
     assert (unsigned64(word), unsigned32(word), signed32(word)) == wanted
 
 
@@ -147,7 +147,7 @@ def test_base64_keys_are_decoded_and_encoded() -> None:
     assert shown_key(b"a", [b"k"]) == b"a"
 
 
-def test_flags_carry_the_number_that_counts() -> None:
+def test_meta_flags_are_normalized_and_invalid_ones_refused() -> None:
     words = [b"v", b"T-1", b"F4294967297", b"C07", b"Oxyz", b"MA", b"kx"]
     assert meta_flags(words) == [b"v", b"T-1", b"F1", b"C7", b"Oxyz", b"MA", b"k"]
     for wrong in ([b"v", b"v"], [b"\xff"], [b"Y"], [b"T"], [b"MAA"], [b"Nx"]):
@@ -178,12 +178,12 @@ class TestLoggingIn:
             (b"set a 0 0 9\r\nme secretxx", b"bad command line termination"),
         ],
     )
-    def test_other_logins_are_refused(self, said: bytes, reply: bytes) -> None:
+    def test_invalid_memcached_login_gets_a_client_error(self, said: bytes, reply: bytes) -> None:
         stranger = self.make()
         assert [one.reply for one in stranger.feed(said)] == [b"CLIENT_ERROR " + reply + b"\r\n"]
         assert stranger.log_in is not None
 
-    def test_strangers_may_not_send_much(self) -> None:
+    def test_large_memcached_request_before_login_is_a_protocol_error(self) -> None:
         for data in (b"get " + b"a " * 2000, b"set a 0 0 5000\r\n"):
             with pytest.raises(ProtocolError):
                 self.make().feed(data)
@@ -199,13 +199,15 @@ class TestLoggingIn:
     ],
 )
 @pytest.mark.parametrize("log_in", [None, lambda name, password: True])
-def test_nothing_in_a_foreign_protocol_is_a_request(head: bytes, log_in: LogIn | None) -> None:
+def test_memcached_reader_returns_no_request_from_a_foreign_protocol(
+    head: bytes, log_in: LogIn | None
+) -> None:
     with pytest.raises(ForeignProtocolError) as caught:
         RequestReader(1 << 20, 1 << 20, log_in).feed(head + b"\r\nset a 0 0 1\r\nx\r\n")
     assert not [one for one in caught.value.commands_before if one.verb == b"set"]  # type: ignore[attr-defined]
 
 
-def test_the_start_of_a_request_can_be_taken_back_at_every_byte() -> None:
+def test_partial_memcached_request_can_be_taken_out_and_fed_again_at_any_byte() -> None:
     for at in range(len(CONVERSATION)):
         one = reader()
         before = one.feed(CONVERSATION[:at])

@@ -43,7 +43,7 @@ def cut(data: bytes, *places: int) -> list[bytes]:
 
 
 @pytest.mark.parametrize("reply", REPLIES, ids=repr)
-def test_a_reply_is_whole_wherever_it_is_split(reply: bytes) -> None:
+def test_memcached_reply_is_reassembled_wherever_it_is_split(reply: bytes) -> None:
     assert cut(reply) == [reply]
     for place in range(1, len(reply)):
         assert cut(reply, place) == [reply]
@@ -72,12 +72,12 @@ def test_invalid_reply_is_refused(data: bytes) -> None:
         MetaReplyScanner().feed(data)
 
 
-def test_a_line_without_an_end_is_refused() -> None:
+def test_overlong_memcached_reply_line_is_a_protocol_error() -> None:
     with pytest.raises(ProtocolError):
         MetaReplyScanner().feed(b"HD " + b"x" * (1 << 17))
 
 
-def test_a_long_value_is_looked_at_when_it_is_whole() -> None:
+def test_long_memcached_value_in_pieces_is_returned_as_one_reply() -> None:
     reply = b"VA 1000000 c1\r\n" + b"EN\r\n" * 250_000 + b"\r\n"
     scanner = MetaReplyScanner()
     found = []

@@ -81,7 +81,7 @@ def test_unknown_last_fields_are_ignored() -> None:
 
 
 @pytest.mark.parametrize("hops", [-1, -2])
-def test_unknown_call_is_none(hops: int) -> None:
+def test_peer_call_of_an_unknown_name_is_read_as_none(hops: int) -> None:
     assert read_call(RunEntry(1, Level.DC_ONE, Level.DC_ONE, 2, hops, [b"newer", []])) is None
 
 

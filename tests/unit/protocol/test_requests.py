@@ -31,7 +31,7 @@ def test_array_inline_and_empty_commands_are_read_from_one_piece() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("at", range(1, len(MIXED)))
-def test_requests_may_be_cut_anywhere(at: int) -> None:
+def test_requests_are_read_wherever_the_stream_is_split(at: int) -> None:
     assert outcome([MIXED[:at], MIXED[at:]]) == (UNDERSTOOD, None)
 
 
@@ -40,7 +40,7 @@ def test_requests_may_come_byte_by_byte() -> None:
 
 
 @pytest.mark.parametrize("at", range(len(packed(b"SET", b"key", b"value"))))
-def test_a_command_is_given_with_its_last_byte_and_not_before(at: int) -> None:
+def test_request_reader_returns_a_command_only_when_its_last_byte_arrives(at: int) -> None:
     reader = RequestReader(Limits())
 
     assert reader.feed(packed(b"SET", b"key", b"value")[:at]) == []
@@ -82,7 +82,7 @@ def test_requests_of_a_client_library_are_parsed(commands: list[list[bytes]], at
         (b"a" * 70_000 + b"\r\n", "too big inline request"),
     ],
 )
-def test_mistakes_are_reported_in_the_words_of_redis(data: bytes, mistake: str) -> None:
+def test_protocol_errors_have_the_texts_of_redis(data: bytes, mistake: str) -> None:
     before = packed(b"PING")
 
     assert outcome([data]) == ([], mistake)
@@ -97,7 +97,7 @@ def test_an_inline_command_of_the_greatest_length_is_read(length: int) -> None:
     assert outcome([line + b"\n"]) == ([[line]], None)
 
 
-def test_limits_hold_for_what_comes_in_pieces() -> None:
+def test_bulk_and_multibulk_limits_apply_to_partial_requests() -> None:
     limits = Limits(bulk=4, multibulk=2)
 
     assert outcome([b"*3\r\n"], limits) == ([], "invalid multibulk length")
@@ -112,7 +112,7 @@ def test_memory_grows_with_received_not_announced_bytes() -> None:
     assert len(reader._rest) <= len(b"*1000000\r\n$500000000\r\nx")
 
 
-def test_a_long_value_is_joined_once(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_long_argument_in_many_pieces_is_not_parsed_again_for_each(monkeypatch: pytest.MonkeyPatch) -> None:
     """20 MB in pieces of 64 KB: looked at as it begins and as it ends, not with every piece."""
     looks: list[int] = []
     read = RequestReader._careful
@@ -147,7 +147,7 @@ POST = b"POST / HTTP/1.1\r\nHost: example\r\nContent-Length: 9\r\n\r\nSET a 1\r\
         b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\nSET a 1\r\n",
     ],
 )
-def test_nothing_in_a_foreign_protocol_is_a_command(data: bytes) -> None:
+def test_request_reader_returns_no_command_from_a_foreign_protocol(data: bytes) -> None:
     for pieces in ([data], cut(data, range(len(data))), [packed(b"PING") + data]):
         commands, mistake = outcome(pieces)
         assert mistake is not None
@@ -160,7 +160,7 @@ def test_words_of_http_may_be_keys_and_values(line: bytes) -> None:
     assert outcome([line + b"\r\n"]) == ([line.split()], None)
 
 
-def test_error_keeps_all_commands_behind_one_that_came_in_pieces() -> None:
+def test_protocol_error_keeps_the_commands_before_it_after_a_split_command() -> None:
     reader, ping = RequestReader(Limits()), b"*1\r\n$4\r\nPING\r\n"
     reader.feed(ping[:6])
 
@@ -170,7 +170,7 @@ def test_error_keeps_all_commands_behind_one_that_came_in_pieces() -> None:
     assert raised.value.commands_before == [[b"PING"], [b"PING"]]  # type: ignore[attr-defined]
 
 
-def test_the_start_of_a_command_can_be_taken_back_at_every_byte() -> None:
+def test_partial_command_can_be_taken_out_and_fed_again_at_any_byte() -> None:
     for at in range(len(MIXED)):
         reader = RequestReader(Limits())
         before = reader.feed(MIXED[:at])
@@ -180,7 +180,7 @@ def test_the_start_of_a_command_can_be_taken_back_at_every_byte() -> None:
         assert before + reader.feed(start + MIXED[at:]) == UNDERSTOOD
 
 
-def test_a_long_start_stays_in_the_reader() -> None:
+def test_take_start_leaves_a_long_partial_command_in_the_reader() -> None:
     request = packed(b"SET", b"key", b"v" * 2000)
     reader = RequestReader(Limits())
     reader.feed(request[:1500])

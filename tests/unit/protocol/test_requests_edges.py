@@ -32,7 +32,7 @@ def test_a_value_whose_length_counts_characters_is_not_stored_cut_off(text: str)
 @pytest.mark.parametrize(
     "value", [b"+\r\n", b"$0\r\n\r\n", b"+x\r\n", b"(\r\n", b"=4\r\ntxt:\r\n", b":1\r\n"]
 )
-def test_values_that_stand_alone_are_inline_commands(value: bytes) -> None:
+def test_resp_values_outside_an_array_are_read_as_inline_commands(value: bytes) -> None:
     reader = RequestReader(Limits())
     lines = [[line] for line in value.split(b"\r\n") if line]
 
@@ -102,7 +102,7 @@ def _cpu_s(count: int) -> float:
 @pytest.mark.parametrize(
     "before", [b"", packed(b"PING"), packed(b"SET", b"k", b"x" * 9000), packed(b"SET", b"k", b"*" * 9000)]
 )
-def test_room_is_not_made_for_what_is_only_announced(before: bytes) -> None:
+def test_huge_multibulk_length_is_refused_without_allocating_for_it(before: bytes) -> None:
     """hiredis would make a list of a thousand million: seconds, and gigabytes of addresses."""
     started_s = time.process_time()
     reader = RequestReader(Limits())

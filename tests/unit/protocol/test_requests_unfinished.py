@@ -19,19 +19,19 @@ def fed(reader: RequestReader, data: bytes, size: int = 16_384) -> int:
     return len(data)
 
 
-def test_endless_arguments_are_refused_at_the_limit() -> None:
+def test_unfinished_command_is_refused_at_the_client_input_limit() -> None:
     data = b"*1000000\r\n" + b"$1000\r\n" + b"x" * 1000 + b"\r\n"
     more = (b"$1000\r\n" + b"x" * 1000 + b"\r\n") * 1000
     taken = fed(RequestReader(Limits(unfinished=LIMIT)), data + more)
     assert LIMIT - 40_000 < taken < LIMIT + 40_000
 
 
-def test_many_small_arguments_count_for_what_they_cost() -> None:
+def test_client_input_limit_counts_the_overhead_of_small_arguments() -> None:
     taken = fed(RequestReader(Limits(unfinished=LIMIT)), b"*1000000\r\n" + b"$1\r\nx\r\n" * 900_000)
     assert taken / 7 * ARGUMENT_BYTES < 2 * LIMIT
 
 
-def test_a_long_argument_is_refused_when_it_is_announced() -> None:
+def test_argument_above_the_client_input_limit_is_refused_at_its_length_header() -> None:
     limits = Limits(unfinished=LIMIT)
     commands, mistake = outcome([packed(b"PING") + b"*2\r\n$3\r\nSET\r\n$200001\r\nx"], limits)
     assert commands == [[b"PING"]]

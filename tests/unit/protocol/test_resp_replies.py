@@ -50,7 +50,7 @@ def cut(data: bytes, *places: int) -> list[bytes]:
 
 
 @pytest.mark.parametrize("reply", REPLIES, ids=repr)
-def test_a_reply_is_whole_wherever_it_is_split(reply: bytes) -> None:
+def test_resp_reply_is_reassembled_wherever_it_is_split(reply: bytes) -> None:
     assert cut(reply) == [reply]
     for place in range(1, len(reply)):
         assert cut(reply, place) == [reply]
@@ -64,7 +64,7 @@ def test_any_two_kinds_of_replies_are_split_correctly() -> None:
             assert cut(first + second) == [first, second]
 
 
-def test_messages_that_answer_nothing_are_skipped_and_counted() -> None:
+def test_reply_scanner_skips_and_counts_push_messages() -> None:
     data = PUSH + b"+A\r\n" + PUSH + PUSH + b"+B\r\n"
     for place in range(1, len(data)):
         scanner = ReplyScanner()
@@ -120,14 +120,14 @@ def test_invalid_reply_is_refused(data: bytes) -> None:
         ReplyScanner().feed(data)
 
 
-def test_a_line_without_an_end_is_refused() -> None:
+def test_overlong_resp_reply_line_is_a_protocol_error() -> None:
     scanner = ReplyScanner()
     scanner.feed(b"+" + b"x" * (1 << 19))
     with pytest.raises(ProtocolError):
         scanner.feed(b"x" * (1 << 20))
 
 
-def test_a_long_reply_costs_no_more_than_its_length() -> None:
+def test_reply_scanner_does_not_rescan_a_long_reply_that_comes_in_pieces() -> None:
     elements = 200_000
     reply = b"*%d\r\n" % elements + b"$8\r\nabcdefgh\r\n" * elements
     scanner = ReplyScanner()

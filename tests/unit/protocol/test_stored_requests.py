@@ -10,7 +10,7 @@ from trio_dynomite.protocol.stored_requests import read_request
 
 
 @given(st.lists(st.binary(max_size=50), min_size=1, max_size=9), st.integers(0, 9))
-def test_a_request_is_read_when_it_is_there_as_a_whole(words: list[bytes], before: int) -> None:
+def test_read_request_returns_none_until_the_request_is_complete(words: list[bytes], before: int) -> None:
     data: bytes = b"*" * before + hiredis.pack_command(tuple(words))  # type: ignore[arg-type]
     assert read_request(data + b"*1", before) == (words, len(data))
     for end in range(before, len(data)):

@@ -60,7 +60,7 @@ async def test_last_backup_ignores_other_directory_entries(tmp_path: Path) -> No
     assert set(os.listdir(folder)) == {*others, made.name}
 
 
-def test_a_copied_backup_is_as_old_as_its_name(tmp_path: Path) -> None:
+def test_age_of_a_backup_is_taken_from_its_directory_name(tmp_path: Path) -> None:
     (tmp_path / "backups" / "19700101T000001.234Z").mkdir(parents=True)
     store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
     assert Backups(store=store, folder=tmp_path / "backups", kept=1, turn=print, log=print).saved_ms == 1234
@@ -78,7 +78,7 @@ def test_backup_is_overdue_only_if_there_is_an_old_one(tmp_path: Path) -> None:
     store.close()
 
 
-async def test_backup_of_damaged_data_replaces_no_other(tmp_path: Path, folder: Path) -> None:
+async def test_backup_of_damaged_data_fails_and_keeps_the_older_backups(tmp_path: Path, folder: Path) -> None:
     store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
     backups = Backups(store=store, folder=folder, kept=1, turn=print, log=print)
     await backups.make(0)
@@ -89,7 +89,9 @@ async def test_backup_of_damaged_data_replaces_no_other(tmp_path: Path, folder: 
     assert backups_in(folder) == good
 
 
-async def test_backup_of_a_node_without_its_data_replaces_no_other(tmp_path: Path, folder: Path) -> None:
+async def test_backup_of_a_node_with_incomplete_data_keeps_the_older_backups(
+    tmp_path: Path, folder: Path
+) -> None:
     store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
     backups = Backups(store=store, folder=folder, kept=1, turn=print, log=print)
     await backups.make(0)
@@ -101,7 +103,7 @@ async def test_backup_of_a_node_without_its_data_replaces_no_other(tmp_path: Pat
 
 @pytest.mark.parametrize(("ids", "stays"), [({1}, True), ({1, 0}, False)], ids=["wiped", "upgraded"])
 @pytest.mark.parametrize("has_ids", [True, False])
-async def test_backups_replace_only_those_of_the_same_data(
+async def test_backup_rotation_deletes_only_backups_of_the_same_data(
     tmp_path: Path, ids: set[int], stays: bool, has_ids: bool
 ) -> None:
     store, folder = open_store(str(tmp_path / "node"), lambda key: 7, "slots"), tmp_path / "backups"
@@ -130,7 +132,7 @@ def test_a_backup_is_due_once_in_each_interval_if_the_node_has_its_data(tmp_path
     store.close()
 
 
-async def test_a_checkpoint_has_nothing_to_flush_however_busy_the_writers(
+async def test_backup_flushes_all_memtables_before_its_checkpoint_despite_busy_writers(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It would hold up the whole node meanwhile."""

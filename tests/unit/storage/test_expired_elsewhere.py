@@ -33,7 +33,9 @@ def replica_of(ks: StoreKeyspace) -> StoreKeyspace:
 
 
 @pytest.mark.parametrize("by", ["the key", "the field"])
-def test_increment_of_a_locally_expired_key_asks_for_the_record(ks: StoreKeyspace, by: str) -> None:
+def test_replica_that_has_expired_a_key_requests_the_record_for_a_late_increment(
+    ks: StoreKeyspace, by: str
+) -> None:
     ks.hash_at(b"k").put([(b"f", b"100"), (b"g", b"1")])
     if by == "the key":
         ks.expire(b"k", NOW + 10)
@@ -86,7 +88,7 @@ def test_field_revived_by_a_slower_clock_expires_again(ks: StoreKeyspace) -> Non
     assert ahead.hash_at(b"k").get(b"f") is None
 
 
-def test_stripped_key_is_writable_after_flush_of_its_deadline(
+def test_expired_key_is_writable_after_a_flush_that_is_newer_than_its_ttl(
     ks: StoreKeyspace,
 ) -> None:
     ks.hash_at(b"k").put([(b"old", b"1")])

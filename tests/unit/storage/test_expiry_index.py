@@ -8,11 +8,11 @@ import pytest
 from trio_dynomite.storage.expiry_index import ExpiryIndex
 
 
-def test_an_empty_calendar_has_no_date() -> None:
+def test_empty_expiry_index_has_no_next_time() -> None:
     assert ExpiryIndex().next_ms == inf
 
 
-def test_next_date_is_the_earliest_and_never_early() -> None:
+def test_expiry_index_next_time_is_that_of_the_earliest_key_and_never_early() -> None:
     deadlines = ExpiryIndex()
     for key, expires_ms in ((b"c", 90_000), (b"a", 5_020), (b"b", 7_000)):
         deadlines.plan(key, expires_ms)
@@ -22,7 +22,7 @@ def test_next_date_is_the_earliest_and_never_early() -> None:
     assert 7_000 <= deadlines.next_ms <= 7_100
 
 
-def test_key_is_rescheduled_only_for_an_earlier_deadline() -> None:
+def test_expiry_index_reschedules_a_key_only_for_an_earlier_time() -> None:
     deadlines = ExpiryIndex()
     deadlines.plan(b"k", 9_000)
     deadlines.plan(b"k", 5_000)
@@ -32,7 +32,7 @@ def test_key_is_rescheduled_only_for_an_earlier_deadline() -> None:
     assert deadlines.next_ms == inf
 
 
-def test_keys_left_of_one_moment_are_still_due() -> None:
+def test_expiry_index_keeps_keys_due_that_exceed_the_limit_of_a_pass() -> None:
     deadlines = ExpiryIndex()
     for number in range(5):
         deadlines.plan(b"%d" % number, 1_000)
@@ -42,7 +42,7 @@ def test_keys_left_of_one_moment_are_still_due() -> None:
     assert len(deadlines) == 0
 
 
-def test_key_planned_during_a_pass_waits_for_the_next() -> None:
+def test_key_scheduled_during_an_expiry_pass_waits_for_the_next_pass() -> None:
     deadlines = ExpiryIndex()
     deadlines.plan(b"k", 1_000)
     looked = 0
@@ -55,7 +55,7 @@ def test_key_planned_during_a_pass_waits_for_the_next() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("keys_a_moment", [1, 1000])
-def test_keys_that_leave_before_their_time_leave_no_memory(keys_a_moment: int) -> None:
+def test_expiry_index_frees_the_memory_of_keys_removed_before_they_expire(keys_a_moment: int) -> None:
     deadlines, staying = ExpiryIndex(), []
     tracemalloc.start()
     try:

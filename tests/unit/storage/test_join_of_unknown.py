@@ -18,7 +18,7 @@ floors = stamps.map(lambda stamp: stamp + 1)
 
 
 @given(floors, cutoffs, stamps, st.sampled_from([b"v", None]), st.booleans(), cutoffs)
-def test_a_merge_into_an_unknown_key_respects_floor_and_cutoff(
+def test_merge_into_an_unknown_key_respects_flush_time_and_tombstone_cutoff(
     floor: int, cutoff: int, stamp: int, value: bytes | None, is_known: bool, cutoff_there: int
 ) -> None:
     store = MemoryStore(lambda key: SLOT)

@@ -20,21 +20,21 @@ def ks(make_store: MakeStore) -> StoreKeyspace:
     return make_keyspace(make_store)
 
 
-def test_a_put_is_read_back(ks: StoreKeyspace) -> None:
+def test_keyspace_put_is_readable_and_replicated(ks: StoreKeyspace) -> None:
     ks.put(b"k", b"v")
 
     assert (ks.get(b"k"), ks.kind(b"k"), ks.expires_ms(b"k")) == (b"v", "string", 0)
     assert told(ks) == [(PUT, SLOT, b"k", b"v", 0)]
 
 
-def test_absent_key_has_no_value_and_no_effects(ks: StoreKeyspace) -> None:
+def test_delete_and_touch_of_an_absent_key_replicate_nothing(ks: StoreKeyspace) -> None:
     assert (ks.get(b"k"), ks.kind(b"k"), ks.expires_ms(b"k")) == (None, None, 0)
     assert not ks.delete(b"k")
     assert not ks.touch(b"k")
     assert told(ks) == []
 
 
-def test_a_deadline_hides_the_key_when_it_comes_before_any_sweep(ks: StoreKeyspace) -> None:
+def test_expired_key_is_hidden_before_active_expiry_removes_it(ks: StoreKeyspace) -> None:
     ks.put(b"k", b"v", NOW + 100)
     assert ks.expires_ms(b"k") == NOW + 100
     at(ks, 99)
@@ -47,7 +47,7 @@ def test_a_deadline_hides_the_key_when_it_comes_before_any_sweep(ks: StoreKeyspa
 
 
 @pytest.mark.parametrize("expires_ms", [1, NOW - 1, NOW])
-def test_a_deadline_that_has_passed_makes_the_key_absent_at_once(ks: StoreKeyspace, expires_ms: int) -> None:
+def test_put_with_a_past_expiry_time_deletes_the_key(ks: StoreKeyspace, expires_ms: int) -> None:
     ks.put(b"k", b"old")
     told(ks)
     ks.put(b"k", b"new", expires_ms)
@@ -56,7 +56,7 @@ def test_a_deadline_that_has_passed_makes_the_key_absent_at_once(ks: StoreKeyspa
     assert told(ks) == [(PUT, SLOT, b"k", None, 0)]
 
 
-def test_writing_anew_forgets_the_deadline(ks: StoreKeyspace) -> None:
+def test_put_clears_the_old_ttl(ks: StoreKeyspace) -> None:
     ks.put(b"k", b"v", NOW + 100)
     ks.put(b"k", b"w")
     at(ks, 1000)
@@ -64,7 +64,7 @@ def test_writing_anew_forgets_the_deadline(ks: StoreKeyspace) -> None:
     assert ks.get(b"k") == b"w"
 
 
-def test_a_deadline_moves_and_goes(ks: StoreKeyspace) -> None:
+def test_keyspace_expire_sets_and_removes_a_ttl_or_deletes_the_key(ks: StoreKeyspace) -> None:
     ks.put(b"k", b"v")
     ks.expire(b"k", NOW + 50)
     assert ks.expires_ms(b"k") == NOW + 50
@@ -86,7 +86,7 @@ def test_a_delete_leaves_a_tombstone(ks: StoreKeyspace) -> None:
     assert ks.store.key_count(0, 16383) == 0
 
 
-def test_a_patch_names_its_parent_and_keeps_the_deadline(ks: StoreKeyspace) -> None:
+def test_append_is_replicated_with_its_parent_version_and_keeps_the_ttl(ks: StoreKeyspace) -> None:
     ks.put(b"k", b"a", NOW + 100)
     parent = stamp_of(ks)
     told(ks)
@@ -97,7 +97,7 @@ def test_a_patch_names_its_parent_and_keeps_the_deadline(ks: StoreKeyspace) -> N
     assert stamp_of(ks) > parent
 
 
-def test_a_patch_of_a_counted_number_sends_the_whole_value(ks: StoreKeyspace) -> None:
+def test_append_to_a_counter_replicates_the_whole_value(ks: StoreKeyspace) -> None:
     """A replica may have other counts under the same stamp."""
     ks.count(b"k", 5)
     ks.patch(b"k", b"append", b"1")
@@ -120,7 +120,7 @@ def test_increments_replicate_their_running_total(ks: StoreKeyspace) -> None:
     ]
 
 
-def test_counting_keeps_the_deadline_and_starts_anew_after_it(ks: StoreKeyspace) -> None:
+def test_increment_keeps_the_ttl_and_starts_from_zero_after_expiry(ks: StoreKeyspace) -> None:
     ks.put(b"k", b"10", NOW + 100)
     assert ks.count(b"k", 1) == 11
     assert ks.expires_ms(b"k") == NOW + 100
@@ -132,7 +132,7 @@ def test_counting_keeps_the_deadline_and_starts_anew_after_it(ks: StoreKeyspace)
 
 
 @pytest.mark.parametrize("forget", [StoreKeyspace.delete, lambda ks, key: ks.flush(0, 16383)])
-def test_counting_starts_anew_after_a_delete_or_a_flush(ks: StoreKeyspace, forget: object) -> None:
+def test_increment_starts_from_zero_after_a_delete_or_a_flush(ks: StoreKeyspace, forget: object) -> None:
     ks.count(b"k", 5)
     forget(ks, b"k")  # type: ignore[operator]
 
@@ -175,7 +175,7 @@ def test_a_copy_has_the_value_and_the_deadline(ks: StoreKeyspace) -> None:
     assert (ks.get(b"other"), ks.expires_ms(b"other")) == (b"v", NOW + 100)
 
 
-def test_a_copy_of_a_number_counts_on_by_itself(ks: StoreKeyspace) -> None:
+def test_copy_of_a_counter_is_incremented_independently(ks: StoreKeyspace) -> None:
     ks.count(b"k", 5)
     ks.copy(b"k", b"other")
     ks.count(b"k", 1)
@@ -210,7 +210,7 @@ def test_idle_time_counts_from_the_last_write_or_touch(ks: StoreKeyspace) -> Non
 
 
 @pytest.mark.slow
-def test_touch_has_no_effect_and_is_remembered_within_a_bound(ks: StoreKeyspace) -> None:
+def test_touch_is_not_replicated_and_remembers_at_most_4096_keys(ks: StoreKeyspace) -> None:
     for number in range(5000):
         ks.put(b"%d" % number, b"v")
     told(ks)
@@ -221,7 +221,7 @@ def test_touch_has_no_effect_and_is_remembered_within_a_bound(ks: StoreKeyspace)
     assert len(ks.touched) == 4096
 
 
-def test_without_replicas_no_effects_are_collected(ks: StoreKeyspace) -> None:
+def test_keyspace_without_replicas_collects_no_writes_to_replicate(ks: StoreKeyspace) -> None:
     ks.effects = None
     ks.put(b"k", b"1", NOW + 100)
     ks.count(b"k", 1)

@@ -17,7 +17,7 @@ def ks(make_store: MakeStore) -> StoreKeyspace:
     return make_keyspace(make_store)
 
 
-def test_an_empty_string_is_no_number(ks: StoreKeyspace) -> None:
+def test_increment_of_an_empty_string_is_refused(ks: StoreKeyspace) -> None:
     ks.put(b"k", b"")
 
     with pytest.raises(CommandError, match="ERR value is not an integer or out of range"):
@@ -26,7 +26,7 @@ def test_an_empty_string_is_no_number(ks: StoreKeyspace) -> None:
 
 
 @pytest.mark.parametrize("sign", [1, -1])
-def test_a_running_total_stays_within_what_a_frame_can_carry(
+def test_replicated_counter_total_stays_within_64_bits(
     make_store: MakeStore, ks: StoreKeyspace, sign: int
 ) -> None:
     """From one end of 64 bits to the other is more than 64 bits."""
@@ -56,7 +56,7 @@ def test_the_empty_key_has_its_own_slot_from_the_start(ks: StoreKeyspace) -> Non
     assert b"" in ks.store.records[redis_slot(b"")]
 
 
-def test_an_absent_key_is_not_idle(ks: StoreKeyspace) -> None:
+def test_idle_time_of_an_absent_key_is_zero(ks: StoreKeyspace) -> None:
     ks.put(b"deleted", b"v")
     ks.delete(b"deleted")
     ks.put(b"expired", b"v", NOW + 10)

@@ -35,7 +35,7 @@ def fill(store: Store, seed: int = 1, first: int = 1) -> dict[int, tuple[int, in
 
 
 @pytest.mark.parametrize("make", [MemoryStore, NativeStore])
-def test_memory_reports_the_keys_of_each_database(make: type[MemoryStore]) -> None:
+def test_memory_store_counts_and_lists_the_keys_of_each_database(make: type[MemoryStore]) -> None:
     if make is NativeStore and why_missing() is not None:
         pytest.skip("no native core")
     store = make(redis_slot)
@@ -54,7 +54,9 @@ def test_memory_reports_the_keys_of_each_database(make: type[MemoryStore]) -> No
 
 
 @pytest.mark.parametrize("has_core", [True, False])
-def test_a_disk_counts_numbered_databases_while_it_writes(tmp_path: Path, has_core: bool) -> None:
+def test_rocksdb_keeps_key_counts_per_database_across_writes_and_restarts(
+    tmp_path: Path, has_core: bool
+) -> None:
     store = open_store(str(tmp_path), redis_slot, "slots", has_core=has_core)
     assert not store.is_numbered
     told = fill(store)
@@ -72,7 +74,7 @@ def test_a_disk_counts_numbered_databases_while_it_writes(tmp_path: Path, has_co
     store.close()
 
 
-def test_the_databases_of_an_older_version_are_counted_once(tmp_path: Path) -> None:
+def test_rocksdb_of_an_older_version_gets_its_keys_counted_per_database_once(tmp_path: Path) -> None:
     store = open_store(str(tmp_path), redis_slot, "slots")
     fill(store)
     store.commit()

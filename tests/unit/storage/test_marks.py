@@ -25,7 +25,7 @@ def test_string_with_client_flags_is_a_string(ks: StoreKeyspace) -> None:
     assert ks.item(b"k") == (b"v", 5, version(ks.store.get(SLOT, b"k")), 0, 0)
 
 
-def test_marks_are_replicated_with_the_value_in_one_record(ks: StoreKeyspace) -> None:
+def test_client_flags_are_replicated_with_the_value_in_one_record(ks: StoreKeyspace) -> None:
     ks.put_item(b"k", b"v", NOW + 5, 5)
     record = (stamp_of(ks), b"v", stamp_of(ks), NOW + 5, ((0, 1, 5),))
 
@@ -33,20 +33,20 @@ def test_marks_are_replicated_with_the_value_in_one_record(ks: StoreKeyspace) ->
     assert told(ks) == [(RECORD, SLOT, b"k", pack_record(record), 0)]
 
 
-def test_item_without_client_flags_is_a_put(ks: StoreKeyspace) -> None:
+def test_item_without_client_flags_is_replicated_as_a_plain_put(ks: StoreKeyspace) -> None:
     ks.put_item(b"k", b"v", 0, 0)
 
     assert told(ks) == [(PUT, SLOT, b"k", b"v", 0)]
 
 
-def test_a_deadline_that_has_passed_leaves_nothing(ks: StoreKeyspace) -> None:
+def test_put_item_with_a_past_expiry_time_deletes_the_item(ks: StoreKeyspace) -> None:
     ks.put_item(b"k", b"v", 0, 5)
     ks.put_item(b"k", b"w", NOW - 1, 5)
 
     assert ks.item(b"k") is None
 
 
-def test_a_mark_that_is_added_changes_neither_value_nor_version(ks: StoreKeyspace) -> None:
+def test_changing_item_flags_changes_neither_value_nor_version(ks: StoreKeyspace) -> None:
     ks.put_item(b"k", b"v", 0, 5)
     before = ks.item(b"k")
     told(ks)
@@ -117,14 +117,14 @@ def test_counter_on_an_expired_item_has_no_client_flags(ks: StoreKeyspace) -> No
     assert item[:2] == (b"1", 0)
 
 
-def test_another_type_has_no_item(ks: StoreKeyspace) -> None:
+def test_reading_a_set_as_a_memcached_item_gives_wrongtype(ks: StoreKeyspace) -> None:
     ks.set_at(b"k").add([b"a"])
 
     with pytest.raises(CommandError, match="WRONGTYPE"):
         ks.item(b"k")
 
 
-def test_marks_of_a_value_that_is_unknown_are_a_gap(make_store: MakeStore) -> None:
+def test_replica_requests_the_record_for_a_flag_change_of_an_unknown_item(make_store: MakeStore) -> None:
     ks, other = make_keyspace(make_store), make_keyspace(make_store)
     ks.put_item(b"k", b"v", 0, 5)
     told(ks)

@@ -34,7 +34,9 @@ def with_storage(racks: int, storage: Storage) -> Settings:
         ("memory", "is not read without storage.snapshot_every"),
     ],
 )
-def test_single_node_refuses_to_start_beside_a_snapshot(tmp_path: Path, engine: str, problem: str) -> None:
+def test_single_node_refuses_to_start_with_a_snapshot_that_its_engine_ignores(
+    tmp_path: Path, engine: str, problem: str
+) -> None:
     (tmp_path / NODE).mkdir()
     (tmp_path / NODE / "snapshot").touch()
 
@@ -54,7 +56,7 @@ def test_cluster_gets_advice_if_no_node_can_read_its_files(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize(("racks", "accept_loss"), [(3, False), (1, True)])
-def test_store_names_a_rocksdb_unless_its_loss_is_accepted(
+def test_store_reports_leftover_rocksdb_files_unless_accept_loss_is_set(
     tmp_path: Path, racks: int, accept_loss: bool
 ) -> None:
     before = store_maker(with_storage(racks, Storage(engine="rocksdb", path=str(tmp_path))), NODE)(SLOTS)
@@ -114,7 +116,7 @@ def test_a_node_remembers_in_which_external_redis_its_data_is(
     assert not store_maker(after, NODE)(SLOTS).other_data
 
 
-def test_snapshot_is_behind_after_a_run_without_snapshots(tmp_path: Path) -> None:
+def test_snapshot_counts_as_outdated_after_a_run_without_snapshots(tmp_path: Path) -> None:
     settings = with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))
     (tmp_path / NODE).mkdir()
     note_run(with_storage(3, Storage(path=str(tmp_path))), NODE, has_stopped=True)
@@ -181,7 +183,7 @@ def test_store_knows_whether_the_last_run_may_have_lost_writes(
         ({"append_only": "no"}, {}, 0),
     ],
 )
-def test_store_gets_the_last_members_and_the_witness_that_its_server_should_have(
+def test_restarted_redis_store_gets_the_saved_members_and_the_expected_flush_marker(
     tmp_path: Path, before: dict[str, Any], after: dict[str, Any], witness: int
 ) -> None:
     settings = with_storage(3, Storage(engine="redis", path=str(tmp_path)))
@@ -197,7 +199,7 @@ def test_store_gets_the_last_members_and_the_witness_that_its_server_should_have
 
 
 @pytest.mark.parametrize("has_snapshot", [False, True])
-def test_members_are_outdated_by_a_run_that_keeps_no_data(tmp_path: Path, has_snapshot: bool) -> None:
+def test_saved_member_list_is_dropped_by_a_run_that_keeps_no_data(tmp_path: Path, has_snapshot: bool) -> None:
     before = with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))
     store_maker(before, NODE)(SLOTS).keep_members(MEMBERS)
     if has_snapshot:
@@ -218,7 +220,7 @@ def test_members_are_remembered_after_a_change_of_the_engine(tmp_path: Path, sto
     assert (store.start.has_lost_data, store.last_members) == (True, members)
 
 
-def test_members_are_forgotten_with_the_last_disk_although_an_old_snapshot_is_left(tmp_path: Path) -> None:
+def test_members_file_is_deleted_once_no_node_has_a_disk_despite_an_old_snapshot(tmp_path: Path) -> None:
     store = store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS)
     store.keep_members(encode_members("demo", NODE, [], is_beside_disks=True))
     (tmp_path / NODE / "snapshot").touch()
@@ -249,7 +251,7 @@ def test_node_in_memory_refuses_a_damaged_file_of_members(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize("engine", ["memory", "redis"])
 @pytest.mark.parametrize("is_beside_disks", [True, False])
-def test_node_without_files_remembers_its_members_only_beside_disks(
+def test_node_without_persistence_saves_its_members_only_if_other_nodes_have_disks(
     tmp_path: Path, engine: str, is_beside_disks: bool
 ) -> None:
     settings = with_storage(3, Storage(engine=engine, path=str(tmp_path)))
@@ -289,7 +291,9 @@ def test_damage_of_a_rocksdb_is_remembered_after_a_restart(tmp_path: Path) -> No
 @pytest.mark.slow
 @pytest.mark.parametrize("durability", ["always", "none"])
 @pytest.mark.parametrize("fault", ["none", "torn end", "flipped bit", "cut", "deleted"])
-def test_store_notices_what_its_log_has_lost(tmp_path: Path, durability: str, fault: str) -> None:
+def test_rocksdb_store_detects_writes_lost_from_its_write_ahead_log(
+    tmp_path: Path, durability: str, fault: str
+) -> None:
     def settings(path: str) -> Settings:
         plain = with_storage(3, Storage(engine="rocksdb", path=str(tmp_path / path)))
         return evolve(plain, rocksdb=evolve(plain.rocksdb, durability=durability))
@@ -341,7 +345,7 @@ def test_store_notices_a_missing_snapshot_also_at_later_starts(tmp_path: Path) -
     assert [has_lost_data(), has_lost_data()] == [True, True]
 
 
-def test_tables_stay_if_the_file_that_names_them_is_missing(tmp_path: Path) -> None:
+def test_rocksdb_without_its_current_file_is_refused_and_keeps_its_data(tmp_path: Path) -> None:
     settings = with_storage(3, Storage(engine="rocksdb", path=str(tmp_path)))
     first = store_maker(settings, NODE)(SLOTS)
     first.keep_members(MEMBERS)

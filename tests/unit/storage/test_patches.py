@@ -26,7 +26,7 @@ def clocks(kept: Patches, key: bytes, first: int, last: int, count_max: int = 10
     return [effect[3] for _, effect in effects_of(0, key, found)]
 
 
-def test_patches_lead_from_a_known_version_to_the_current_one() -> None:
+def test_patch_history_leads_from_a_known_list_version_to_the_current_one() -> None:
     kept = Patches()
     push(kept, b"k", range(5, 10))
     assert clocks(kept, b"k", 4, 9) == [5, 6, 7, 8, 9]
@@ -35,7 +35,7 @@ def test_patches_lead_from_a_known_version_to_the_current_one() -> None:
     assert not clocks(kept, b"k", 6, 10), "the list was replaced since"
 
 
-def test_a_patch_on_another_version_ends_the_trail() -> None:
+def test_patch_on_an_earlier_version_replaces_the_later_patch_history() -> None:
     kept = Patches()
     push(kept, b"k", range(5, 10))
     kept.add(b"k", 7 << 32 | 9, version(11), PUSH)  # as after a script that was undone
@@ -63,7 +63,7 @@ def test_patches_take_no_more_memory_than_their_list() -> None:
     assert clocks(kept, b"k", 497, 499) == [498, 499]
 
 
-def test_the_key_with_the_oldest_write_makes_room(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_patch_history_evicts_the_least_recently_written_key(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(patches, "NODE_BYTES", 3000)
     kept = Patches()
     for key, stamp in ((b"a", 1), (b"b", 1), (b"a", 2), (b"c", 1)):

@@ -23,7 +23,7 @@ def reachable(rewinds: Rewinds, clock: int) -> list[int]:
     return [parent // TICK for _, parent, _ in rewinds.way_back(b"k", clock * TICK)]
 
 
-def test_way_back_skips_undone_operations_and_ends_at_settled_ones() -> None:
+def test_undo_log_skips_undone_operations_and_ends_at_settled_ones() -> None:
     rewinds = Rewinds(Patches())
     for parent, clock in [(1, 2), (2, 3), (2, 4)]:
         pop(rewinds, b"k", parent, clock)
@@ -32,14 +32,14 @@ def test_way_back_skips_undone_operations_and_ends_at_settled_ones() -> None:
     assert reachable(rewinds, 4) == [2]
 
 
-def test_way_back_ends_at_an_operation_that_has_removed_much() -> None:
+def test_undo_log_ends_at_an_operation_that_removed_many_elements() -> None:
     rewinds = Rewinds(Patches())
     for parent, count in [(1, 1), (2, 500), (3, 1)]:
         pop(rewinds, b"k", parent, parent + 1, count)
     assert reachable(rewinds, 4) == [3]
 
 
-def test_large_inverses_stay_in_memory() -> None:
+def test_large_undo_entries_stay_in_memory_and_are_not_persisted() -> None:
     rewinds = Rewinds(Patches())
     pop(rewinds, b"k", 1, 2, 50)
     pop(rewinds, b"small", 1, 3)
@@ -50,7 +50,7 @@ def test_large_inverses_stay_in_memory() -> None:
 
 
 @pytest.mark.parametrize("cut", [None, encode(3), encode(5000)], ids=["no trim", "some", "itself too"])
-def test_a_stored_inverse_takes_back_an_added_entry_and_its_trim(cut: bytes | None) -> None:
+def test_persisted_undo_entry_reverts_a_stream_add_and_its_trim(cut: bytes | None) -> None:
     body, rewinds, restarted = StreamBody(), Rewinds(Patches(), steps={b"k": []}), Rewinds(Patches())
     for number in range(1, 10):
         body.add(encode(number), [b"f", b"%d" % number], None)

@@ -28,7 +28,7 @@ def filled(slots: int, keys: int, value: bytes = b"v") -> RocksStore:
     return store
 
 
-def test_verifier_is_paced_by_time_and_by_writes() -> None:
+def test_digest_verifier_is_rate_limited_by_time_and_by_writes() -> None:
     store = filled(4, 500)
     verifier, stamps = Verifier(store), count(2 * TICK)
 
@@ -49,7 +49,7 @@ def test_verifier_is_paced_by_time_and_by_writes() -> None:
 
 
 @pytest.mark.parametrize("drift", [0, 1])
-def test_a_recount_follows_only_its_slot_and_spares_the_cache(
+def test_slot_verification_tracks_only_its_own_writes_and_bypasses_the_cache(
     monkeypatch: pytest.MonkeyPatch, drift: int
 ) -> None:
     for module in (stores, verify):
@@ -77,7 +77,7 @@ def test_a_recount_follows_only_its_slot_and_spares_the_cache(
 
 
 @pytest.mark.parametrize("is_written", [False, True])
-def test_a_recount_of_a_giant_slot_keeps_nothing_for_each_key(
+def test_verification_of_a_huge_slot_keeps_no_state_per_key(
     monkeypatch: pytest.MonkeyPatch, is_written: bool
 ) -> None:
     for module in (stores, verify):
@@ -96,7 +96,7 @@ def test_a_recount_of_a_giant_slot_keeps_nothing_for_each_key(
     assert verify.verify(store, 0) != is_written
 
 
-def test_slots_with_few_tombstones_take_turns() -> None:
+def test_tombstone_collection_visits_slots_with_few_tombstones_in_rotation() -> None:
     store = filled(5, 100)
     for number in range(4, 100, 5):
         store.put(4, b"%d" % number, TICK + 1, None, 0)
@@ -119,7 +119,7 @@ READERS: dict[str, Callable[[RocksStore], object]] = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", READERS)
-def test_the_values_of_a_slot_are_not_in_memory_together(name: str) -> None:
+def test_background_scans_do_not_hold_all_values_of_a_slot_in_memory(name: str) -> None:
     store = filled(1, 1000, bytes(30_000))
     tracemalloc.start()
     try:

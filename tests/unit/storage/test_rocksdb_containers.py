@@ -51,7 +51,7 @@ def score(rng: Random) -> float:
 
 @given(seed=seeds, size=sizes)
 @many
-def test_cells_on_disk_behave_like_those_in_memory(disk: Disk, seed: int, size: int) -> None:
+def test_element_map_on_rocksdb_behaves_like_the_one_in_memory(disk: Disk, seed: int, size: int) -> None:
     rng, mine, model = Random(seed), shelf(disk).cells(), Buckets()
     elements = [b"%d" % rng.randrange(size) for _ in range(size)]
     for _ in range(size * 2):
@@ -94,7 +94,9 @@ def pages(cells: Any, rng: Random) -> list[Any]:
 
 @given(seed=seeds, size=sizes, name=st.sampled_from(["scores", "deadlines"]))
 @settings(max_examples=25, deadline=None)
-def test_orders_on_disk_behave_like_a_sorted_list(disk: Disk, seed: int, size: int, name: str) -> None:
+def test_sorted_index_on_rocksdb_behaves_like_a_sorted_list(
+    disk: Disk, seed: int, size: int, name: str
+) -> None:
     rng, mine, model = Random(seed), shelf(disk).order(name, ()), SortedList()
     asks = rng.choice([0.0, 0.02, 0.3])
     bias = rng.choice([0, -1])

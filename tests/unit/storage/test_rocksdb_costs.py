@@ -137,7 +137,7 @@ def subject(filled: Callable[[str], str], kind: str) -> Iterator[Subject]:
 
 
 @pytest.mark.parametrize(("name", "kind"), [(name, one[0]) for name, one in OPERATIONS.items()])
-def test_a_write_to_a_large_collection_costs_little(subject: Subject, name: str, kind: str) -> None:
+def test_write_to_a_large_collection_needs_bounded_rocksdb_io(subject: Subject, name: str, kind: str) -> None:
     _, words = OPERATIONS[name]
     before = counters(subject.store.disk)
     for number in range(1, OPS + 1):
@@ -163,7 +163,9 @@ GROUPED: dict[str, list[bytes]] = {
 
 @pytest.mark.parametrize("kind", ["groups"])
 @pytest.mark.parametrize("name", GROUPED)
-def test_a_change_of_a_group_with_much_pending_costs_little(subject: Subject, name: str) -> None:
+def test_change_of_a_consumer_group_with_many_pending_entries_writes_few_bytes(
+    subject: Subject, name: str
+) -> None:
     before = counters(subject.store.disk)["rocksdb.bytes.written"]
     for number in range(1, OPS + 1):
         subject.run([word.replace(b"%d", b"%d" % number) for word in GROUPED[name]])
@@ -183,7 +185,7 @@ def test_a_change_of_a_group_with_much_pending_costs_little(subject: Subject, na
         ),
     ],
 )
-def test_a_queue_is_not_looked_for_behind_all_that_was_taken(
+def test_reading_the_head_of_a_queue_does_not_scan_rocksdb_tombstones(
     subject: Subject, kind: str, take: list[bytes], look: list[bytes]
 ) -> None:
     subject.run(take)

@@ -3,7 +3,7 @@
 from trio_dynomite.storage.rocksdb.draws import KEPT_MAX, Draws
 
 
-def test_unused_draws_of_all_bodies_have_one_limit() -> None:
+def test_prefetched_random_elements_of_all_keys_share_one_limit() -> None:
     draws = Draws[int]()
     for body in range(100):
         for number in range(300):
@@ -14,7 +14,7 @@ def test_unused_draws_of_all_bodies_have_one_limit() -> None:
     assert [draws.take(b"99") for _ in range(301)] == [*reversed(range(300)), None]
 
 
-def test_draws_are_dropped_when_they_miss_new_elements() -> None:
+def test_prefetched_random_elements_are_dropped_after_elements_are_added() -> None:
     draws = Draws[str]()
     for body in (b"unchanged", b"one more", b"many more") * 2:
         draws.keep(body, "drawn")

@@ -76,7 +76,7 @@ def subject() -> Iterator[Subject]:
         subject.store.close()
 
 
-def test_too_little_room_is_reported_and_nothing_else(subject: Subject) -> None:
+def test_low_disk_space_is_reported_as_a_failure_until_space_is_freed(subject: Subject) -> None:
     subject.put(b"a", b"1")
     subject.store.commit()
     subject.free = 1000
@@ -89,7 +89,7 @@ def test_too_little_room_is_reported_and_nothing_else(subject: Subject) -> None:
     assert subject.store.failure is None
 
 
-def test_unwritten_record_is_readable_and_is_written_later(subject: Subject) -> None:
+def test_write_on_a_full_disk_is_readable_and_stored_once_space_is_freed(subject: Subject) -> None:
     subject.put(b"a", b"1")
     subject.put(b"b", b"1")
     subject.store.commit()
@@ -113,7 +113,7 @@ def test_unwritten_record_is_readable_and_is_written_later(subject: Subject) -> 
     assert subject.values() == {b"a": b"2", b"b": None, b"c": b"3", b"d": b"4"}
 
 
-def test_a_node_that_ends_meanwhile_has_what_was_written_before(subject: Subject) -> None:
+def test_restart_on_a_full_disk_keeps_the_writes_from_before_it_filled(subject: Subject) -> None:
     subject.put(b"a", b"1")
     subject.store.commit()
     subject.fill_up()
@@ -125,7 +125,7 @@ def test_a_node_that_ends_meanwhile_has_what_was_written_before(subject: Subject
 @pytest.mark.slow
 @pytest.mark.parametrize("count", [3, MANY])
 @pytest.mark.parametrize("is_full_before", [True, False])
-def test_a_flush_hides_what_it_killed_and_not_what_comes_after(
+def test_flush_on_a_full_disk_hides_older_keys_but_not_later_writes(
     subject: Subject, count: int, is_full_before: bool
 ) -> None:
     for at in range(count):

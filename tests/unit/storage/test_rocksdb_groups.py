@@ -101,7 +101,9 @@ def some() -> Group:
     return group
 
 
-def test_groups_in_one_value_are_read_and_go_with_the_next_change(store: RocksStore) -> None:
+def test_consumer_groups_in_the_old_format_are_read_and_converted_at_the_next_change(
+    store: RocksStore,
+) -> None:
     area = store.disk.area(b"B" + bytes(8) + b"g")
     area.put(area.prefix, msgspec.msgpack.encode([[b"g", some().pack()]]))
     disk = DiskGroups(area)
@@ -116,7 +118,7 @@ def test_groups_in_one_value_are_read_and_go_with_the_next_change(store: RocksSt
     assert [*groups[b"g"].pending] == [8]
 
 
-def test_a_group_that_is_made_anew_has_nothing_of_the_old_one(store: RocksStore) -> None:
+def test_recreated_consumer_group_keeps_nothing_of_the_old_one(store: RocksStore) -> None:
     area = store.disk.area(b"B" + bytes(8) + b"g")
     disk = DiskGroups(area)
     disk.write({b"g": some()}, 1)
@@ -128,7 +130,7 @@ def test_a_group_that_is_made_anew_has_nothing_of_the_old_one(store: RocksStore)
     assert not list(area.walk())
 
 
-def test_only_what_has_changed_is_written(store: RocksStore) -> None:
+def test_xack_writes_only_the_changed_pending_entry_to_rocksdb(store: RocksStore) -> None:
     area = store.disk.area(b"B" + bytes(8) + b"g")
     group, disk = some(), DiskGroups(area)
     disk.write({b"g": group}, 1)

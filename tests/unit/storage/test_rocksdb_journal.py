@@ -33,7 +33,7 @@ def crashed(path: str) -> str:
     return str(shutil.copytree(path, Path(path).with_name(f"{Path(path).name}.copy")))
 
 
-def test_columns_are_unpacked_as_they_were_packed() -> None:
+def test_journal_entry_survives_packing_and_unpacking() -> None:
     told = unpacked(packed(7, [3, 5], columns_of([1, -1]), [9, 2**96 - 1], [5], ([1], [2], [3], [True]), [3]))
     assert (told.generation, told.slots, told.sums, told.short) == (7, [3, 5], [1, 2**192 - 1], [3])
     assert (told.newests, told.recounted) == ([9, 2**96 - 1], [5])
@@ -44,7 +44,7 @@ def test_columns_are_unpacked_as_they_were_packed() -> None:
 
 @settings(max_examples=15, deadline=None)
 @given(st.integers(0, 2**32))
-def test_summaries_match_the_records_after_a_crash(seed: int) -> None:
+def test_slot_summaries_match_the_records_after_a_crash(seed: int) -> None:
     rng = Random(seed)
     with folder() as path, pytest.MonkeyPatch.context() as patched:
         patched.setattr(journal, "_ENTRIES_MAX", rng.choice([1, 3, 10]))
@@ -76,7 +76,7 @@ def entries(store: RocksStore) -> int:
     return sum(1 for _ in store.disk.area(JOURNAL).walk())
 
 
-def test_a_turn_costs_one_key_beside_the_records(path: str) -> None:
+def test_commit_writes_one_journal_key_besides_its_records(path: str) -> None:
     store = open_store(path, int, "slots")
     for turns in (1, 5):
         before = store.disk.database.latest_sequence_number()
@@ -85,7 +85,7 @@ def test_a_turn_costs_one_key_beside_the_records(path: str) -> None:
     store.close()
 
 
-def test_a_journal_that_has_grown_begins_anew(path: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_journal_is_truncated_at_its_entry_or_byte_limit(path: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(journal, "_ENTRIES_MAX", 10)
     store = open_store(path, int, "slots")
     fill(store, 100, range(3))
@@ -98,7 +98,7 @@ def test_a_journal_that_has_grown_begins_anew(path: str, monkeypatch: pytest.Mon
     store.close()
 
 
-def test_a_turn_that_changes_most_slots_writes_the_whole(path: str) -> None:
+def test_commit_that_changes_most_slots_writes_full_summaries_instead_of_a_journal_entry(path: str) -> None:
     store = open_store(path, int, "slots")
     fill(store, 2, range(5000))
     assert entries(store) == 0
@@ -112,7 +112,7 @@ def test_a_turn_that_changes_most_slots_writes_the_whole(path: str) -> None:
     shutil.rmtree(copy)
 
 
-def test_a_start_after_an_orderly_end_reads_no_journal(path: str) -> None:
+def test_start_after_a_clean_shutdown_reads_no_journal(path: str) -> None:
     store = opened(path)
     for number in range(1000):
         store.put(redis_slot(b"%d" % number), b"%d" % number, (number + 1) * TICK, b"v", 0)

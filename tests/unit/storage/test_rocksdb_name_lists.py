@@ -22,7 +22,7 @@ def little_memory(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.slow
-def test_the_parts_of_a_slot_have_all_names_and_take_little_memory(tmp_path: Path) -> None:
+def test_splitting_a_huge_slot_lists_all_keys_in_little_memory(tmp_path: Path) -> None:
     store = rocks_store(lambda key: 0)
     store.name_lists = lambda: name_lists.DiskNameLists(str(tmp_path))
     for name in NAMES:
@@ -44,7 +44,9 @@ def test_the_parts_of_a_slot_have_all_names_and_take_little_memory(tmp_path: Pat
 
 
 @pytest.mark.parametrize("failure", [OSError, 10], ids=["refused", "short"])
-def test_a_full_disk_loses_no_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, failure: object) -> None:
+def test_key_list_in_a_temporary_file_loses_no_key_on_a_full_disk(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, failure: object
+) -> None:
     lists, write = name_lists.DiskNameLists(str(tmp_path)), os.pwrite
     for at, name in enumerate(NAMES[:3000]):
         if at % 1000 == 0:

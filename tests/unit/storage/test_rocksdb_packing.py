@@ -61,7 +61,7 @@ def described(record: Record) -> Any:
 
 
 @given(records())
-def test_each_packing_reads_what_each_has_written(record: Record) -> None:
+def test_native_and_python_packing_read_each_others_records(record: Record) -> None:
     for writer in PACKINGS:
         data = writer.encode(writer.adopted(record))
         for reader in PACKINGS:
@@ -162,7 +162,7 @@ def test_a_few_long_elements_are_not_read_again_at_each_write(path: str) -> None
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_an_undo_goes_back_over_a_change_of_form(path: str, kind: str) -> None:
+def test_rollback_restores_the_packed_form_of_a_collection_that_grew(path: str, kind: str) -> None:
     store = opened(path, USUAL)
     ks = keyspace(store)
     add(ks, kind, range(5))

@@ -51,13 +51,13 @@ def system_reads() -> int:
     return int(figures[figures.index("syscr:") + 1])
 
 
-def test_a_long_walk_reads_many_blocks_at_a_time(store: RocksStore) -> None:
+def test_long_rocksdb_scan_reads_many_blocks_per_system_call(store: RocksStore) -> None:
     before = system_reads()
     assert len(list(store.disk.area(b"R").walk())) == 2000
     assert system_reads() - before < 25 < 100 < counted(store, MISSES)
 
 
-def test_a_listing_misses_no_block_after_reading_ahead(store: RocksStore) -> None:
+def test_key_listing_has_no_block_cache_misses_after_read_ahead(store: RocksStore) -> None:
     assert Ranges(store.disk).when_read([ALL], pytest.fail, Pace(waits=False))
     before = counted(store, MISSES)
 
@@ -67,7 +67,7 @@ def test_a_listing_misses_no_block_after_reading_ahead(store: RocksStore) -> Non
     assert (kinds, counted(store, MISSES), store.disk.users) == (["string"] * 2000, before, 0)
 
 
-def test_a_turn_that_waits_reads_one_block_and_users_take_turns(store: RocksStore) -> None:
+def test_read_ahead_on_a_slow_disk_lets_a_short_range_finish_before_a_long_one(store: RocksStore) -> None:
     ranges, pace, called = Ranges(store.disk), Pace(waits=True), list[str]()
     assert not ranges.when_read([ALL], lambda: called.append("long"), pace)
     assert not ranges.when_read([ONE], lambda: called.append("short"), Pace(waits=False))
@@ -81,12 +81,12 @@ def test_a_turn_that_waits_reads_one_block_and_users_take_turns(store: RocksStor
     assert (called, turns > 100) == (["short", "long"], True)
 
 
-def test_reading_ahead_ends_when_its_room_is_full(store: RocksStore) -> None:
+def test_read_ahead_stops_at_its_byte_limit(store: RocksStore) -> None:
     list(store.disk.read_ahead([ALL, ALL], 50_000))
     assert 0 < counted(store, STEPS) < 110
 
 
-def test_a_store_closes_while_it_reads_ahead(tmp_path: Path) -> None:
+def test_rocksdb_store_can_be_closed_during_read_ahead(tmp_path: Path) -> None:
     store = opened(str(tmp_path))
     keyspace(store).put(b"key", bytes(20_000))
     store.commit()
@@ -98,7 +98,9 @@ def test_a_store_closes_while_it_reads_ahead(tmp_path: Path) -> None:
     opened(str(tmp_path)).close()
 
 
-def test_the_hub_is_woken_until_a_range_is_read(store: RocksStore, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_read_ahead_keeps_waking_the_event_loop_until_its_range_is_read(
+    store: RocksStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(reading, "_waits", iter(range(1_000_000)).__next__)
     monkeypatch.setattr(reading, "_TURN_S", -1)
     reader, slots = reading.Reading(store.fetcher, print), range(SLOTS)

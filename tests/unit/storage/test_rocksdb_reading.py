@@ -16,7 +16,7 @@ from trio_dynomite.storage.rocksdb.reading import Reading
 KEYS = [b"%d" % number for number in range(300)]
 
 
-def test_fetched_records_are_reused_and_waiters_fail_separately(tmp_path: Path) -> None:
+def test_prefetched_records_are_cached_and_a_failing_callback_spares_the_others(tmp_path: Path) -> None:
     store = opened(str(tmp_path))
     for key in KEYS[::2]:
         keyspace(store).put(key, key)
@@ -76,7 +76,9 @@ ctypes.CDLL(None).malloc_stats()
 @pytest.mark.slow
 @pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="this needs the GNU C library")
 @pytest.mark.parametrize(("chosen", "arenas"), [({}, 1), ({"MALLOC_ARENA_MAX": "4"}, 2)])
-def test_threads_share_free_memory_unless_the_operator_objects(chosen: dict[str, str], arenas: int) -> None:
+def test_malloc_arenas_are_limited_unless_malloc_arena_max_is_set(
+    chosen: dict[str, str], arenas: int
+) -> None:
     others = {name: value for name, value in os.environ.items() if name != "MALLOC_ARENA_MAX"}
     ended = subprocess.run(
         [sys.executable, "-c", _ARENAS], env=others | chosen, capture_output=True, check=True

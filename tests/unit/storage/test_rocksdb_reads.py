@@ -47,7 +47,7 @@ def store() -> Iterator[RocksStore]:
                 raise
 
 
-def test_a_walk_does_not_end_silently_at_a_damaged_block(store: RocksStore) -> None:
+def test_rocksdb_scan_raises_an_error_at_a_damaged_block(store: RocksStore) -> None:
     view = keyspace(store).list_at(b"list")
     for read in (lambda: view.slice(0, len(view)), lambda: reversed(view), lambda: store.records[SLOT]):
         with pytest.raises(UnreadableError, match="checksum mismatch"):
@@ -80,6 +80,6 @@ def test_a_damaged_list_can_be_replaced(store: RocksStore) -> None:
     assert (store.get(slot, b"list")[VALUE], store.disk.pairs(b"B", b"C", 1)) == (b"new", [])
 
 
-def test_a_record_whose_index_is_on_disk_is_left_to_a_thread() -> None:
+def test_peek_leaves_a_record_to_a_reader_thread_if_its_index_block_is_not_cached() -> None:
     fetcher = Mock(**{"disk.database.key_may_exist.return_value": (True, b"")})
     assert Reading(fetcher, Mock()).peek(b"name") == (True, None)

@@ -25,7 +25,7 @@ def store(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[RocksStore
 
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [1000, 2 * CACHE])
-def test_cells_count_for_the_cache(store: RocksStore, size: int) -> None:
+def test_cached_hash_fields_count_towards_the_cache_limit(store: RocksStore, size: int) -> None:
     ks = keyspace(store)
     for field in FIELDS * 3:
         ks.hash_at(b"h").put([(field, b"w" * size)])
@@ -36,7 +36,7 @@ def test_cells_count_for_the_cache(store: RocksStore, size: int) -> None:
         assert store.figures()["rocksdb_records_bytes"] <= CACHE  # type: ignore[operator]
 
 
-def test_a_second_object_for_a_body_spreads_no_outdated_cell(store: RocksStore) -> None:
+def test_hash_from_an_earlier_scan_returns_no_stale_field_after_a_write(store: RocksStore) -> None:
     store._book.forget()
     ((_, scanned),) = store.records[redis_slot(b"h")].items()
     ks = keyspace(store)

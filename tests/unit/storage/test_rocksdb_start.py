@@ -39,7 +39,7 @@ def slot_of(key: bytes) -> int:
 
 
 @pytest.mark.parametrize("keys", [100, 30_000])
-def test_a_start_reads_the_slots_and_not_the_records(path: str, keys: int) -> None:
+def test_rocksdb_start_reads_slot_summaries_and_not_the_records(path: str, keys: int) -> None:
     store = open_store(path, slot_of, "of a test")
     for number in range(keys):
         key = b"%d" % number
@@ -59,7 +59,7 @@ def test_a_start_reads_the_slots_and_not_the_records(path: str, keys: int) -> No
 
 @settings(max_examples=15, deadline=None)
 @given(st.integers(0, 2**32))
-def test_summaries_and_the_calendar_survive_a_restart(seed: int) -> None:
+def test_slot_summaries_and_the_expiry_index_survive_a_restart(seed: int) -> None:
     rng = Random(seed)
     with folder() as path:
         for _ in range(2):
@@ -135,7 +135,7 @@ def test_data_of_an_older_format_is_upgraded_once(made_old: Callable[[str], None
             store.close()
 
 
-def test_a_database_gets_the_present_settings_at_every_start(path: str) -> None:
+def test_rocksdb_uses_the_current_cache_setting_at_every_start(path: str) -> None:
     for cache in (300 << 20, 280 << 20):
         store = opened(path, Tuning(cache=cache))
         assert store.figures()["rocksdb_cache_capacity"] == cache
@@ -151,7 +151,7 @@ def test_data_of_an_unknown_format_is_refused(path: str) -> None:
         opened(path)
 
 
-def test_flush_of_all_expiring_keys_empties_the_calendar(path: str) -> None:
+def test_flush_of_all_expiring_keys_empties_the_expiry_index(path: str) -> None:
     store = opened(path)
     ks = keyspace(store)
     for number in range(3000):
@@ -169,7 +169,7 @@ def test_flush_of_all_expiring_keys_empties_the_calendar(path: str) -> None:
     store.close()
 
 
-def test_calendar_entries_of_flushed_keys_are_dropped_when_due(path: str) -> None:
+def test_expiry_index_entries_of_flushed_keys_are_dropped_when_due(path: str) -> None:
     store = opened(path)
     ks = keyspace(store)
     for number in range(100):
@@ -194,7 +194,7 @@ def made_third(path: str) -> None:
     disk.close()
 
 
-def test_short_sums_are_completed_across_writes_and_restarts(path: str) -> None:
+def test_truncated_slot_digests_of_an_old_format_are_completed_across_restarts(path: str) -> None:
     store, slots = open_store(path, slot_of, "of a test"), list(range(SLOTS_USED))
     for number in range(1000):
         store.put(number % SLOTS_USED, b"%d" % number, (T0 + number << 48) + 1, b"v", 0)

@@ -16,7 +16,7 @@ def slot_of(key: bytes) -> int:
     return 0
 
 
-def test_a_full_disk_at_the_start_is_no_mistake_in_the_configuration(
+def test_full_disk_at_start_raises_no_room_error_and_not_config_error(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def opened(path: str, tuning: Any) -> Any:

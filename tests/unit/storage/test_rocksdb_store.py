@@ -71,7 +71,7 @@ def test_data_for_another_partitioner_is_refused(path: str) -> None:
     opened(path).close()
 
 
-def test_a_directory_in_use_or_of_no_use_is_refused(path: str) -> None:
+def test_rocksdb_path_that_is_locked_or_is_a_file_is_refused(path: str) -> None:
     store = opened(path)
     Path(path, "file").touch()
     for place in (path, str(Path(path, "file"))):
@@ -87,7 +87,7 @@ def store(path: str) -> Iterator[RocksStore]:
     store.close()
 
 
-def test_lent_record_is_visible_and_not_stored(store: RocksStore) -> None:
+def test_record_of_a_cross_shard_transaction_is_readable_but_not_stored(store: RocksStore) -> None:
     ks, other = keyspace(store), keyspace(store)
     ks.set_at(b"k").add([b"own"])
     other.list_at(b"other").push([b"a", b"b"], left=False)
@@ -107,7 +107,7 @@ def test_lent_record_is_visible_and_not_stored(store: RocksStore) -> None:
 
 
 @pytest.mark.parametrize("has_core", [False, True])
-def test_body_is_shared_while_held_and_reread_afterwards(path: str, has_core: bool) -> None:
+def test_collection_evicted_from_the_cache_stays_current_while_referenced(path: str, has_core: bool) -> None:
     store = open_store(path, redis_slot, "slots", cache_bytes=3000, has_core=has_core)
     ks = keyspace(store)
     ks.hash_at(b"k").put([(b"f", b"1")])
@@ -126,7 +126,7 @@ def test_body_is_shared_while_held_and_reread_afterwards(path: str, has_core: bo
 
 
 @pytest.mark.parametrize("has_core", [False, True])
-def test_cached_records_are_weighed_once_each(path: str, has_core: bool) -> None:
+def test_cache_counts_the_size_of_each_record_once(path: str, has_core: bool) -> None:
     store = open_store(path, redis_slot, "slots", has_core=has_core)
     ks, cache = keyspace(store), store._book.cache
     for _ in range(3):
@@ -162,7 +162,7 @@ def test_memory_does_not_grow_with_the_keys(path: str, has_core: bool) -> None:
     store.close()
 
 
-def test_a_header_is_written_once_a_turn(store: RocksStore) -> None:
+def test_collection_header_is_written_once_per_commit(store: RocksStore) -> None:
     ks = keyspace(store)
     for number in range(50):
         ks.hash_at(b"k").put([(b"%d" % number, b"v")])
@@ -230,7 +230,7 @@ class Counting:
 
 
 @pytest.mark.slow
-def test_ranks_are_found_without_a_look_at_all(store: RocksStore) -> None:
+def test_sorted_set_ranks_are_found_without_reading_all_members(store: RocksStore) -> None:
     ks = keyspace(store)
     view = ks.sorted_set_at(b"k")
     for at in range(0, 20_000, 500):
@@ -271,7 +271,7 @@ def test_a_flush_deletes_few_keys_one_by_one_and_many_as_a_range(
     store.close()
 
 
-def test_a_key_that_is_due_while_it_is_lent_expires_afterwards(store: RocksStore) -> None:
+def test_key_that_is_due_while_locked_by_a_transaction_expires_after_the_unlock(store: RocksStore) -> None:
     store.put(SLOT, b"k", 1 << 40, b"v", NOW)
     store.commit()
     store.hidden.loans[b"k"] = 0.0
@@ -287,7 +287,7 @@ def test_a_key_that_is_due_while_it_is_lent_expires_afterwards(store: RocksStore
     assert (store.key_count(SLOT, SLOT), store.expiry_index.all_keys(), faults(store)) == (0, set(), [])
 
 
-def test_a_stall_is_seen_before_a_commit_would_wait_for_it(path: str) -> None:
+def test_rocksdb_write_stall_holds_writers_back_before_a_commit_would_block(path: str) -> None:
     store = open_store(path, redis_slot, "slots")
     ks, database = keyspace(store), store.disk.database
     ks.put(b"k", b"v" * 500_000)

@@ -110,7 +110,7 @@ async def test_a_store_that_started_without_always_can_sync_each_turn(path: str)
         assert refusals, "before the replies of this turn are sent"
 
 
-async def test_a_turn_that_writes_nothing_waits_for_nothing(path: str) -> None:
+async def test_with_durability_always_an_empty_commit_waits_for_no_sync(path: str) -> None:
     async with running(path, "always") as (store, slow):
         assert store.gate is not None
         slow.go.set()
@@ -120,7 +120,7 @@ async def test_a_turn_that_writes_nothing_waits_for_nothing(path: str) -> None:
         assert not store.gate.is_shut
 
 
-async def test_a_sync_that_fails_is_a_disk_that_fails(path: str) -> None:
+async def test_failed_fsync_is_reported_as_a_disk_failure_and_recovered_from(path: str) -> None:
     async with running(path, "always") as (store, slow):
         assert store.gate is not None
         slow.go.set()
@@ -198,7 +198,7 @@ async def test_with_durability_none_nothing_is_synced(path: str) -> None:
         assert (store.gate, slow.syncs) == (None, 0)
 
 
-def test_refusal_is_reported_again_after_a_recovery_that_wrote_nothing(path: str) -> None:
+def test_disk_refusal_is_reported_again_after_a_recovery_that_wrote_nothing(path: str) -> None:
     store = open_store(path, redis_slot, "slots", tuning=Tuning(durability="none"))
     store.on_refused = refused = Mock()
     store.commit()

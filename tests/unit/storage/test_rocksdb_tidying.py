@@ -53,7 +53,7 @@ def delete_and_collect(ks: StoreKeyspace) -> None:
     ("fill", "empty", "least"),
     [(many_keys, flush, KEYS * VALUE_BYTES), (large_set, delete_and_collect, ELEMENTS * 40)],
 )
-async def test_room_comes_back(
+async def test_compaction_reclaims_the_disk_space_of_deleted_data(
     path: Path,
     fill: Callable[[StoreKeyspace], None],
     empty: Callable[[StoreKeyspace], None],

@@ -36,7 +36,7 @@ def loaded(data: bytes) -> tuple[Store, dict[str, Any]]:
     return store, load(io.BytesIO(data).read, store, PARTITIONER.fingerprint)
 
 
-def test_a_snapshot_restores_every_type_from_a_storm() -> None:
+def test_snapshot_restores_every_type_after_random_writes() -> None:
     storm = FlushedStorm(3)
     storm.simulation.start()
     storm._begin()
@@ -59,7 +59,7 @@ def test_a_snapshot_restores_every_type_from_a_storm() -> None:
     assert any(store.floors)
 
 
-def test_snapshot_holds_one_moment_of_a_node_in_a_storm() -> None:
+def test_snapshot_is_consistent_although_random_writes_continue() -> None:
     storm = FlushedStorm(3)
     storm.simulation.start()
     storm._begin()
@@ -76,11 +76,11 @@ def test_snapshot_holds_one_moment_of_a_node_in_a_storm() -> None:
     assert again.slot_digests([*range(16384)]) == store.slot_digests([*range(16384)])
 
 
-def test_newest_timestamp_is_known() -> None:
+def test_loaded_snapshot_restores_the_newest_timestamp() -> None:
     assert loaded(saved(small()))[0].newest == 60 << NODE_BITS
 
 
-def test_cutoff_survives_a_snapshot() -> None:
+def test_tombstone_cutoff_survives_a_snapshot() -> None:
     slot = PARTITIONER.slot(b"21")
     store = loaded(saved(small()))[0]
     assert (store.cutoffs[slot], store.absent_at[slot]) == (30 << NODE_BITS, 30 << NODE_BITS)

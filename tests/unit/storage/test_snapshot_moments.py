@@ -75,7 +75,9 @@ async def test_a_snapshot_records_a_failover_during_its_writing(tmp_path: Path) 
     assert cluster.held() == WITHDRAWN
 
 
-async def test_a_snapshot_has_no_doubt_that_ended_while_it_was_written(tmp_path: Path) -> None:
+async def test_snapshot_omits_an_unknown_outcome_that_was_resolved_while_it_was_written(
+    tmp_path: Path,
+) -> None:
     cluster = started(prepare=Simulation.give_disks)
     first, *others = cluster.names
     cluster.lose(first, TRANSFER)
@@ -91,7 +93,7 @@ async def test_a_snapshot_has_no_doubt_that_ended_while_it_was_written(tmp_path:
     assert cluster.held() == [b"95", b"80", b"125"]
 
 
-async def test_a_snapshot_has_no_half_of_a_sync(tmp_path: Path) -> None:
+async def test_snapshot_never_holds_half_of_a_replica_sync(tmp_path: Path) -> None:
     cluster = started(prepare=Simulation.give_disks)
     simulation, (*others, third) = cluster.simulation, cluster.names
     cluster.write(others[0], "HSET {t}h" + "".join([f" field-{at} 1" for at in range(1000)]))
@@ -151,7 +153,7 @@ async def test_a_snapshot_has_whole_transactions_when_all_nodes_are_killed(
 
 
 @pytest.mark.parametrize("after_s", [0.05, 3.0], ids=["unsettled at its end", "in doubt before"])
-async def test_a_transaction_that_began_during_a_snapshot_is_withdrawn_from_it(
+async def test_unconfirmed_transaction_in_a_snapshot_is_rolled_back_after_a_restart(
     after_s: float, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     cluster = started(prepare=Simulation.give_disks)

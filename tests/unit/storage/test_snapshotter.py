@@ -66,7 +66,7 @@ async def test_saved_data_is_loaded_again(tmp_path: Path) -> None:
     assert snapshotter(tmp_path / "new")[0].saved_ms > 0
 
 
-async def test_without_a_file_a_node_starts_empty_and_says_nothing(tmp_path: Path) -> None:
+async def test_node_without_a_snapshot_file_starts_empty_and_logs_nothing(tmp_path: Path) -> None:
     store, events = again(tmp_path)
     assert (known(store), events, store.start.has_lost_data) == ({}, [], False)
 
@@ -167,7 +167,7 @@ async def test_snapshot_is_made_on_request(tmp_path: Path) -> None:
         nursery.cancel_scope.cancel()
 
 
-def test_members_outlive_the_process_without_a_snapshot(tmp_path: Path) -> None:
+def test_members_file_survives_a_restart_and_its_damage_is_reported(tmp_path: Path) -> None:
     again(tmp_path)[0].keep_members(b"three nodes")
     store, events = again(tmp_path)
     assert (store.members, events) == (b"three nodes", [])

@@ -11,7 +11,7 @@ NOTED = Start().after(LastRun("redis", COMPLETE, witness=7), b"copy", engine="re
     ("witness", "stored", "has_lost_data", "members"),
     [(7, b"server", False, b"server"), (6, b"server", True, b"copy"), (0, b"", True, b"copy")],
 )
-def test_copy_of_the_members_counts_if_the_server_has_gone_back(
+def test_local_member_list_is_used_if_the_storage_server_has_lost_data(
     witness: int, stored: bytes, has_lost_data: bool, members: bytes
 ) -> None:
     start = NOTED.on_server(witness, has_restarted=False)
@@ -27,7 +27,7 @@ def test_restarted_server_may_lack_writes_although_no_loss_is_known() -> None:
 
 
 @pytest.mark.parametrize("has_caught_up", [False, True])
-def test_loss_lasts_into_the_next_run_until_the_node_has_caught_up(has_caught_up: bool) -> None:
+def test_data_loss_is_remembered_across_restarts_until_the_node_has_caught_up(has_caught_up: bool) -> None:
     start = NOTED.on_server(0, has_restarted=False).next_run(1, b"new", has_caught_up=has_caught_up)
 
     assert start.on_server(1, has_restarted=False).has_lost_data is not has_caught_up

@@ -29,7 +29,7 @@ def test_a_put_is_read_back_and_counted(store: Store) -> None:
     assert store.key_count(4, 16383) == 0
 
 
-def test_a_deleted_key_is_remembered_and_not_counted(store: Store) -> None:
+def test_deleted_key_leaves_a_tombstone_and_is_not_counted(store: Store) -> None:
     told(store, put(1, b"v"), put(2, None))
 
     assert store.get(3, b"k") == (stamp(2), None, 0, 0, None)
@@ -42,7 +42,7 @@ def test_a_deleted_key_is_remembered_and_not_counted(store: Store) -> None:
     ("kind", "payload"),
     [(COUNT, [pack(stamp(5)), pack(77), 1, 1]), (PATCH, [pack(stamp(5)), b"append", b"x"])],
 )
-def test_effect_on_an_unknown_base_is_a_gap_and_the_rest_merges(
+def test_apply_returns_keys_with_an_unknown_base_version_and_merges_the_rest(
     store: Store, kind: int, payload: list[Any]
 ) -> None:
     gaps = told(store, put(1, b"a", b"a"), [kind, 3, b"k", 6, payload, 0], put(2, b"z", b"z"))
@@ -53,7 +53,7 @@ def test_effect_on_an_unknown_base_is_a_gap_and_the_rest_merges(
     assert store.get(3, b"z")[1] == b"z"
 
 
-def test_a_gap_is_closed_by_the_whole_record(store: Store) -> None:
+def test_patch_applies_after_the_whole_record_has_arrived(store: Store) -> None:
     record: Record = (stamp(6), b"ax", 0, 0, None)
 
     assert told(store, effect.record_effect(3, b"k", record)) == []
@@ -61,7 +61,7 @@ def test_a_gap_is_closed_by_the_whole_record(store: Store) -> None:
     assert store.get(3, b"k")[1] == b"axy"
 
 
-def test_join_says_whether_it_was_news(store: Store) -> None:
+def test_merge_returns_whether_the_record_changed(store: Store) -> None:
     record: Record = (stamp(6), b"v", 0, 0, None)
 
     assert store.merge(3, b"k", record)
@@ -69,7 +69,7 @@ def test_join_says_whether_it_was_news(store: Store) -> None:
     assert not store.merge(3, b"k", (stamp(5), b"old", 0, 0, None))
 
 
-def test_a_flush_kills_what_is_older_and_spares_what_is_newer(store: Store) -> None:
+def test_flush_deletes_older_records_and_keeps_newer_ones(store: Store) -> None:
     told(store, put(1, b"v"), put(9, b"w", b"new"), put(2, None, b"gone"), flush(5))
 
     assert store.key_count(0, 16383) == 1
@@ -132,7 +132,7 @@ def test_a_scan_is_not_disturbed_by_changes(make_store: MakeStore) -> None:
 
 
 class TestExpiry:
-    def test_expired_keys_are_stripped_within_a_second_never_early(self, store: Store) -> None:
+    def test_expired_values_are_freed_within_a_second_and_never_early(self, store: Store) -> None:
         deadlines = {b"%d" % n: T0 + n * 137 for n in range(1, 40)}
         for key, expires_ms in deadlines.items():
             store.put(3, key, stamp(1), b"v", expires_ms)
@@ -146,7 +146,7 @@ class TestExpiry:
 
         assert store.dead[3] == len(deadlines)
 
-    def test_a_stripped_key_keeps_its_digest_and_all_else(self, store: Store) -> None:
+    def test_expiry_frees_the_value_and_keeps_timestamps_and_digest(self, store: Store) -> None:
         store.put(3, b"k", stamp(1), b"v", T0 + 5)
         before = store.slot_digests([3])[0]
         expire(store, T0 + 2000, 10)
@@ -195,7 +195,7 @@ class TestExpiry:
 
         assert store.get(3, b"k")[1] is None
 
-    def test_a_wall_clock_that_jumps_back_delays_but_loses_nothing(self, store: Store) -> None:
+    def test_wall_clock_that_jumps_back_delays_expiry_but_skips_no_key(self, store: Store) -> None:
         expire(store, T0 + 100_000, 10)
         store.put(3, b"k", stamp(1), b"v", T0 + 2000)
         expire(store, T0 + 1000, 10)

@@ -22,7 +22,7 @@ def test_flush_deletes_older_keys_despite_a_newer_deadline(make_store: MakeStore
 
 
 @pytest.mark.parametrize("now_ms", [T0 + 1000, T0 + 5000])
-def test_expired_keys_leave_the_schedule(make_store: MakeStore, now_ms: int) -> None:
+def test_expired_keys_leave_the_expiry_index(make_store: MakeStore, now_ms: int) -> None:
     store = make_store(lambda key: 3)
     for number in range(10):
         store.put(3, b"%d" % number, stamp(1), b"v", T0 + 500)
@@ -32,7 +32,7 @@ def test_expired_keys_leave_the_schedule(make_store: MakeStore, now_ms: int) -> 
     assert not store.expiry_index.all_keys()
 
 
-def test_renewing_a_deadline_does_not_fill_the_schedule(make_store: MakeStore) -> None:
+def test_renewing_a_ttl_does_not_grow_the_expiry_index(make_store: MakeStore) -> None:
     """A session kept alive by EXPIRE, a lock renewed all day."""
     store = make_store(lambda key: 3)
     for second in range(3600):

@@ -104,7 +104,7 @@ def known(store: Store) -> dict[bytes, Any]:
 
 
 @pytest.mark.slow
-def test_effects_in_order_leave_no_gap(make_store: MakeStore) -> None:
+def test_writes_replicated_in_order_all_apply_and_make_equal_stores(make_store: MakeStore) -> None:
     @examples(make_store, 200)
     @given(steps)
     def check(history: list[tuple[bytes, bytes, bytes, int]]) -> None:
@@ -123,7 +123,7 @@ def test_effects_in_order_leave_no_gap(make_store: MakeStore) -> None:
 
 
 @pytest.mark.slow
-def test_effects_in_any_order_and_doubled_make_equal_stores(make_store: MakeStore) -> None:
+def test_writes_replicated_in_any_order_and_twice_make_equal_stores(make_store: MakeStore) -> None:
     @examples(make_store, 300)
     @given(steps, st.randoms(use_true_random=False))
     def check(history: list[tuple[bytes, bytes, bytes, int]], order: random.Random) -> None:

@@ -170,7 +170,7 @@ def test_the_running_memory_usage_equals_a_recount(
     ],
     ids=lambda requests: requests[0].split()[0],
 )
-def test_the_cheap_size_is_near_the_one_of_memory_usage(requests: list[str]) -> None:
+def test_estimated_key_size_is_close_to_memory_usage(requests: list[str]) -> None:
     ks = keyspace()
     for request in requests:
         run(ks, request)
@@ -199,7 +199,9 @@ BOTH = pytest.mark.parametrize("has_core", [False, True], ids=["python", "core"]
         ("XGROUP CREATECONSUMER a group {n}{value}", "XGROUP DELCONSUMER a group {n}{value}"),
     ],
 )
-def test_one_long_element_counts_once(has_core: bool, place: int, add: str, remove: str) -> None:
+def test_memory_estimate_counts_one_long_element_once(
+    has_core: bool, place: int, add: str, remove: str
+) -> None:
     ks, replica, long = keyspace(has_core=has_core), keyspace(2, has_core=has_core), "v" * 1_000_000
     usages = limit(ks, "allkeys-lru"), limit(replica, "allkeys-lru")
     if add.startswith("XGROUP"):
@@ -214,7 +216,7 @@ def test_one_long_element_counts_once(has_core: bool, place: int, add: str, remo
 
 @BOTH
 @pytest.mark.parametrize("lazy", [0, 199], ids=["first", "last"])
-def test_the_pending_entries_of_one_group_among_many_count_once(has_core: bool, lazy: int) -> None:
+def test_memory_estimate_counts_the_pending_entries_of_one_group_once(has_core: bool, lazy: int) -> None:
     ks, replica = keyspace(has_core=has_core), keyspace(2, has_core=has_core)
     usage, at_replica = limit(ks, "allkeys-lru"), limit(replica, "allkeys-lru")
     for n in range(200):
@@ -239,7 +241,7 @@ def test_the_pending_entries_of_one_group_among_many_count_once(has_core: bool, 
 
 
 @BOTH
-def test_each_field_of_a_stream_counts_as_an_object_without_the_core(has_core: bool) -> None:
+def test_memory_estimate_without_the_native_core_counts_each_stream_field(has_core: bool) -> None:
     ks = keyspace(has_core=has_core)
 
     def size() -> int:
@@ -261,7 +263,7 @@ def test_each_field_of_a_stream_counts_as_an_object_without_the_core(has_core: b
         (["XGROUP CREATE a {n} 0"], ["XGROUP DESTROY a {n}"]),
     ],
 )
-def test_a_collection_that_has_shrunk_frees_its_room(add: list[str], remove: list[str]) -> None:
+def test_shrunken_collection_frees_the_memory_of_its_dictionaries(add: list[str], remove: list[str]) -> None:
     ks = keyspace()
     run(ks, "SADD a first" if add[0].startswith("SADD") else "XGROUP CREATE a g 0 MKSTREAM")
     for requests, first in ((add, 1), (remove, 2)):
@@ -284,7 +286,7 @@ def _dictionaries_size(thing: object) -> int:
 
 
 @BOTH
-def test_a_flushed_key_leaves_the_calendar(has_core: bool) -> None:
+def test_flushed_key_leaves_the_expiry_index(has_core: bool) -> None:
     ks = keyspace(has_core=has_core)
     run(ks, "SET a value EX 86400")
     assert len(ks.store.expiry_index) == 1
@@ -293,7 +295,7 @@ def test_a_flushed_key_leaves_the_calendar(has_core: bool) -> None:
 
 
 @BOTH
-def test_tombstones_of_elements_count_with_their_names(has_core: bool) -> None:
+def test_memory_estimate_of_element_tombstones_includes_their_names(has_core: bool) -> None:
     ks, replica = keyspace(has_core=has_core), keyspace(2, has_core=has_core)
     usages = limit(ks, "allkeys-lru"), limit(replica, "allkeys-lru")
     run(ks, "ZADD a 0 kept")
@@ -333,7 +335,7 @@ def test_pending_entries_count_after_their_stream_is_trimmed(has_core: bool) -> 
 
 
 @BOTH
-def test_a_read_or_a_count_makes_a_key_fresh(has_core: bool) -> None:
+def test_read_or_increment_resets_the_idle_time_of_a_key(has_core: bool) -> None:
     ks = keyspace(has_core=has_core)
     limit(ks, "allkeys-lru")
     for request in ("SET key 1", "RPUSH list 1", "SET counter 1", "SET idle 1"):

@@ -17,7 +17,7 @@ SLOT = redis_slot(b"k")
 
 
 @pytest.mark.parametrize("what", ["sum", "dead", "body"])
-def test_drifted_digest_is_found_once(make_store: MakeStore, what: str) -> None:
+def test_verify_detects_and_repairs_a_wrong_slot_digest(make_store: MakeStore, what: str) -> None:
     store = make_store(redis_slot)
     clock = HybridClock(1)
     ks = StoreKeyspace(store, clock, origin=clock.next(), rng=Random(1))
@@ -41,7 +41,7 @@ def test_drifted_digest_is_found_once(make_store: MakeStore, what: str) -> None:
 
 
 @pytest.mark.parametrize("writes", [0, 10_000])
-def test_the_verifier_rests_after_following_many_writes(writes: int) -> None:
+def test_verifier_pauses_after_tracking_many_writes(writes: int) -> None:
     store = MemoryStore(lambda key: 0)
     for number in range(KEYS_A_STEP + 1):
         store.put(0, b"%d" % number, TICK, b"v", 0)

@@ -39,7 +39,7 @@ def replica_of(ks: StoreKeyspace) -> StoreKeyspace:
     return there
 
 
-def test_a_write_after_the_deadline_begins_anew(ks: StoreKeyspace) -> None:
+def test_write_to_an_expired_hash_starts_an_empty_one_without_a_ttl(ks: StoreKeyspace) -> None:
     ks.hash_at(b"k").put([(b"old", b"1")])
     ks.expire(b"k", NOW + 10)
     ks.clock.advance(NOW + 11)
@@ -50,7 +50,7 @@ def test_a_write_after_the_deadline_begins_anew(ks: StoreKeyspace) -> None:
         assert node.expires_ms(b"k") == 0
 
 
-def test_the_last_element_takes_the_deadline_of_the_key_with_it(ks: StoreKeyspace) -> None:
+def test_removing_the_last_member_clears_the_ttl_of_the_key(ks: StoreKeyspace) -> None:
     ks.set_at(b"k").add([b"a"])
     ks.expire(b"k", NOW + 10)
     ks.set_at(b"k").remove([b"a"])
@@ -61,7 +61,7 @@ def test_the_last_element_takes_the_deadline_of_the_key_with_it(ks: StoreKeyspac
         assert list(node.set_at(b"k")) == [b"b"]
 
 
-def test_late_effect_on_a_stripped_record_asks_for_the_record(ks: StoreKeyspace) -> None:
+def test_replica_requests_the_record_for_a_late_write_to_an_expired_set(ks: StoreKeyspace) -> None:
     ks.set_at(b"k").add([b"a"])
     ks.expire(b"k", NOW + 10)
     late_at = len(ks.effects or [])
@@ -73,7 +73,7 @@ def test_late_effect_on_a_stripped_record_asks_for_the_record(ks: StoreKeyspace)
     assert there.apply(1, late) == [b"k"]
 
 
-def test_fields_expire_by_themselves_and_the_last_takes_the_key(ks: StoreKeyspace) -> None:
+def test_hash_fields_expire_separately_and_the_last_one_deletes_the_key(ks: StoreKeyspace) -> None:
     view = ks.hash_at(b"k")
     view.put([(b"a", b"1"), (b"b", b"2")], NOW + 10)
     view.expire([b"b"], NOW + 20)
@@ -84,7 +84,7 @@ def test_fields_expire_by_themselves_and_the_last_takes_the_key(ks: StoreKeyspac
     assert len(ks.hash_at(b"k")) == 0
 
 
-def test_an_unread_hash_is_swept_in_time(ks: StoreKeyspace) -> None:
+def test_active_expiry_removes_hash_fields_that_are_never_read(ks: StoreKeyspace) -> None:
     slot = redis_slot(b"k")
     ks.hash_at(b"k").put([(b"a", b"1")], NOW + 10)
     ks.hash_at(b"k").put([(b"b", b"1")], NOW + 5000)
@@ -96,7 +96,7 @@ def test_an_unread_hash_is_swept_in_time(ks: StoreKeyspace) -> None:
     assert ks.store.slot_digests([slot])[0] == before
 
 
-def test_removed_members_are_remembered_and_counted_as_absent(ks: StoreKeyspace) -> None:
+def test_set_with_only_removed_members_counts_as_absent(ks: StoreKeyspace) -> None:
     ks.set_at(b"k").add([b"a"])
     assert ks.set_at(b"k").remove([b"a", b"a", b"x"]) == 1
     assert ks.kind(b"k") is None
@@ -105,7 +105,7 @@ def test_removed_members_are_remembered_and_counted_as_absent(ks: StoreKeyspace)
     assert replica_of(ks).sorted_set_at(b"k").score(b"m") == 2.0
 
 
-def test_scores_that_are_not_whole_are_not_counted(ks: StoreKeyspace) -> None:
+def test_fractional_and_infinite_score_increments_reach_the_replica(ks: StoreKeyspace) -> None:
     view = ks.sorted_set_at(b"k")
     assert view.increment(b"m", 1.0) == 1.0
     assert view.increment(b"m", 0.5) == 1.5
@@ -118,7 +118,9 @@ def test_scores_that_are_not_whole_are_not_counted(ks: StoreKeyspace) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [5, ORDERED_FROM * 3, 3000])
-def test_ranks_draws_and_cursors_work_in_small_and_large_collections(ks: StoreKeyspace, size: int) -> None:
+def test_ranks_random_picks_and_cursors_work_in_small_and_large_sorted_sets(
+    ks: StoreKeyspace, size: int
+) -> None:
     members = [b"m%04d" % number for number in range(size)]
     view = ks.sorted_set_at(b"k")
     for number, member in enumerate(members):
@@ -142,7 +144,7 @@ def test_ranks_draws_and_cursors_work_in_small_and_large_collections(ks: StoreKe
 
 
 @pytest.mark.slow
-def test_choices_are_fair(ks: StoreKeyspace) -> None:
+def test_random_set_members_are_evenly_distributed(ks: StoreKeyspace) -> None:
     view = ks.set_at(b"k")
     view.add([b"%d" % number for number in range(500)])
     hits: dict[bytes, int] = {}
@@ -173,14 +175,14 @@ def test_list_changes_reach_a_replica_as_patches(ks: StoreKeyspace) -> None:
     assert replica_of(ks).kind(b"k") is None
 
 
-def test_the_effects_of_a_write_are_few(ks: StoreKeyspace) -> None:
+def test_write_of_many_elements_is_replicated_as_one_operation(ks: StoreKeyspace) -> None:
     ks.hash_at(b"k").put([(b"f%d" % n, b"v") for n in range(100)])
     ks.set_at(b"s").add([b"m%d" % n for n in range(100)])
     ks.list_at(b"l").push([b"v"] * 100, left=False)
     assert len(ks.effects or []) == 3 * FIELDS
 
 
-def test_a_copy_is_another_record(ks: StoreKeyspace) -> None:
+def test_copy_of_a_collection_is_independent_of_its_source(ks: StoreKeyspace) -> None:
     ks.sorted_set_at(b"a").increment(b"m", 3.0)
     ks.hash_at(b"h").put([(b"f", b"v")], NOW + 50)
     ks.list_at(b"l").push([b"1"], left=True)
@@ -194,7 +196,7 @@ def test_a_copy_is_another_record(ks: StoreKeyspace) -> None:
         assert list(node.list_at(b"l2")) == [b"1"]
 
 
-def test_a_gap_in_one_field_leaves_the_others_and_the_digest_alone(ks: StoreKeyspace) -> None:
+def test_replica_requests_the_record_for_a_ttl_on_an_unknown_field_and_converges(ks: StoreKeyspace) -> None:
     slot = redis_slot(b"k")
     ks.hash_at(b"k").put([(b"known", b"1")])
     there = replica_of(ks)
@@ -206,7 +208,7 @@ def test_a_gap_in_one_field_leaves_the_others_and_the_digest_alone(ks: StoreKeys
     assert there.store.slot_digests([slot])[0] == ks.store.slot_digests([slot])[0]
 
 
-def test_expired_keys_are_reported(ks: StoreKeyspace) -> None:
+def test_active_expiry_publishes_expired_hexpired_and_del_events(ks: StoreKeyspace) -> None:
     told: list[tuple[str, bytes]] = []
     ks.store.on_expired = lambda event, key: told.append((event, key))
     ks.put(b"s", b"v", NOW + 10)
@@ -219,7 +221,7 @@ def test_expired_keys_are_reported(ks: StoreKeyspace) -> None:
 
 
 @pytest.mark.parametrize("make", [MemoryStore, memory_store])
-def test_the_first_members_are_found_without_reading_all(make: MakeStore) -> None:
+def test_sintercard_and_zintercard_with_a_limit_do_not_copy_all_members(make: MakeStore) -> None:
     store, clock = make(redis_slot), HybridClock(1)
     clock.advance(NOW)
     ks = keyspace_class(store)(store, clock, origin=clock.next(), rng=Random(1))

@@ -15,7 +15,7 @@ def node(name: str, *tokens: int, dc: str = "dc1", rack: str = "r1") -> Node:
     )  # fmt: skip
 
 
-def test_a_cluster_is_a_table_per_rack_and_its_warnings() -> None:
+def test_describe_prints_a_table_per_rack_and_the_warnings() -> None:
     nodes = [
         node("alpha", 8191),
         node("beta", 16383),
@@ -49,23 +49,23 @@ def test_three_sound_racks_of_different_sizes_give_no_warning() -> None:
     assert "warning" not in describe(View.of(nodes, SLOTS))
 
 
-def test_many_tokens_are_shown_by_the_first_and_their_number() -> None:
+def test_describe_abbreviates_many_tokens_to_the_first_four_and_their_count() -> None:
     text = describe(View.of([node("a", 50, 40, 30, 20, 10), node("b", 60)], SLOTS))
     assert "10 20 30 40 … (5)" in text
 
 
-def test_a_node_without_tokens_is_named() -> None:
+def test_describe_warns_of_a_node_without_tokens() -> None:
     text = describe(View.of([node("a", 0), node("idle"), node("lone", dc="dc2")], SLOTS))
     assert "datacenter dc1, rack r1: node idle has no token and owns nothing" in text
     assert "datacenter dc2: no node has a token, so it holds no copy of anything" in text
 
 
-def test_tokens_of_another_ring_are_flagged_by_uneven_shares() -> None:
+def test_describe_warns_of_a_node_that_owns_far_more_than_an_even_share() -> None:
     view = View.of([node("a", 0), node("b", 5461), node("c", 10922)], make("murmur", ""))
     assert "node a owns 100.0 %, far above an even share of 33.3 %" in describe(view)
 
 
-def test_the_hash_that_cannot_spread_is_noticed() -> None:
+def test_describe_warns_that_crc32_covers_only_part_of_the_ring() -> None:
     nodes = [node("a", 0), node("b", 2**31)]
     assert "crc32 gives only positions 0 to 32767" in describe(View.of(nodes, make("crc32", "")))
     assert "32767" not in describe(View.of(nodes, make("crc32a", "")))

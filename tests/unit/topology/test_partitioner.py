@@ -27,19 +27,19 @@ REDIS_SLOTS = {
 
 
 @pytest.mark.parametrize("key", REDIS_SLOTS, ids=repr)
-def test_slots_gives_the_slot_of_redis_cluster(key: bytes) -> None:
+def test_slots_partitioner_gives_the_slot_of_redis_cluster(key: bytes) -> None:
     slots = make("slots", "")
     assert slots.slot(key) == slots.position(key) == REDIS_SLOTS[key]
 
 
-def test_slots_has_a_ring_of_16384_positions_that_are_its_slots() -> None:
+def test_slots_partitioner_has_16384_positions_that_are_its_slots() -> None:
     slots = make("slots", "{}")
     assert (slots.ring_size, slots.slot_count) == (16384, 16384)
     assert [slots.slot_of_position(p) for p in (0, 7, 16383)] == [0, 7, 16383]
 
 
 @pytest.mark.parametrize("name", HASHES)
-def test_a_hash_has_a_ring_of_32_bits_and_its_top_14_are_the_slot(name: str) -> None:
+def test_hash_partitioner_has_32_bit_positions_whose_top_14_bits_are_the_slot(name: str) -> None:
     hashed = make(name, "")
     assert (hashed.ring_size, hashed.slot_count) == (2**32, 16384)
     for key in (b"", b"apple", b"x" * 300):
@@ -74,7 +74,7 @@ def test_without_a_hash_tag_a_hash_takes_the_whole_key() -> None:
     assert make("murmur", "").position(b"a{b}c") == HASHES["murmur"](b"a{b}c")
 
 
-def test_the_database_of_a_name_is_no_hash_tag() -> None:
+def test_database_prefix_of_a_key_is_not_a_hash_tag() -> None:
     names = [b"a", b"{a}b", name_of(1, b"a"), name_of(1, b"{a}b")]
 
     assert [make("slots", "{}").may_have_tag(name) for name in names] == [False, True, False, True]
@@ -109,6 +109,6 @@ def test_fingerprints_differ_exactly_when_partitioners_do() -> None:
         ("murmur", "«»", "must be two ASCII characters"),
     ],
 )
-def test_a_partitioner_that_cannot_be_is_refused_with_the_reason(name: str, tag: str, said: str) -> None:
+def test_invalid_partitioner_is_refused_with_the_reason(name: str, tag: str, said: str) -> None:
     with pytest.raises(ValueError, match=said):
         make(name, tag)

@@ -19,16 +19,16 @@ RACK = Rack.of("r1", {"n0": (0,), "n1": (1431655765,), "n2": (2863311530,)})
         (4294967295, "n0"),
     ],
 )
-def test_ownership_is_dynomites_worked_example(position: int, owner: str) -> None:
+def test_token_ownership_matches_dynomites_three_node_example(position: int, owner: str) -> None:
     assert RACK.owner(position) == owner
 
 
 @pytest.mark.parametrize("position", [0, 5, 6, 2**32 - 1])
-def test_a_node_alone_in_its_rack_owns_all(position: int) -> None:
+def test_only_node_of_a_rack_owns_the_whole_ring(position: int) -> None:
     assert Rack.of("r1", {"only": (5,)}).owner(position) == "only"
 
 
-def test_a_node_owns_the_stretch_below_each_of_its_tokens() -> None:
+def test_node_owns_the_range_up_to_each_of_its_tokens() -> None:
     rack = Rack.of("r1", {"a": (10, 30), "b": (20, 40)})
     assert [rack.owner(p) for p in (0, 10, 11, 20, 21, 30, 31, 40, 41)] == list("aabbaabba")
 
@@ -54,7 +54,7 @@ def test_racks_with_different_tokens_are_cut_at_the_tokens_of_both() -> None:
     assert {frozenset(ring.order_at(p)) for p in range(150, 200)} == {frozenset({"x2", "y2"})}
 
 
-def test_stretches_shorter_than_the_racks_still_spread_the_lead() -> None:
+def test_primaries_are_spread_evenly_even_over_ranges_of_one_position() -> None:
     racks = [Rack.of(name, {name: tuple(range(12))}) for name in ("x", "y", "z")]
     leads = [Ring.of(racks, 12).order_at(position)[0] for position in range(12)]
     assert {name: leads.count(name) for name in "xyz"} == {"x": 4, "y": 4, "z": 4}

@@ -31,14 +31,14 @@ def test_one_node_has_the_whole_ring_in_one_range() -> None:
     assert [(part.first, part.last, part.placement.all) for part in view.ranges] == [(0, 16383, ("n1",))]
 
 
-def test_three_racks_of_one_node_lead_a_third_each() -> None:
+def test_three_racks_of_one_node_are_each_primary_for_a_third() -> None:
     view = View.of(THREE_RACKS, SLOTS)
     assert [part.size for part in view.ranges] == [5461, 5461, 5462]
     assert {part.placement.all[0] for part in view.ranges} == {"n1", "n2", "n3"}
     assert all(sorted(part.placement.all) == ["n1", "n2", "n3"] for part in view.ranges)
 
 
-def test_a_placement_answers_by_datacenter() -> None:
+def test_placement_lists_the_replicas_of_each_datacenter() -> None:
     placement = Placement((("dc1", ("a", "b")), ("dc2", ("c",))))
     assert placement.in_datacenter("dc1") == ("a", "b")
     assert placement.in_datacenter("dc2") == ("c",)
@@ -55,7 +55,7 @@ def test_ranges_are_cut_at_the_boundaries_of_every_datacenter() -> None:
     assert {5000, 10000, 5460, 10921, 16383} == set(view.bounds)
 
 
-def test_with_a_hash_a_token_may_cut_a_slot_in_two() -> None:
+def test_hash_partitioner_can_split_a_slot_between_two_nodes() -> None:
     view = View.of([node("a", 100), node("b", 200)], MURMUR)
     assert view.placement_at(100).all == ("a",)
     assert view.placement_at(101).all == ("b",)
@@ -67,7 +67,7 @@ def test_a_keys_placement_follows_its_position() -> None:
     assert view.placement_at(SLOTS.position(b"{user1000}")).all == ("a",)  # slot 3443
 
 
-def test_dynos_test_ring_places_as_its_tokens_say() -> None:
+def test_ring_of_dynos_tests_gives_each_of_four_nodes_a_quarter() -> None:
     """The tokens of Dyno's own tests: a quarter of the ring each, wrapping to the first."""
     view = View.of([node(f"n{at}", token) for at, token in enumerate(DYNO_TOKENS)], MURMUR)
     for at, token in enumerate(DYNO_TOKENS):
@@ -108,7 +108,7 @@ def test_rack_names_need_be_unique_only_within_a_datacenter() -> None:
     assert view.placement_at(3).replicas == (("dc1", ("a",)), ("dc2", ("b",)))
 
 
-def test_a_view_cannot_be_changed() -> None:
+def test_topology_view_is_immutable() -> None:
     view = View.of(THREE_RACKS, SLOTS, epoch=4)
     assert view.epoch == 4
     with pytest.raises(TypeError):

@@ -23,7 +23,7 @@ def test_an_error_in_a_tail_call_names_its_line(node: Node, script: str) -> None
     assert node.eval(script) == ON_LINE_3
 
 
-def test_results_of_a_call_that_is_returned_all_arrive(node: Node) -> None:
+def test_lua_tail_call_returns_all_its_results(node: Node) -> None:
     assert node.eval("local f = function() return select(2, 'a', 'b', 'c') end return {f()}") == (
         b"*2\r\n$1\r\nb\r\n$1\r\nc\r\n"
     )

@@ -15,7 +15,7 @@ from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
         b"for i in ipairs(KEYS) do local n, t = redis.call('get', KEYS[i]), {} t[KEYS[i]] = n end",
     ],
 )
-def test_plain_script_is_recognized(source: bytes) -> None:
+def test_script_that_uses_only_declared_keys_is_recognized(source: bytes) -> None:
     assert uses_declared_keys_only(source)
 
 
@@ -46,9 +46,9 @@ def test_plain_script_is_recognized(source: bytes) -> None:
         b"-- it's\nredis.call('get', ARGV[1]) -- it's",
     ],
 )
-def test_any_other_script_may_use_other_keys(source: bytes) -> None:
+def test_script_with_unclear_key_use_counts_as_using_undeclared_keys(source: bytes) -> None:
     assert not uses_declared_keys_only(source)
 
 
-def test_long_script_is_not_examined() -> None:
+def test_long_script_counts_as_using_undeclared_keys() -> None:
     assert not uses_declared_keys_only(b"local key = KEYS[1] " + b"redis.call('incr', key) " * 1000)

@@ -12,7 +12,7 @@ from trio_dynomite.errors import CommandError
 from .conftest import Node
 
 
-def test_the_keyspace_is_left_as_it_was(node: Node) -> None:
+def test_eval_restores_the_callers_protocol_and_blocking_mode(node: Node) -> None:
     node.ks.resp, node.ks.may_block = 3, True
     for script in ("redis.setresp(2) return redis.call('get', 'k')", "error('x')", "redis.call('nope')"):
         node.eval(script)
@@ -26,11 +26,11 @@ def test_commands_answer_in_the_protocol_of_the_script(node: Node) -> None:
     assert node.eval("return type(redis.call('get', 'none'))") == b"$7\r\nboolean\r\n"
 
 
-def test_a_blocking_command_does_not_wait(node: Node) -> None:
+def test_blpop_in_a_script_returns_nil_instead_of_blocking(node: Node) -> None:
     assert node.eval("return redis.call('blpop', 'none', 0)") == b"$-1\r\n"
 
 
-def test_everything_is_written_in_the_order_of_the_script(node: Node) -> None:
+def test_script_writes_publish_keyspace_events_in_order(node: Node) -> None:
     events = listen(node.ks)
     node.ask(
         "EVAL",
@@ -123,7 +123,7 @@ def test_a_script_writes_to_the_log(make_node: Callable[..., Node]) -> None:
 
 
 @pytest.mark.parametrize("count", [0, 3, 40, 41, 500])
-def test_any_number_of_arguments_arrives_in_and_out(node: Node, count: int) -> None:
+def test_script_passes_any_number_of_arguments_to_commands_and_replies(node: Node, count: int) -> None:
     args: list[Any] = [b"%d\0\r\n" % number for number in range(count)]
     expected = b"".join([b"$%d\r\n%b\r\n" % (len(arg), arg) for arg in args])
     assert node.ask("EVAL", "return ARGV", "0", *args) == b"*%d\r\n%b" % (count, expected)

@@ -22,7 +22,7 @@ def load(node: Node, code: bytes, stamp: int, *options: bytes) -> bytes:
     return reply
 
 
-def test_a_library_that_is_refused_leaves_the_old_one(node: Node) -> None:
+def test_failed_function_load_replace_keeps_the_old_library(node: Node) -> None:
     load(node, library("one", "f"), 1)
     load(node, library("two", "g"), 2)
     for wrong in (
@@ -36,7 +36,7 @@ def test_a_library_that_is_refused_leaves_the_old_one(node: Node) -> None:
     assert node.ask("FCALL", "f", "0") == b"$5\r\none.f\r\n"
 
 
-def test_a_library_that_is_replaced_takes_its_functions_along(node: Node) -> None:
+def test_function_load_replace_removes_the_functions_of_the_old_library(node: Node) -> None:
     load(node, library("one", "f", "g"), 1)
     load(node, library("one", "h"), 2, b"REPLACE")
     assert node.ask("FCALL", "f", "0") == b"-ERR Function not found\r\n"
@@ -45,7 +45,7 @@ def test_a_library_that_is_replaced_takes_its_functions_along(node: Node) -> Non
     assert node.ask("FCALL", "F", "0") == b"$5\r\ntwo.f\r\n"
 
 
-def test_a_library_that_fails_on_another_node_stays_without_functions(node: Node) -> None:
+def test_replicated_library_that_fails_to_load_is_listed_without_functions(node: Node) -> None:
     node.host.learn([(b"library:one", b"#!lua name=one\nsyntax error")], 1)
     assert node.ask("FCALL", "f", "0").startswith(b"-ERR Function not found; on this node, library 'one' did")
     reply, _ = function_command(node.host, [b"FUNCTION", b"LIST", b"WITHCODE"], 2)
@@ -54,7 +54,7 @@ def test_a_library_that_fails_on_another_node_stays_without_functions(node: Node
     assert node.ask("FCALL", "f", "0") == b"$5\r\none.f\r\n"
 
 
-def test_a_library_that_has_failed_is_loaded_again_for_a_call(node: Node) -> None:
+def test_fcall_retries_loading_a_library_that_failed(node: Node) -> None:
     with patch.object(Machine, "load", side_effect=ScriptError("not enough memory")) as failing:
         node.host.learn([(b"library:one", library("one", "f"))], 1)
         for _ in range(3):
@@ -73,7 +73,7 @@ def test_library_state_lasts_between_calls(node: Node) -> None:
     assert [node.ask("FCALL", "c", "0") for _ in range(3)] == [b":1\r\n", b":2\r\n", b":3\r\n"]
 
 
-def test_a_function_cannot_use_the_api_of_loading(node: Node) -> None:
+def test_function_cannot_call_register_function_at_run_time(node: Node) -> None:
     code = b"""#!lua name=l
         local loading = redis
         redis.register_function('again', function() loading.register_function('x', function() end) end)
@@ -84,7 +84,7 @@ def test_a_function_cannot_use_the_api_of_loading(node: Node) -> None:
     assert b"Attempt to modify a readonly table" in node.ask("FCALL", "write", "0")
 
 
-def test_no_library_is_added_beside_one_whose_functions_are_unknown(node: Node) -> None:
+def test_function_load_is_refused_while_another_library_has_failed_to_load(node: Node) -> None:
     node.host.learn([(b"library:one", b"#!lua name=one\nsyntax error")], 1)
     with pytest.raises(CommandError, match="library 'one' did not load on this node"):
         load(node, library("two", "f"), 2)

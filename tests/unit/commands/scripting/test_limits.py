@@ -55,7 +55,7 @@ def test_an_endless_script_is_stopped(make_node: Callable[..., Node], clock: Clo
 
 
 @pytest.mark.parametrize("script", ["error(setmetatable({}, {__index=function() while true do end end}))"])
-def test_an_endless_error_object_is_stopped_too(
+def test_script_whose_error_object_loops_forever_is_stopped(
     make_node: Callable[..., Node], clock: Clock, script: str
 ) -> None:
     clock.step_s = 0.1
@@ -64,7 +64,7 @@ def test_an_endless_error_object_is_stopped_too(
     assert node.eval("return 1") == b":1\r\n"
 
 
-def test_each_run_has_its_own_time(make_node: Callable[..., Node], clock: Clock) -> None:
+def test_script_time_limit_starts_again_for_each_run(make_node: Callable[..., Node], clock: Clock) -> None:
     clock.step_s = 0.1
     node = make_node(time_max_s=2.0)
     for _ in range(10):
@@ -86,7 +86,9 @@ def test_a_script_of_few_slow_commands_is_stopped_in_time(
     assert node.eval(f"for i = 1, 7 do {call}('incr', 'k') end return 1") == b":1\r\n"
 
 
-def test_the_time_of_a_slow_first_command_counts(make_node: Callable[..., Node], clock: Clock) -> None:
+def test_slow_first_command_counts_towards_the_script_time_limit(
+    make_node: Callable[..., Node], clock: Clock
+) -> None:
     def take_time(*_: object) -> None:
         clock.now_s += 3
 
@@ -114,7 +116,7 @@ def test_writes_of_a_stopped_script_are_undone(make_node: Callable[..., Node], c
     assert node.ks.get(b"k") is None
 
 
-def test_loading_a_library_has_a_time(node: Node, clock: Clock) -> None:
+def test_function_load_of_an_endless_library_times_out(node: Node, clock: Clock) -> None:
     clock.step_s = 0.1
     with pytest.raises(Exception, match="FUNCTION LOAD timeout"):
         node.host.libraries.check(b"#!lua name=l\nwhile true do end", replace=False)
@@ -143,7 +145,7 @@ def test_large_garbage_does_not_fill_the_memory(make_node: Callable[..., Node]) 
     assert node.eval("local s = ('x'):rep(3e5) for i = 1, 100 do local t = s .. i end return 1") == b":1\r\n"
 
 
-def test_a_script_that_steers_the_collector_gets_small_steps(node: Node) -> None:
+def test_collectgarbage_step_in_a_script_collects_in_small_steps(node: Node) -> None:
     steps = "collectgarbage() local n = 1 while not collectgarbage('step') do n = n + 1 end return n > 10"
     assert node.eval(steps) == b":1\r\n"
     assert node.eval("collectgarbage('setpause', 100) return collectgarbage('setstepmul', 1)") == b":200\r\n"
@@ -151,7 +153,9 @@ def test_a_script_that_steers_the_collector_gets_small_steps(node: Node) -> None
 
 @pytest.mark.slow
 @pytest.mark.parametrize("script", GREEDY)
-def test_a_greedy_script_gets_no_memory(make_node: Callable[..., Node], script: str) -> None:
+def test_script_over_the_memory_limit_fails_and_is_rolled_back(
+    make_node: Callable[..., Node], script: str
+) -> None:
     node = make_node(memory_max=4 << 20)
     node.ks.put(b"big", b"x" * 100_000)
     assert b"not enough memory" in node.eval("redis.call('SET', 'k', 1) " + script)
@@ -187,7 +191,9 @@ def test_a_script_cannot_catch_its_lack_of_memory(
     assert node.eval("return select(2, pcall(error, 'own', 0))") == b"$3\r\nown\r\n"
 
 
-def test_arguments_that_need_more_than_there_is_are_refused(make_node: Callable[..., Node]) -> None:
+def test_script_or_arguments_larger_than_the_lua_memory_limit_are_refused(
+    make_node: Callable[..., Node],
+) -> None:
     node = make_node(memory_max=2 << 20)
     assert b"not enough memory" in node.ask("EVAL", "return ARGV[1] .. 'x'", "0", b"x" * (3 << 20))
     assert b"not enough memory" in node.ask("EVAL", "return " + "1," * (1 << 20), "0")

@@ -41,7 +41,7 @@ def test_a_script_lists_any_keys_where_one_node_is_primary(script: bytes) -> Non
 
 @pytest.mark.slow
 @pytest.mark.parametrize("racks", [(1, 2, 2), (1, 1, 1, 1)], ids=["several routes", "four racks"])
-def test_a_script_lists_keys_that_it_borrows_from_its_own_node(racks: tuple[int, ...]) -> None:
+def test_keys_and_scan_in_a_script_list_keys_of_other_ranges_on_the_same_node(racks: tuple[int, ...]) -> None:
     cluster = start("one rack", racks)
     ask = partial(cluster.ask, "d1r3n1", Level.DC_QUORUM, b"EVAL")
     changing = b"redis.call('DEL', 'page:1') redis.call('SET', 'page:3', 'v') " + KEYS
@@ -55,7 +55,9 @@ def test_a_script_lists_keys_that_it_borrows_from_its_own_node(racks: tuple[int,
 
 
 @pytest.mark.parametrize("racks", [(1, 1, 1), (1, 2, 2), (1, 1, 1, 1)])
-def test_a_script_counts_and_draws_keys_where_one_node_is_primary(racks: tuple[int, ...]) -> None:
+def test_dbsize_and_randomkey_work_in_a_script_where_one_node_is_primary_of_all_keys(
+    racks: tuple[int, ...],
+) -> None:
     ask = partial(start("one rack", racks).ask, "d1r3n1", Level.DC_QUORUM, b"EVAL")
     both = b"return {redis.call('DBSIZE'), redis.call('RANDOMKEY')}"
 
@@ -66,7 +68,7 @@ def test_a_script_counts_and_draws_keys_where_one_node_is_primary(racks: tuple[i
     assert parsed(ask(b"redis.call('SELECT', 1) redis.call('SET', 'k', 1) " + both, b"0")) == [1, b"k"]
 
 
-def test_a_script_counts_no_part_of_the_keys() -> None:
+def test_dbsize_and_randomkey_are_refused_in_a_script_with_several_primaries() -> None:
     ask = partial(start("spread").ask, "d1r3n1", Level.DC_QUORUM, b"EVAL")
     for name in (b"DBSIZE", b"RANDOMKEY"):
         assert ask(b"return redis.call(ARGV[1])", b"1", b"{a}", name).startswith(b"-ERR scripts can list")
@@ -83,7 +85,7 @@ def test_a_script_lists_the_keys_of_a_hash_tag(declared: list[bytes]) -> None:
         assert sorted(parsed(reply)) == TAGGED
 
 
-def test_a_pattern_that_may_match_keys_of_other_primaries_is_refused() -> None:
+def test_keys_in_a_script_refuses_a_pattern_that_may_match_keys_of_other_primaries() -> None:
     cluster = start("spread")
     for pattern in (b"page:*", b"*{a}", b"page:{[ab]}:*", b"page:{}{a}*"):
         reply = cluster.ask("d1r3n1", Level.DC_QUORUM, b"EVAL", KEYS, b"1", b"{a}", pattern)

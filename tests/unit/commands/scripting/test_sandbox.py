@@ -60,7 +60,7 @@ TAMPERING = [
 
 @pytest.mark.slow
 @pytest.mark.parametrize("script", TAMPERING)
-def test_the_next_script_finds_everything_as_it_was(node: Node, script: str) -> None:
+def test_script_cannot_change_the_lua_environment_of_the_next_script(node: Node, script: str) -> None:
     before = node.eval(PROBE)
     assert before.startswith(b"*11\r\n")
     node.eval(script)
@@ -115,7 +115,7 @@ def test_functions_that_reach_outside_lua_are_absent(node: Node, name: str) -> N
 
 
 @pytest.mark.parametrize("name", ["time", "getenv", "execute", "exit", "remove", "tmpname"])
-def test_os_has_a_clock_only(node: Node, name: str) -> None:
+def test_lua_os_library_has_no_functions_except_clock(node: Node, name: str) -> None:
     assert node.eval(f"return tostring(os.{name})") == b"$3\r\nnil\r\n"
 
 
@@ -149,12 +149,12 @@ def test_unpack_stays_within_the_stack(node: Node, arguments: str) -> None:
     assert b"too many results to unpack" in node.eval(f"return {{unpack({{1, 2, 3}}, {arguments})}}")
 
 
-def test_keys_and_arguments_are_of_one_run(node: Node) -> None:
+def test_keys_and_argv_are_reset_for_each_script(node: Node) -> None:
     assert node.ask("EVAL", "return {#KEYS, #ARGV}", "1", "a", "b", "c") == b"*2\r\n:1\r\n:2\r\n"
     assert node.eval("return {#KEYS, #ARGV}") == b"*2\r\n:0\r\n:0\r\n"
 
 
-def test_functions_find_no_keys_of_scripts(node: Node) -> None:
+def test_fcall_does_not_see_the_keys_global_of_an_earlier_eval(node: Node) -> None:
     body = "return {#keys, rawget(_G, 'KEYS') == nil}"
     code = f"#!lua name=l\nredis.register_function('f', function(keys) {body} end)".encode()
     node.ask("EVAL", "return 1", "1", "a")

@@ -18,7 +18,7 @@ def load(node: Node, source: str, stamp: int) -> None:
     node.host.learn(change, stamp)
 
 
-def test_the_oldest_scripts_of_eval_are_forgotten(node: Node) -> None:
+def test_script_cache_evicts_the_oldest_scripts_of_eval(node: Node) -> None:
     for number in range(RECENT_MAX + 1):
         node.eval(f"return {number}")
     assert node.ask("EVALSHA", sha("return 0"), "0").startswith(b"-NOSCRIPT")
@@ -26,7 +26,7 @@ def test_the_oldest_scripts_of_eval_are_forgotten(node: Node) -> None:
     assert len(node.host.scripts.sources) == RECENT_MAX
 
 
-def test_a_script_that_is_used_again_is_not_old(node: Node) -> None:
+def test_script_cache_keeps_recently_used_scripts(node: Node) -> None:
     for number in range(RECENT_MAX):
         node.eval(f"return {number}")
     node.eval("return 0")
@@ -38,7 +38,7 @@ def test_a_script_that_is_used_again_is_not_old(node: Node) -> None:
     ]
 
 
-def test_a_loaded_script_stays(node: Node) -> None:
+def test_script_cache_never_evicts_scripts_of_script_load(node: Node) -> None:
     node.eval("return 'both'")
     load(node, "return 'both'", 1)
     load(node, "return 'loaded'", 2)

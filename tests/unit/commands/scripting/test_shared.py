@@ -57,7 +57,7 @@ LIBRARIES = st.lists(
 @pytest.mark.slow
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=30, deadline=None)
 @given(history=LIBRARIES, data=st.data())
-def test_functions_answer_alike_on_all_nodes(
+def test_fcall_gives_the_same_reply_on_all_nodes_after_changes_in_any_order(
     make_node: Callable[..., Node], history: list[Change], data: st.DataObject
 ) -> None:
     stamped = list(enumerate(history, 1))

@@ -43,7 +43,7 @@ def subject(request: pytest.FixtureRequest) -> Iterator[NativeSubject]:
     subject.close()
 
 
-def test_a_stopped_script_has_done_nothing(subject: NativeSubject) -> None:
+def test_timed_out_script_is_rolled_back_and_replicates_nothing(subject: NativeSubject) -> None:
     wire = subject.connect()
     for request in BEFORE:
         ask(subject, wire, *request.split())
@@ -60,7 +60,7 @@ def test_a_stopped_script_has_done_nothing(subject: NativeSubject) -> None:
 
 
 @pytest.mark.parametrize("end", [FOR_EVER, NO_MEMORY], ids=["time", "memory"])
-def test_a_stopped_script_leaves_large_keys_and_subscribers_alone(subject: NativeSubject, end: str) -> None:
+def test_aborted_script_restores_large_keys_and_publishes_no_events(subject: NativeSubject, end: str) -> None:
     subject.server.scripts.scripts.machine.memory_max = 4 << 20
     wire, subscriber = subject.connect(), subject.connect()
     for _ in range(3):
@@ -96,7 +96,7 @@ def test_a_script_that_fails_by_itself_keeps_its_writes_and_events(subject: Nati
         ("redis.pcall('GET', other) error('its own')", b"-ERR user_script:1: its own", 1),
     ],
 )
-def test_unborrowable_key_undoes_a_script_unless_caught(
+def test_script_is_rolled_back_if_a_key_cannot_be_locked_unless_it_catches_the_error(
     subject: NativeSubject, end: str, reply: bytes, kept: int
 ) -> None:
     wire, table = subject.connect(), subject.server.engine.table

@@ -28,7 +28,7 @@ VALUE: Record = (STAMP, b"value\r\n", 0, 0, None)
         (STAMP, b"5", STAMP, NOW_MS + 1000, ((STAMP, 3, -4),)),
     ],
 )
-def test_a_record_comes_back_as_it_was(record: Record) -> None:
+def test_record_survives_a_round_trip_through_the_memcached_driver(record: Record) -> None:
     request = DRIVER.write(b"key", Entry(record), NOW_MS)
     line, _, rest = request.partition(b"\r\n")
     reply = b"VA %d c77\r\n" % (len(rest) - 2) + rest
@@ -54,18 +54,18 @@ def test_a_miss_is_absent_and_a_foreign_value_is_an_old_record() -> None:
         b"\xd7\x01x\x95\xc4\x00\xc0\xc4\x00\x00\x91\x07",
     ],
 )
-def test_foreign_value_may_begin_like_an_envelope(data: bytes) -> None:
+def test_foreign_memcached_value_that_resembles_a_record_header_is_read_unchanged(data: bytes) -> None:
     foreign = DRIVER.found(b"key", b"VA %d c5\r\n%b\r\n" % (len(data), data)).record
     assert foreign is not None
     assert foreign[1] == data
 
 
-def test_an_answer_without_a_version_is_refused() -> None:
+def test_memcached_reply_without_a_cas_token_is_refused() -> None:
     with pytest.raises(ProtocolError, match="version"):
         DRIVER.found(b"key", b"VA 3\r\nabc\r\n")
 
 
-def test_a_write_names_the_version_that_was_read() -> None:
+def test_memcached_write_sends_the_cas_token_that_was_read() -> None:
     assert b" ME\r\n" in DRIVER.write(b"key", Entry(VALUE), NOW_MS)
     assert b" C77\r\n" in DRIVER.write(b"key", Entry(VALUE, b"77"), NOW_MS)
     assert DRIVER.write(b"key", Entry(None, b"77"), NOW_MS) == b"md key C77\r\n"
@@ -138,7 +138,7 @@ class Server:
         raise AssertionError(reason)
 
 
-def test_write_newer_than_a_full_flush_is_written_again() -> None:
+def test_write_newer_than_a_flush_is_stored_again_after_memcached_flush_all() -> None:
     server = Server()
     store = UnlistedStore(redis_slot, driver=DRIVER, cache_bytes=1 << 20, now_ms=lambda: NOW_MS)
     store.connection = server

@@ -29,7 +29,7 @@ CHANGES = [
 @pytest.mark.slow
 @pytest.mark.parametrize("before", BEFORE, ids=lambda words: words[0].decode())
 @pytest.mark.parametrize("change", [*CHANGES, None], ids=lambda words: words[0].decode() if words else "own")
-def test_a_key_counts_from_its_first_change_on(
+def test_preexisting_redis_key_enters_key_count_and_digest_at_its_first_change(
     wire: SyncConnection, before: tuple[bytes, ...], change: tuple[bytes, ...] | None
 ) -> None:
     wire.ask(*before)

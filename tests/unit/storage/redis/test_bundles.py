@@ -80,7 +80,7 @@ def test_string_replaces_a_key_that_was_not_fetched(
 
 
 @pytest.mark.slow
-def test_many_keys_leave_in_one_request(wire: SyncConnection) -> None:
+def test_writes_of_many_keys_go_to_redis_in_one_request(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     keys = [b"key:%d" % number for number in range(2500)]
     node.fetch(set(keys))
@@ -92,7 +92,7 @@ def test_many_keys_leave_in_one_request(wire: SyncConnection) -> None:
     assert wire.ask("MGET", *keys) == [b"%d" % number for number in range(len(keys))]
 
 
-def test_lost_key_does_not_hold_up_others_in_its_bundle(wire: SyncConnection) -> None:
+def test_key_lost_by_redis_does_not_block_other_writes_of_its_batch(wire: SyncConnection) -> None:
     node, like = RemoteNode(wire), Node()
     keys = [b"h:%d" % number for number in range(9)]
     for key in keys:

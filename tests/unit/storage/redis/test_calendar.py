@@ -46,7 +46,7 @@ def node(wire: SyncConnection) -> Dating:
     return filled
 
 
-def test_each_key_expires_once_and_in_time(node: Dating) -> None:
+def test_expiry_index_on_redis_expires_each_key_once_and_on_time(node: Dating) -> None:
     assert (len(node.calendar.all_keys()), len(node.calendar)) == (IN_MEMORY, len(KEYS))
     assert node.calendar.next_ms == NOW + 1000
     assert node.expired_by(1) == KEYS[:1]
@@ -56,7 +56,7 @@ def test_each_key_expires_once_and_in_time(node: Dating) -> None:
     assert (len(node.calendar), node.wire.ask("EXISTS", CALENDAR)) == (0, 0)
 
 
-def test_changed_times_and_fields_are_followed(node: Dating) -> None:
+def test_expiry_index_on_redis_follows_changed_key_and_field_ttls(node: Dating) -> None:
     node.run(b"EXPIRE", b"0", b"50")
     node.run(b"PERSIST", b"1")
     node.run(b"EXPIRE", b"20", b"2")
@@ -68,7 +68,7 @@ def test_changed_times_and_fields_are_followed(node: Dating) -> None:
     assert node.expired_by(50) == [b"0", b"h"]
 
 
-def test_a_key_that_is_planned_while_it_is_read_stays_planned(node: Dating) -> None:
+def test_key_rescheduled_while_the_expiry_index_is_read_expires_at_its_new_time(node: Dating) -> None:
     assert not list(node.calendar.take(NOW + 1100, 2))
     node.ks.expire(b"0", NOW + 50_000)
     node.end_turn()
@@ -76,7 +76,7 @@ def test_a_key_that_is_planned_while_it_is_read_stays_planned(node: Dating) -> N
     assert node.expired_by(50) == [b"0"]
 
 
-def test_the_size_of_the_calendar_is_known_without_the_server(node: Dating) -> None:
+def test_expiry_index_knows_its_size_without_asking_redis(node: Dating) -> None:
     """Expiry takes its pace from it."""
     node.calendar.plan(b"new", NOW + 99_000)
     assert not list(node.calendar.take(NOW + 5100, 2))
@@ -85,7 +85,7 @@ def test_the_size_of_the_calendar_is_known_without_the_server(node: Dating) -> N
     assert len(node.calendar) == len(KEYS) + 1
 
 
-def test_forgotten_and_flushed_keys_leave(node: Dating) -> None:
+def test_purged_and_flushed_keys_leave_the_expiry_index_on_redis(node: Dating) -> None:
     node.turn(lambda: node.store.forget(SLOT_OF(b"0"), b"0"), set())
     assert (len(node.calendar), node.wire.ask("ZSCORE", CALENDAR, b"0")) == (len(KEYS) - 1, None)
     node.flush()
@@ -101,7 +101,7 @@ def memory(used: int, freeing: int = 0) -> bytes:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("used", "room_for"), [(0, len(KEYS)), (13_700, 2), (14_500, 0)])
-def test_a_new_session_rebuilds_the_calendar_from_the_heads(
+def test_expiry_index_is_rebuilt_from_key_metadata_after_a_reconnect(
     node: Dating, used: int, room_for: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Also for keys that an older version has written, and without the server's last eighth."""
@@ -120,7 +120,7 @@ def test_a_new_session_rebuilds_the_calendar_from_the_heads(
     assert again.expired_by(40) == keys
 
 
-def test_what_the_server_refuses_stays_in_memory(node: Dating) -> None:
+def test_expiry_index_entries_that_redis_refuses_stay_in_memory_and_expire(node: Dating) -> None:
     node.run(b"SET", b"k", b"v", b"PX", b"500", is_told=False)
     node.wire.ask("CONFIG", "SET", "min-replicas-to-write", 1)
     try:

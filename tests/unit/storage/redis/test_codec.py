@@ -47,14 +47,14 @@ def test_cells_are_equal_after_encoding_and_decoding(kind: str) -> None:
     check()
 
 
-def test_plain_cell_is_its_timestamp() -> None:
+def test_metadata_of_a_plain_element_is_only_its_timestamp() -> None:
     assert len(encode_cell("hash", (1 << 90, b"value", 0, 0, None))) == STAMP_BYTES
     assert len(encode_cell("zset", (1 << 90, 1.5, 0, 0, None))) == STAMP_BYTES
     assert len(encode_cell("set", (1 << 90, None, 0, 0, None))) == STAMP_BYTES + 1
 
 
 @given(stamps, stamps)
-def test_a_cell_whose_element_is_missing_is_lost_or_expired(stamp: int, expiry: int) -> None:
+def test_element_metadata_without_its_value_decodes_as_lost_or_expired(stamp: int, expiry: int) -> None:
     lost: Record = (stamp, b"value", 0, 0, None)
     assert decode_cell("hash", encode_cell("hash", lost), None) is None
     expired: Record = (stamp, b"value", expiry, 5, None)

@@ -152,7 +152,9 @@ def rounded(what: Any) -> Any:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("family", FAMILIES)
-def test_a_node_on_a_server_is_like_one_in_memory(wire: SyncConnection, family: str) -> None:
+def test_random_commands_give_the_same_results_on_redis_as_in_memory(
+    wire: SyncConnection, family: str
+) -> None:
     @settings(max_examples=8, deadline=None)
     @given(steps(family))
     def check(history: list[tuple[str, tuple[bytes, ...], int]]) -> None:

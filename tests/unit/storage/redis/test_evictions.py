@@ -31,7 +31,7 @@ def offered(wire: SyncConnection, policy: str) -> list[bytes]:
     return [one.key for one in sorted(samples[0].candidates, key=lambda one: one.worth)]
 
 
-def test_only_keys_of_clients_are_offered_as_the_policy_allows(wire: SyncConnection) -> None:
+def test_eviction_candidates_are_client_keys_that_the_policy_allows(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     node.run(b"HSET", b"lasting", b"a", b"1")
     node.run(b"SET", b"late", b"v", b"EX", b"200")
@@ -40,7 +40,7 @@ def test_only_keys_of_clients_are_offered_as_the_policy_allows(wire: SyncConnect
     assert offered(wire, "volatile-ttl") == [b"soon", b"late"]
 
 
-def test_cells_without_a_key_are_offered_and_dropped(wire: SyncConnection) -> None:
+def test_eviction_drops_element_metadata_whose_key_is_gone(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     wire.ask("HSET", cells_at(b"gone"), "a", "1")
     assert offered(wire, "allkeys-lru") == [b"gone"]
@@ -48,7 +48,7 @@ def test_cells_without_a_key_are_offered_and_dropped(wire: SyncConnection) -> No
     assert wire.ask("DBSIZE") == 0
 
 
-def test_a_collection_of_tombstones_has_nothing_to_free(wire: SyncConnection) -> None:
+def test_eviction_candidate_with_only_tombstones_has_size_zero(wire: SyncConnection) -> None:
     node, samples = RemoteNode(wire), list[Sample]()
     node.run(b"SADD", b"emptied", b"a")
     node.run(b"SREM", b"emptied", b"a")
@@ -58,7 +58,7 @@ def test_a_collection_of_tombstones_has_nothing_to_free(wire: SyncConnection) ->
     assert {one.key: one.size > 0 for one in samples[0].candidates} == {b"emptied": False, b"live": True}
 
 
-def test_tombstones_of_keys_and_elements_are_weighed(wire: SyncConnection) -> None:
+def test_tombstone_bytes_on_redis_are_measured_for_keys_and_elements(wire: SyncConnection) -> None:
     node, members = RemoteNode(wire), [b"%01000d" % number for number in range(10)]
     for name, removed in [(b"whole", []), (b"half", members[:5]), (b"emptied", members)]:
         node.run(b"SADD", TAG + name, *members)
@@ -73,7 +73,9 @@ def test_tombstones_of_keys_and_elements_are_weighed(wire: SyncConnection) -> No
     assert 2 * 15_000 < element_bytes < 2 * 20_000
 
 
-def test_weighing_uses_no_keys_of_a_slot_without_deleted_elements(wire: SyncConnection) -> None:
+def test_measuring_tombstones_touches_no_keys_in_a_slot_without_deleted_elements(
+    wire: SyncConnection,
+) -> None:
     RemoteNode(wire).run(b"SADD", TAG, b"a")
     wire.ask("CONFIG", "RESETSTAT")
     found: list[tuple[int, int]] = []
@@ -83,7 +85,7 @@ def test_weighing_uses_no_keys_of_a_slot_without_deleted_elements(wire: SyncConn
     assert b"cmdstat_scard" not in wire.ask("INFO", "commandstats")
 
 
-def test_a_managed_server_gets_a_limit_that_it_never_reaches(tmp_path: Path) -> None:
+def test_managed_redis_with_eviction_gets_an_unreachable_maxmemory(tmp_path: Path) -> None:
     """Without one, keys with the same small integer would share the time of their last use."""
     section = Redis(server=sys.executable, memory=1 << 30, memory_policy="allkeys-lru")
     arguments = _managed_redis(section, tmp_path).arguments
@@ -91,7 +93,7 @@ def test_a_managed_server_gets_a_limit_that_it_never_reaches(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("size", [1, 10_000])
-def test_a_use_of_a_cached_key_is_taken_once(wire: SyncConnection, size: int) -> None:
+def test_cache_take_use_reports_an_access_to_a_key_only_once(wire: SyncConnection, size: int) -> None:
     node = RemoteNode(wire)
     node.run(b"SET", b"k", b"v" * size)
     take_use = store_of(node).cache.take_use
@@ -100,7 +102,9 @@ def test_a_use_of_a_cached_key_is_taken_once(wire: SyncConnection, size: int) ->
     assert [take_use(b"k"), take_use(b"k")] == [True, False]
 
 
-def test_half_evicted_keys_are_removed(wire: SyncConnection, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_keys_that_redis_has_partly_evicted_are_removed(
+    wire: SyncConnection, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(evictions, "SLOTS", 32)
     node = RemoteNode(wire)
     kept, lost = [b"whole", b"emptied", b"deleted", b"expired"], [b"no value", b"no cells", b"few cells"]

@@ -11,7 +11,7 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 
 
 @pytest.mark.slow
-def test_writers_wait_until_the_node_refuses_them(wire: SyncConnection) -> None:
+def test_writers_wait_on_a_nearly_full_redis_until_the_shortage_is_confirmed(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     store, told = node.store, list[str | None]()
     assert isinstance(store, ListedStore)

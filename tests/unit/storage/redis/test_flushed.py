@@ -31,7 +31,7 @@ def identified(wire: SyncConnection) -> ListedStore:
 
 @pytest.mark.parametrize("is_restarted", [False, True])
 @pytest.mark.parametrize("is_idle", [False, True])
-def test_the_session_ends_before_a_key_reads_as_absent(
+def test_external_flushdb_disconnects_the_store_before_a_key_reads_as_absent(
     wire: SyncConnection, is_restarted: bool, is_idle: bool
 ) -> None:
     store, served = identified(wire), list[bytes]()
@@ -52,7 +52,7 @@ def test_the_session_ends_before_a_key_reads_as_absent(
     assert served == [b"before"]
 
 
-def test_the_session_ends_before_a_slot_is_listed_as_empty(wire: SyncConnection) -> None:
+def test_external_flushdb_disconnects_the_store_before_a_slot_lists_as_empty(wire: SyncConnection) -> None:
     store, served = identified(wire), list[int]()
     store.records[0].size = 1
 
@@ -66,7 +66,9 @@ def test_the_session_ends_before_a_slot_is_listed_as_empty(wire: SyncConnection)
 
 
 @pytest.mark.parametrize("is_idle", [False, True])
-def test_an_older_copy_ends_the_session(wire: SyncConnection, is_idle: bool) -> None:
+def test_redis_that_reloads_older_data_disconnects_the_store_and_counts_as_data_loss(
+    wire: SyncConnection, is_idle: bool
+) -> None:
     store = identified(wire)
     older = wire.ask("DUMP", NOTES)
     store.sent += 1
@@ -88,7 +90,7 @@ def test_an_older_copy_ends_the_session(wire: SyncConnection, is_idle: bool) -> 
     assert not begun(wire, earlier_witness=after.witness).start.has_lost_data
 
 
-def test_a_new_identity_does_not_hide_a_flush(wire: SyncConnection) -> None:
+def test_external_flushdb_is_detected_although_the_store_writes_a_new_identity(wire: SyncConnection) -> None:
     store = identified(wire)
 
     wire.ask("FLUSHDB")
@@ -101,7 +103,7 @@ def test_a_new_identity_does_not_hide_a_flush(wire: SyncConnection) -> None:
     wire.ask_anew("PING")
 
 
-def test_cutoffs_from_after_the_flush_are_ignored(wire: SyncConnection) -> None:
+def test_tombstone_cutoffs_stored_after_an_external_flush_are_ignored(wire: SyncConnection) -> None:
     store = begun(wire)
     store.set_cutoff(0, 1 << 60)
     store.commit()
@@ -111,7 +113,7 @@ def test_cutoffs_from_after_the_flush_are_ignored(wire: SyncConnection) -> None:
     assert not begun(wire, may_lack_writes=True).cutoffs[0]
 
 
-def test_a_server_that_may_evict_the_witness_gets_room_before_the_session_ends() -> None:
+def test_evicted_flush_marker_delays_the_reconnect_until_redis_has_free_memory() -> None:
     room = Room(limit=100, policy="allkeys-lru")
 
     room.witness.check(b"$-1\r\n")
@@ -121,7 +123,7 @@ def test_a_server_that_may_evict_the_witness_gets_room_before_the_session_ends()
     assert room.needs_new_session
 
 
-def test_an_identity_that_waits_for_a_reply_advances_the_witness_once(
+def test_pending_identity_write_increments_the_flush_marker_only_once(
     wire: SyncConnection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each further request would make the node end its turn again, before it reads that reply."""

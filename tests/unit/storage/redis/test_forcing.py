@@ -40,7 +40,7 @@ def full(wire: SyncConnection, node: RemoteNode, limit: int) -> Iterator[None]:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_deletes_and_flushes_are_stored(wire: SyncConnection, kind: str) -> None:
+def test_full_redis_still_stores_deletes_and_flushes(wire: SyncConnection, kind: str) -> None:
     node, like = begun(wire), Node()
     node.run(*MAKE[kind])
     like.run(*MAKE[kind])
@@ -56,7 +56,7 @@ def test_deletes_and_flushes_are_stored(wire: SyncConnection, kind: str) -> None
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_sixteenth_of_other_writes_is_stored(wire: SyncConnection, kind: str) -> None:
+def test_full_redis_stores_writes_up_to_a_sixteenth_above_maxmemory(wire: SyncConnection, kind: str) -> None:
     node, like = begun(wire), Node()
 
     with full(wire, node, LIMIT):
@@ -69,7 +69,7 @@ def test_a_sixteenth_of_other_writes_is_stored(wire: SyncConnection, kind: str) 
         assert "OOM" in (node.store.failure or "")
 
 
-def test_a_command_on_many_keys_is_one_script(wire: SyncConnection) -> None:
+def test_del_of_many_keys_on_a_full_redis_is_one_eval(wire: SyncConnection) -> None:
     node, keys = begun(wire), [b"{t}%d" % at for at in range(9000)]
     node.run(b"MSET", *[word for key in keys for word in (key, b"v")])
 
@@ -83,7 +83,7 @@ def test_a_command_on_many_keys_is_one_script(wire: SyncConnection) -> None:
 
 
 @pytest.mark.parametrize("command", [b"DEL", b"MSET"])
-def test_a_command_is_stored_although_it_fills_the_server(wire: SyncConnection, command: bytes) -> None:
+def test_command_on_many_keys_is_stored_although_it_fills_redis(wire: SyncConnection, command: bytes) -> None:
     node, keys = begun(wire), [b"{t}%d" % at for at in range(9000)]
     node.run(b"MSET", *[word for key in keys for word in (key, b"v")])
     refusals: list[None] = []
@@ -96,7 +96,9 @@ def test_a_command_is_stored_although_it_fills_the_server(wire: SyncConnection, 
     assert (refusals, wire.ask("GET", keys[0])) == ([], None if command == b"DEL" else keys[1])
 
 
-def test_without_permission_for_scripts_the_write_is_kept(wire: SyncConnection, socket_path: str) -> None:
+def test_full_redis_without_eval_permission_makes_the_store_report_oom(
+    wire: SyncConnection, socket_path: str
+) -> None:
     wire.ask("ACL", "SETUSER", "no-eval", "on", "nopass", "~*", "+@all", "-eval")
     with connected(socket_path) as opened:
         limited = SyncConnection(opened)
@@ -108,7 +110,7 @@ def test_without_permission_for_scripts_the_write_is_kept(wire: SyncConnection, 
             assert "OOM" in (node.store.failure or "")
 
 
-def test_a_forced_note_does_not_end_the_refusal(wire: SyncConnection) -> None:
+def test_metadata_write_to_a_full_redis_does_not_end_the_refusal_of_writes(wire: SyncConnection) -> None:
     node = begun(wire)
 
     with full(wire, node, 1):
@@ -123,7 +125,9 @@ def test_a_forced_note_does_not_end_the_refusal(wire: SyncConnection) -> None:
 
 
 @pytest.mark.parametrize("is_value_left", [False, True])
-def test_deletions_behind_a_refused_write_are_stored(wire: SyncConnection, *, is_value_left: bool) -> None:
+def test_full_redis_stores_deletes_that_follow_a_refused_write(
+    wire: SyncConnection, *, is_value_left: bool
+) -> None:
     node = begun(wire)
     keys = [b"k%d" % number for number in range(2000 if is_value_left else 1)]
     node.run(b"MSET", *[word for key in keys for word in (key, b"x")])

@@ -118,7 +118,7 @@ def check_what_is_read_back(node):
     assert node.store.key_count(0, SLOTS - 1) == node.like.store.key_count(0, SLOTS - 1)
 
 
-def test_the_large_collections_of_one_turn_do_not_block_the_server_together(wire, monkeypatch):
+def test_large_collections_of_one_commit_go_to_redis_in_separate_requests(wire, monkeypatch):
     monkeypatch.setattr(bundle, "_BYTES_MAX", 25_000)
     node, keys = RemoteNode(wire), [b"%d" % number for number in range(9)]
     for value in (b"a" * 10_000, b"b" * 10_000):  # whole, then in parts

@@ -60,7 +60,7 @@ def test_a_large_collection_has_more_time_to_be_written_and_read(wire: SyncConne
     assert read_again(node) > 0
 
 
-def test_small_requests_do_not_delay_the_notice_of_a_hang(wire: SyncConnection) -> None:
+def test_small_requests_do_not_extend_the_redis_timeout(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     node.run(b"RPUSH", b"k", *[b"long" * LONG] * 10, is_told=False)
 

@@ -42,7 +42,7 @@ def run(wire: SyncConnection, node: RemoteNode, *args: bytes, head: bytes | None
     return outcome_in(answers[0], refused, 1)
 
 
-def test_a_changed_key_is_reported_with_its_payload(wire: SyncConnection) -> None:
+def test_module_command_reports_a_changed_key_with_its_dump_payload(wire: SyncConnection) -> None:
     outcome = run(wire, RemoteNode(wire), b"SET", KEY, b"v", b"PX", b"50000")
     assert outcome.reply == b"+OK\r\n"
     assert outcome.was_as_thought
@@ -52,7 +52,7 @@ def test_a_changed_key_is_reported_with_its_payload(wire: SyncConnection) -> Non
     assert became.expires_ms > 50_000
 
 
-def test_an_unchanged_key_is_not_reported(wire: SyncConnection) -> None:
+def test_module_command_does_not_report_an_unchanged_key(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     node.run(b"HSET", KEY, b"f", b"v")
     for request in ((b"HSET", KEY, b"f", b"v"), (b"LPUSH", KEY, b"x"), (b"HGETALL", KEY)):
@@ -62,7 +62,7 @@ def test_an_unchanged_key_is_not_reported(wire: SyncConnection) -> None:
     assert wire.ask("KEYS", b"\x01d*") == []
 
 
-def test_deleted_and_created_keys_are_reported(wire: SyncConnection) -> None:
+def test_module_command_reports_a_deleted_key_and_removes_its_metadata(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     node.run(b"HSET", KEY, b"f", b"v")
     (became,) = run(wire, node, b"DEL", KEY).became
@@ -72,7 +72,7 @@ def test_deleted_and_created_keys_are_reported(wire: SyncConnection) -> None:
     assert wire.ask("KEYS", b"\x01[cgd]*") == []
 
 
-def test_a_key_that_differs_on_the_server_is_detected(wire: SyncConnection) -> None:
+def test_module_command_detects_a_key_that_differs_on_the_server(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     node.run(b"HSET", KEY, b"f", b"v")
     assert not run(wire, node, b"HGETALL", KEY, head=b"x").was_as_thought
@@ -80,7 +80,7 @@ def test_a_key_that_differs_on_the_server_is_detected(wire: SyncConnection) -> N
     assert not run(wire, node, b"HGETALL", KEY).was_as_thought
 
 
-def test_expired_key_is_absent_for_the_command(wire: SyncConnection) -> None:
+def test_module_command_sees_an_expired_key_as_absent(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     node.run(b"SET", KEY, b"v")
     node.run(b"PEXPIRE", KEY, b"1000")
@@ -90,7 +90,7 @@ def test_expired_key_is_absent_for_the_command(wire: SyncConnection) -> None:
     assert outcome.was_as_thought
 
 
-def test_error_at_queueing_is_the_reply(wire: SyncConnection) -> None:
+def test_module_command_that_redis_refuses_to_queue_returns_that_error(wire: SyncConnection) -> None:
     for request in ((b"NONE", KEY), (b"SET", KEY)):
         outcome = run(wire, RemoteNode(wire), *request)
         assert outcome.reply.startswith(b"-ERR")
@@ -107,7 +107,7 @@ def test_a_head_written_by_the_servers_function_is_decoded() -> None:
     assert listed_head(written) == listed_head(encode_head(full))
 
 
-def test_changes_beside_the_key_are_reported(wire: SyncConnection) -> None:
+def test_payload_of_a_module_key_is_stored_separately_and_removed_on_overwrite(wire: SyncConnection) -> None:
     node, answers = RemoteNode(wire), list[bytes]()
     payload = sealed(bytes.fromhex("0781bde72cb1eb5e7400") + b"x\x00", 11)
 
@@ -142,7 +142,7 @@ def test_the_expiry_time_of_a_stored_module_payload_can_be_changed(wire: SyncCon
     assert node.store.conflicts == 0, "the server has it: nothing is read or written again"
 
 
-def test_a_command_that_could_hold_up_all_runs_in_a_transaction(wire: SyncConnection) -> None:
+def test_blocking_command_is_wrapped_in_a_transaction_so_that_it_cannot_block(wire: SyncConnection) -> None:
     answers: list[bytes] = []
     for request in undisturbed([b"BLPOP", KEY, b"0"]):
         wire.send(request, answers.append)

@@ -37,7 +37,7 @@ def test_keys_that_may_not_be_evicted_fill_an_external_server_as_without_evictio
     assert room.shortage is not None
 
 
-def test_a_server_that_has_evicted_gets_a_new_session_when_it_has_room() -> None:
+def test_store_reconnects_to_a_redis_that_has_evicted_once_memory_is_free() -> None:
     room, needs = Room(), []
     for used, evicted in [(1000, 5), (1600, 9), (1351, 9), (1350, 9)]:
         room.received(said(used, 1600, "allkeys-lru", evicted))
@@ -52,7 +52,7 @@ def test_tombstones_take_at_most_half_of_a_managed_limit(garbage: int, excess: i
     assert room.excess == excess
 
 
-def test_a_user_without_permission_gets_no_figures() -> None:
+def test_noperm_for_info_reports_neither_memory_shortage_nor_failure() -> None:
     room = Room()
     room.received(b"-NOPERM User node has no permissions to run the 'info' command\r\n")
     assert (room.shortage, room.failure) == (None, None)

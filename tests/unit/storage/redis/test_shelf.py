@@ -32,7 +32,7 @@ def replayed(items: list[bytes], notes: list[Any]) -> list[bytes]:
 
 
 @given(st.data())
-def test_the_noted_changes_of_a_list_reproduce_it(data: st.DataObject) -> None:
+def test_replaying_the_change_log_of_a_list_reproduces_it(data: st.DataObject) -> None:
     body = ListBody()
     body.items.extend([b"%d" % number for number in range(20)])
     adopt(b"k", body)
@@ -64,7 +64,7 @@ def test_the_noted_changes_of_a_list_reproduce_it(data: st.DataObject) -> None:
             assert there == list(body.items)
 
 
-def test_a_list_that_changed_more_than_it_has_is_written_whole() -> None:
+def test_list_with_more_changes_than_elements_is_written_whole() -> None:
     body = ListBody()
     adopt(b"k", body)
     body.items.extend([b"a", b"b"])
@@ -75,7 +75,7 @@ def test_a_list_that_changed_more_than_it_has_is_written_whole() -> None:
 
 
 @given(st.lists(st.tuples(st.booleans(), st.integers(1, 9)), max_size=20))
-def test_the_noted_changes_of_stream_entries_reproduce_them(acts: list[tuple[bool, int]]) -> None:
+def test_replaying_the_change_log_of_stream_entries_reproduces_them(acts: list[tuple[bool, int]]) -> None:
     entries = NotedEntries({2: (b"f", b"2"), 5: (b"f", b"5")})
     there = dict(entries)
     for is_new, number in acts:

@@ -80,7 +80,7 @@ def fill(node: RemoteNode, kind: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", CHANGES)
-def test_one_change_sends_a_few_bytes(wire: SyncConnection, kind: str) -> None:
+def test_one_change_of_a_large_collection_sends_few_bytes_to_redis(wire: SyncConnection, kind: str) -> None:
     node = RemoteNode(wire)
     fill(node, kind)
     for is_fresh in (False, True):
@@ -100,7 +100,7 @@ def test_one_change_sends_a_few_bytes(wire: SyncConnection, kind: str) -> None:
         assert there == here
 
 
-def test_a_deadline_does_not_send_the_value(wire: SyncConnection) -> None:
+def test_ttl_change_does_not_resend_the_value_to_redis(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     node.run(b"SET", b"k", b"x" * 100_000)
     for change in ((b"PEXPIRE", b"k", b"100000"), (b"PERSIST", b"k"), (b"EXPIRE", b"k", b"1000", b"NX")):
@@ -110,7 +110,7 @@ def test_a_deadline_does_not_send_the_value(wire: SyncConnection) -> None:
         assert seen(wire, b"k") == expected(node.record(b"k"))
 
 
-def test_changes_of_one_turn_are_sent_together(wire: SyncConnection) -> None:
+def test_list_changes_of_one_commit_are_sent_to_redis_in_one_batch(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     fill(node, "list")
 

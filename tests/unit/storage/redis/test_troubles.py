@@ -93,7 +93,9 @@ def test_unchanged_key_lost_by_the_server_is_written_anew(wire: SyncConnection, 
 
 
 @pytest.mark.parametrize("kind", KINDS[1:])
-def test_a_change_of_an_evicted_key_writes_all_of_it(wire: SyncConnection, kind: str) -> None:
+def test_change_of_a_key_that_redis_has_evicted_rewrites_the_whole_key(
+    wire: SyncConnection, kind: str
+) -> None:
     node, like = RemoteNode(wire), Node()
     node.run(*MAKE[kind])
     like.run(*MAKE[kind])
@@ -145,7 +147,9 @@ def test_write_on_a_broken_connection_is_repeated_whole(wire: SyncConnection, ki
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_native_keys_go_with_their_deadlines(wire: SyncConnection, kind: str) -> None:
+def test_key_with_a_ttl_expires_in_redis_itself_and_leaves_no_stale_metadata(
+    wire: SyncConnection, kind: str
+) -> None:
     now_ms = time.time_ns() // 1_000_000
     node = RemoteNode(wire, now_ms=now_ms)
     node.run(*MAKE[kind])
@@ -180,7 +184,7 @@ def test_a_new_expiry_time_restores_a_key_that_the_server_has_expired(
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_keys_from_before_the_node_are_older_than_any_write(wire: SyncConnection, kind: str) -> None:
+def test_preexisting_redis_keys_are_older_than_any_write(wire: SyncConnection, kind: str) -> None:
     wire.ask(*MAKE[kind])
     node, like = RemoteNode(wire), Node()
     like.run(*MAKE[kind])
@@ -194,7 +198,7 @@ def test_keys_from_before_the_node_are_older_than_any_write(wire: SyncConnection
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_key_without_a_head_keeps_its_expiry_time(wire: SyncConnection, kind: str) -> None:
+def test_preexisting_redis_key_keeps_its_expiry_time(wire: SyncConnection, kind: str) -> None:
     wire.ask(*MAKE[kind])
     wire.ask("PEXPIREAT", "k", NOW + 1000)
     node, slot = RemoteNode(wire), SLOT_OF(b"k")
@@ -206,7 +210,7 @@ def test_a_key_without_a_head_keeps_its_expiry_time(wire: SyncConnection, kind: 
     assert node.run(b"EXISTS", b"k", pass_ms=1001) == b":0\r\n"
 
 
-def test_a_flushed_key_without_a_head_is_counted_once(wire: SyncConnection) -> None:
+def test_preexisting_redis_key_is_counted_once_after_a_flush_and_a_write(wire: SyncConnection) -> None:
     wire.ask("SET", "k", 5)
     node, slot = RemoteNode(wire), SLOT_OF(b"k")
     node.fetch({b"k"})
@@ -230,7 +234,7 @@ def test_a_change_of_type_leaves_nothing_of_the_old_one(wire: SyncConnection) ->
     assert wire.ask("KEYS", b"*") == [b"\x01t:%d" % SLOT_OF(b"k")]
 
 
-def test_groups_are_sent_when_they_changed(wire: SyncConnection) -> None:
+def test_consumer_groups_are_sent_to_redis_only_when_they_change(wire: SyncConnection) -> None:
     node, like = RemoteNode(wire), Node()
     for words in (
         (b"XADD", b"k", b"5-1", b"f", b"v"),
@@ -248,7 +252,7 @@ def test_groups_are_sent_when_they_changed(wire: SyncConnection) -> None:
 
 
 @pytest.mark.slow
-def test_large_collections_are_written_whole_and_wiped(wire: SyncConnection) -> None:
+def test_large_collections_are_written_to_redis_and_removed_with_their_slot(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     many = [b"%d" % number for number in range(12_000)]
     node.run(b"HSET", b"h", *many)
@@ -279,7 +283,7 @@ def test_a_stream_entry_with_more_fields_than_lua_can_pass_is_stored(wire: SyncC
         assert_there(node, like)
 
 
-def test_notes_are_written_replaced_and_read(wire: SyncConnection) -> None:
+def test_node_metadata_on_redis_is_written_replaced_read_and_flushed(wire: SyncConnection) -> None:
     driver = RedisDriver(SLOT_OF)
     answers: list[bytes] = []
     for request in (
@@ -297,7 +301,7 @@ def test_notes_are_written_replaced_and_read(wire: SyncConnection) -> None:
     assert driver.noted(b"%1\r\n$1\r\na\r\n$1\r\nb\r\n") == {b"a": b"b"}
 
 
-def test_keys_of_the_nodes_own_are_refused() -> None:
+def test_keys_with_the_reserved_metadata_prefix_are_refused() -> None:
     driver = RedisDriver(SLOT_OF)
     assert "byte 1" in (driver.refusal(b"\x01t:7") or "")
     assert driver.refusal(b"") is None

@@ -34,7 +34,7 @@ def test_identity_is_stored_with_the_records_that_it_describes() -> None:
     assert server.held.notes[b"I"] == b"complete"
 
 
-def test_flush_is_noted_before_a_slot_is_wiped() -> None:
+def test_flush_timestamp_is_stored_before_the_keys_of_a_slot_are_deleted() -> None:
     store, server = delayed()
     store.flush(0, SLOTS - 1, STAMP + 2 * TICK)
     store.commit()
@@ -46,7 +46,7 @@ def test_flush_is_noted_before_a_slot_is_wiped() -> None:
 
 @pytest.mark.parametrize("has_core", [False, True])
 @pytest.mark.parametrize("count", [1, 3, 7])
-def test_cutoff_is_stored_with_the_last_changes_of_its_turn(count: int, has_core: bool) -> None:
+def test_tombstone_cutoff_is_stored_with_the_last_writes_of_its_commit(count: int, has_core: bool) -> None:
     store, server = connected(has_core=has_core)
     keys = [b"{key}%d" % number for number in range(count)]
     fetch(store, server, *keys)
@@ -60,7 +60,7 @@ def test_cutoff_is_stored_with_the_last_changes_of_its_turn(count: int, has_core
     assert CUTOFF in server.held.notes
 
 
-def test_notes_that_were_refused_with_records_are_stored_later() -> None:
+def test_metadata_that_a_full_server_refused_is_stored_later() -> None:
     store, server = full()
     put(store, b"2", STAMP + TICK)
     store.keep_identity(b"complete")

@@ -82,7 +82,7 @@ def test_a_refused_write_is_not_replicated_and_is_written_later() -> None:
     assert not store.cache.busy
 
 
-def test_change_before_the_refusal_was_known_is_refused_too() -> None:
+def test_write_made_before_the_server_was_known_to_be_full_is_refused_too() -> None:
     store, server = full()
     channel = Channel()
     fetch(store, server, b"other")
@@ -132,7 +132,7 @@ def test_refused_write_is_retried_with_pauses_and_one_request() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("has_late_change", [False, True])
 @pytest.mark.parametrize("writes_left", range(4))
-def test_a_server_that_refuses_now_and_then_never_has_a_part_of_a_turn(
+def test_intermittently_full_server_never_holds_part_of_a_commit(
     writes_left: int, *, has_late_change: bool
 ) -> None:
     store, server = full()
@@ -173,7 +173,7 @@ def test_write_that_is_refused_again_stays_pending() -> None:
     assert at_server(server, b"other") == at_server(server)
 
 
-def test_a_string_that_was_put_over_the_unknown_is_counted_once() -> None:
+def test_refused_overwrite_of_an_unfetched_key_is_counted_once() -> None:
     store, server = full()
     store.cache.clear()
     assert store.may_overwrite(KEY)
@@ -193,7 +193,7 @@ def test_a_string_that_was_put_over_the_unknown_is_counted_once() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_older", [True, False])
-def test_a_flush_that_is_refused_hides_what_it_killed(is_older: bool) -> None:
+def test_flush_that_a_full_server_refuses_still_hides_older_keys(is_older: bool) -> None:
     store, server = full()
     store.cache.clear()
     if not is_older:
@@ -219,7 +219,7 @@ def test_a_flush_that_is_refused_hides_what_it_killed(is_older: bool) -> None:
     assert again.key_count(0, SLOTS - 1) == store.key_count(0, SLOTS - 1)
 
 
-def test_a_listing_has_what_the_server_refused() -> None:
+def test_key_listing_includes_writes_that_a_full_server_refused() -> None:
     store, server = full()
     put(store, None, STAMP + TICK)
     fetch(store, server, b"other")
@@ -234,7 +234,7 @@ def test_a_listing_has_what_the_server_refused() -> None:
     assert found == [b"other"]
 
 
-def test_turns_do_not_walk_the_changes_that_are_kept_back() -> None:
+def test_commit_on_a_full_server_keeps_each_refused_key_pending_once() -> None:
     store, server = connected(has_core=True)
     server.held.space.fill()
     keys = [b"key:%d" % number for number in range(5)]

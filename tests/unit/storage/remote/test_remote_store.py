@@ -32,7 +32,7 @@ def test_unfetched_key_gives_a_clear_error() -> None:
         store.get(SLOT, KEY)
 
 
-def test_held_request_runs_before_a_later_frame_for_its_key() -> None:
+def test_waiting_client_request_runs_after_the_fetch_callbacks_of_its_key() -> None:
     store, server = connected()
     ran: list[str] = []
     assert not store.when_here([KEY], lambda: ran.append("GET"))
@@ -43,7 +43,7 @@ def test_held_request_runs_before_a_later_frame_for_its_key() -> None:
 
 
 @pytest.mark.parametrize("has_core", [False, True])
-def test_a_key_that_is_forgotten_leaves_the_calendar(has_core: bool) -> None:
+def test_purged_key_leaves_the_expiry_index(has_core: bool) -> None:
     store, server = connected(has_core=has_core)
     fetch(store, server, KEY)
     store.put(SLOT, KEY, STAMP, b"1", NOW_MS + 10**9)
@@ -71,7 +71,7 @@ def test_writers_wait_while_the_server_is_far_behind(has_core: bool, monkeypatch
     assert not store.is_congested
 
 
-def test_a_write_is_safe_when_the_server_has_it() -> None:
+def test_replies_are_held_until_the_server_confirms_the_write() -> None:
     store, server = connected()
     fetch(store, server, KEY)
     put(store, b"1", STAMP)
@@ -82,7 +82,7 @@ def test_a_write_is_safe_when_the_server_has_it() -> None:
     assert at_server(server) == packed((STAMP, b"1", 0, 0, None))
 
 
-def test_a_turn_without_a_change_holds_back_no_output() -> None:
+def test_commit_without_a_change_holds_back_no_replies() -> None:
     store, server = connected()
     fetch(store, server, KEY)
     store.commit()
@@ -90,7 +90,7 @@ def test_a_turn_without_a_change_holds_back_no_output() -> None:
     assert not server.asked
 
 
-def test_a_key_that_changes_on_its_way_is_sent_once_more() -> None:
+def test_key_that_changes_while_its_write_is_in_flight_is_sent_once_more() -> None:
     store, server = connected()
     fetch(store, server, KEY)
     for number in range(5):
@@ -106,7 +106,7 @@ def test_a_key_that_changes_on_its_way_is_sent_once_more() -> None:
     assert at_server(server) == packed((STAMP + 4 * TICK, b"4", 0, 0, None))
 
 
-def test_later_changes_wait_for_a_key_that_is_on_its_way() -> None:
+def test_later_commits_wait_for_a_key_whose_write_is_in_flight() -> None:
     store, server = connected()
     fetch(store, server, b"a", b"b")
     put(store, b"1", STAMP, b"a")
@@ -123,7 +123,7 @@ def test_later_changes_wait_for_a_key_that_is_on_its_way() -> None:
     assert at_server(server, b"b") == packed((STAMP + 2 * TICK, b"3", 0, 0, None))
 
 
-def test_another_version_at_the_server_is_joined_and_not_lost() -> None:
+def test_version_conflict_at_the_server_is_merged_and_keeps_the_newer_value() -> None:
     store, server = connected()
     fetch(store, server, KEY)
     store.cache.find(KEY).token = b""  # so the write expects no version
@@ -141,7 +141,7 @@ def test_another_version_at_the_server_is_joined_and_not_lost() -> None:
     assert store.key_count(SLOT, SLOT) == 1
 
 
-def test_an_evicted_version_is_written_again() -> None:
+def test_write_to_a_key_that_the_server_has_evicted_is_retried() -> None:
     store, server = connected()
     fetch(store, server, KEY)
     put(store, b"1", STAMP)
@@ -156,7 +156,7 @@ def test_an_evicted_version_is_written_again() -> None:
     assert not store.gate.is_shut
 
 
-def test_a_lost_connection_makes_nothing_safe() -> None:
+def test_replies_stay_held_when_the_server_connection_is_lost_before_confirmation() -> None:
     store, server = connected()
     fetch(store, server, KEY)
     put(store, b"1", STAMP)
@@ -208,7 +208,7 @@ def test_restart_begins_with_the_data_of_the_server() -> None:
     assert after.dead[redis_slot(b"gone")] == 1
 
 
-def test_a_string_over_an_unknown_key_is_counted_right() -> None:
+def test_overwrite_of_an_unfetched_key_keeps_key_count_and_digest_correct() -> None:
     store, server = connected()
     fetch(store, server, KEY)
     put(store, b"old", STAMP)
@@ -225,7 +225,7 @@ def test_a_string_over_an_unknown_key_is_counted_right() -> None:
     assert at_server(server) == packed((STAMP + TICK, b"new", 0, 0, None))
 
 
-def test_a_string_that_was_refused_leaves_the_key_unknown() -> None:
+def test_overwrite_that_writes_nothing_leaves_the_key_unfetched() -> None:
     store, _ = connected()
     assert store.may_overwrite(KEY)
     store.overwritten(KEY)
@@ -250,7 +250,7 @@ def test_flush_empties_the_server_and_survives_a_restart() -> None:
     assert after.floors[SLOT] == STAMP + TICK
 
 
-def test_late_older_flush_does_not_lower_the_stored_floor() -> None:
+def test_late_older_flush_does_not_lower_the_stored_flush_timestamp() -> None:
     store, server = connected()
     for stamp in (STAMP + TICK, STAMP):
         store.flush(0, 16383, stamp)
@@ -348,7 +348,7 @@ def test_requests_for_a_locked_key_wait_in_order() -> None:
     assert server.held.held == {}
 
 
-def test_a_key_is_locked_once_the_server_has_what_was_written() -> None:
+def test_key_lock_is_granted_only_after_the_server_has_confirmed_earlier_writes() -> None:
     store, server = connected()
     fetch(store, server, KEY)
     put(store, b"1", STAMP)

@@ -49,7 +49,7 @@ def restart_under_writes() -> None:
     assert write(simulation, b"v") == {OK}
 
 
-def test_the_simulator_finds_a_turn_that_advances_the_witness_for_ever(
+def test_simulator_detects_an_endless_loop_of_flush_marker_writes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     commit = ListedStore.commit

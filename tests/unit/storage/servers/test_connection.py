@@ -92,7 +92,7 @@ async def test_connection_is_up_after_the_greeting(autojump_clock: MockClock) ->
     assert server.heard == ["up", "down: the node stops"]
 
 
-async def test_missing_server_is_called_with_growing_pauses(autojump_clock: MockClock) -> None:
+async def test_unreachable_server_is_retried_with_growing_backoff(autojump_clock: MockClock) -> None:
     server = Server(refuses="Connection refused")
     async with kept(server) as connection:
         await trio.sleep(60)
@@ -117,7 +117,7 @@ async def test_connecting_times_out(autojump_clock: MockClock) -> None:
         assert connection.mistake == "connecting timed out"
 
 
-async def test_a_greeting_that_is_refused_is_no_connection(autojump_clock: MockClock) -> None:
+async def test_refused_handshake_leaves_the_connection_down_and_is_retried(autojump_clock: MockClock) -> None:
     server = Server(greeting=b"-LOADING wait\r\n")
     async with kept(server) as connection:
         await trio.sleep(1)
@@ -160,7 +160,7 @@ async def test_silence_ends_the_connection_and_fails_waiting_requests(autojump_c
         assert server.heard[-1] == "up"
 
 
-async def test_a_server_may_be_silent_for_the_work_that_it_was_given(autojump_clock: MockClock) -> None:
+async def test_server_timeout_is_extended_by_the_expected_work(autojump_clock: MockClock) -> None:
     server = Server()
     async with kept(server) as connection:
         await until_up(connection)
@@ -172,7 +172,7 @@ async def test_a_server_may_be_silent_for_the_work_that_it_was_given(autojump_cl
 
 
 @pytest.mark.parametrize("unsent", [0, 101])
-async def test_a_long_turn_of_the_node_does_not_count_against_the_server(
+async def test_event_loop_stall_of_the_node_does_not_time_out_the_server(
     autojump_clock: MockClock, unsent: int
 ) -> None:
     server = Server()

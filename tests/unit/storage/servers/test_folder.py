@@ -12,7 +12,7 @@ from trio_dynomite.errors import DynomiteError
 from trio_dynomite.storage.servers.folder import SOCKET_PATH_MAX, ServerFolder, tail_of
 
 
-def test_folder_is_private(tmp_path: Path) -> None:
+def test_server_directory_has_mode_0700(tmp_path: Path) -> None:
     folder = ServerFolder(tmp_path / "node1" / "redis")
     folder.claim()
     assert stat.S_IMODE(folder.path.stat().st_mode) == 0o700
@@ -62,7 +62,7 @@ def test_a_path_that_is_too_long_for_a_socket_goes_through_a_descriptor(tmp_path
     long.release()
 
 
-def test_the_log_goes_on_until_it_is_too_long(tmp_path: Path) -> None:
+def test_server_log_is_appended_to_and_rotated_when_too_long(tmp_path: Path) -> None:
     folder = ServerFolder(tmp_path)
     for line in (b"one\n", b"two\n"):
         fd = folder.open_log()

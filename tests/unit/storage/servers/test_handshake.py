@@ -75,7 +75,9 @@ def test_the_greeting_is_pipelined_and_records_kind_and_version(welcome: bytes) 
         (None, WELCOME.replace(b"9.1.2", b"6.1.2"), "is valkey 6.1.2; needed is"),
     ],
 )
-def test_the_first_mistake_is_reported_in_words(password: bytes | None, reply: bytes, said: str) -> None:
+def test_handshake_reports_only_its_first_error_and_never_the_password(
+    password: bytes | None, reply: bytes, said: str
+) -> None:
     _, done = greet(steps(Greeted(), password), reply, b"-NOAUTH x\r\n", b"-NOAUTH x\r\n", b"-NOAUTH x\r\n")
 
     assert len(done) == 1
@@ -83,14 +85,14 @@ def test_the_first_mistake_is_reported_in_words(password: bytes | None, reply: b
     assert "secret" not in done[0]
 
 
-def test_a_server_that_loads_is_not_up() -> None:
+def test_handshake_fails_while_the_server_answers_loading() -> None:
     loading = b"-LOADING Valkey is loading the dataset in memory\r\n"
     _, done = greet(steps(Greeted()), WELCOME, b"+OK\r\n", loading, b"+OK\r\n")
 
     assert done == ["LOADING Valkey is loading the dataset in memory"]
 
 
-def test_an_engine_adds_steps_of_its_own() -> None:
+def test_handshake_runs_the_extra_steps_of_an_engine_and_reports_their_errors() -> None:
     load = Step(packed("FUNCTION", "LOAD", "REPLACE", "x"), failed)
     sent, done = greet(
         [*steps(Greeted()), load], WELCOME, b"+OK\r\n", b"+PONG\r\n", b"+OK\r\n", b"-ERR bad\r\n"
@@ -100,7 +102,7 @@ def test_an_engine_adds_steps_of_its_own() -> None:
     assert done == ["ERR bad"]
 
 
-def test_a_connection_that_ends_is_no_answer() -> None:
+def test_handshake_reports_no_result_if_the_connection_closes() -> None:
     pipe = ServerPipe(ReplyScanner())
     pipe.pipe = Wire(pipe)
     done: list[str] = []

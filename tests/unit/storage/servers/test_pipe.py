@@ -23,7 +23,7 @@ def pipe(ends: list[str]) -> ServerPipe:
     return pipe
 
 
-def test_replies_go_to_those_who_asked_in_order(pipe: ServerPipe) -> None:
+def test_pipelined_replies_reach_their_callbacks_in_order(pipe: ServerPipe) -> None:
     got: list[Any] = []
     pipe.send(b"a", lambda reply: got.append(("a", reply)))
     pipe.send(b"b", lambda reply: got.append(("b", reply)))
@@ -50,7 +50,7 @@ def test_a_reply_is_delivered_parsed_or_as_bytes(pipe: ServerPipe) -> None:
     assert got[3] is None
 
 
-def test_several_requests_are_answered_together(pipe: ServerPipe) -> None:
+def test_send_all_delivers_its_replies_in_one_callback(pipe: ServerPipe) -> None:
     got: list[Any] = []
     pipe.send_all(b"abc", 3, got.append)
     pipe.send(b"d", got.append)
@@ -61,7 +61,7 @@ def test_several_requests_are_answered_together(pipe: ServerPipe) -> None:
     assert got == [[b":1\r\n", b":2\r\n", b":3\r\n"], b":4\r\n"]
 
 
-def test_at_the_end_every_waiter_is_notified_once(pipe: ServerPipe, ends: list[str]) -> None:
+def test_connection_close_notifies_each_waiting_request_once(pipe: ServerPipe, ends: list[str]) -> None:
     got: list[Any] = []
     pipe.send(b"a", got.append)
     pipe.ask(b"b", lambda value: got.append(("value", value)))
@@ -75,7 +75,7 @@ def test_at_the_end_every_waiter_is_notified_once(pipe: ServerPipe, ends: list[s
     assert not pipe.has_room
 
 
-def test_the_end_is_reported_before_the_requests_hear_of_it(pipe: ServerPipe) -> None:
+def test_on_closed_runs_before_the_callbacks_of_waiting_requests(pipe: ServerPipe) -> None:
     order: list[str] = []
     pipe.on_closed = order.append
     pipe.send(b"a", lambda reply: order.append("request"))
@@ -84,7 +84,7 @@ def test_the_end_is_reported_before_the_requests_hear_of_it(pipe: ServerPipe) ->
     assert order == ["gone", "request"]
 
 
-def test_request_after_the_close_is_lost_immediately(pipe: ServerPipe) -> None:
+def test_request_on_a_closed_server_connection_fails_immediately(pipe: ServerPipe) -> None:
     got: list[Any] = []
     pipe.send(b"a", lambda reply: pipe.send(b"again", got.append))
     pipe.closed("gone")
@@ -125,7 +125,7 @@ def test_an_unexpected_reply_ends_the_connection(pipe: ServerPipe, ends: list[st
     assert got == [LOST]
 
 
-def test_a_pipe_has_no_room_while_much_is_unsent(pipe: ServerPipe) -> None:
+def test_server_pipe_has_no_room_while_its_send_buffer_is_full(pipe: ServerPipe) -> None:
     assert pipe.has_room
     pipe.pipe.unsent = 100  # type: ignore[misc]
 

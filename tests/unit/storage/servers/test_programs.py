@@ -69,7 +69,7 @@ def test_missing_program_is_named_with_advice() -> None:
         ("nonsense", False),
     ],
 )
-def test_known_versions_will_do(said: str, will_do: bool) -> None:
+def test_only_supported_redis_and_valkey_versions_are_accepted(said: str, will_do: bool) -> None:
     mistake = redis_mistake(kind_of(said), version_of(said))
     assert (mistake == "") is will_do
     assert will_do or "needed is Redis 7 or 8, or Valkey 7.2 to 9" in mistake

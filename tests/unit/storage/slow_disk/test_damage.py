@@ -75,7 +75,7 @@ def test_a_primary_survives_the_comparison_of_its_unreadable_record(
     assert "disk_damaged" in troubles(simulation)
 
 
-def test_another_replica_confirms_what_one_cannot_read(
+def test_quorum_read_succeeds_although_one_replica_cannot_read_the_record(
     has_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for damaged in ("d1r2n1", "d1r3n1"):
@@ -96,7 +96,7 @@ def test_another_replica_confirms_what_one_cannot_read(
 @pytest.mark.parametrize(
     "words", ["KEYS *", "RANDOMKEY", "FLUSHDB", "CLUSTER GETKEYSINSLOT {} 9", "DEBUG DIGEST"]
 )
-def test_a_listing_that_meets_a_damaged_block_fails(
+def test_key_listing_fails_at_a_damaged_block_and_the_node_goes_on(
     words: str, waits: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(slow_disk, "_WAITS", waits)
@@ -112,7 +112,7 @@ def test_a_listing_that_meets_a_damaged_block_fails(
     assert "disk_damaged" in troubles(simulation)
 
 
-def test_a_frame_that_fails_after_its_wait_closes_the_connection() -> None:
+def test_peer_frame_that_hits_disk_damage_after_a_fetch_closes_the_connection() -> None:
     store, pipe = Mock(is_congested=False, capabilities=ENGINES["rocksdb"]), Mock()
     store.when_here.return_value = False
     FrameQueue(store, Mock(), pipe, Mock(), Mock(side_effect=UnreadableError), Mock()).take(Gap([b"bad"]))
@@ -123,7 +123,7 @@ def test_a_frame_that_fails_after_its_wait_closes_the_connection() -> None:
     store.on_unreadable.assert_called_once()
 
 
-def test_a_sync_that_cannot_merge_its_page_ends_the_node() -> None:
+def test_disk_damage_while_merging_synced_records_stops_the_node() -> None:
     """A handler's exception only closes its connection, and the sync would wait for ever."""
     simulation = a_cluster([1, 1], has_core=True)
     engine = simulation.nodes[HOME].engine
@@ -171,7 +171,9 @@ def test_a_write_that_damage_interrupts_is_neither_stored_nor_sent(
     assert [replica.digest_of(keys) for replica in others] == digests
 
 
-def test_a_replica_that_cannot_merge_a_write_ends(has_core: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_replica_stops_if_disk_damage_prevents_merging_a_write(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Otherwise it would get the hint again and again, and acknowledge nothing behind it."""
     simulation = a_cluster([1, 1, 1], has_core)
     key, replica = key_of_home(simulation), store_of(simulation, "d1r2n1")
@@ -184,7 +186,7 @@ def test_a_replica_that_cannot_merge_a_write_ends(has_core: bool, monkeypatch: p
     assert replica.disk.abandoned is not None
 
 
-def test_expiry_goes_on_behind_a_damaged_block_of_the_calendar(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_expiry_continues_past_a_damaged_block_of_the_expiry_index(monkeypatch: pytest.MonkeyPatch) -> None:
     simulation = a_cluster([1], has_core=True)
     sent(simulation, "SET early v PX 500", "SET late v PX 2000")
     simulation.run_for(0.3)
@@ -217,7 +219,7 @@ def test_a_node_whose_compaction_meets_damage_stops_writing() -> None:
 
 @pytest.mark.parametrize("damaged", [0, 1], ids=["asking", "answering"])
 @pytest.mark.parametrize("work", ["repair", "sync"])
-def test_a_comparison_that_meets_damage_after_its_wait_ends(
+def test_replica_comparison_is_aborted_when_it_hits_disk_damage_after_a_fetch(
     has_core: bool, monkeypatch: pytest.MonkeyPatch, work: str, damaged: int
 ) -> None:
     monkeypatch.setattr(slow_disk, "_WAITS", 1)

@@ -15,7 +15,7 @@ from trio_dynomite.testing import slow_disk
 from trio_dynomite.testing.connection import Connection
 
 
-def test_a_pipeline_waits_once_and_in_order_while_others_are_served(has_core: bool) -> None:
+def test_pipeline_on_uncached_keys_waits_for_one_disk_read_while_others_are_served(has_core: bool) -> None:
     simulation = a_cluster([1], has_core)
     sent(simulation, "MSET a 1 b 2 hot 3", "HSET h f 4")
     simulation.run_for(0.2)
@@ -33,7 +33,9 @@ def test_a_pipeline_waits_once_and_in_order_while_others_are_served(has_core: bo
 
 
 @pytest.mark.parametrize(("words", "expected"), [("SET k new", b"new"), ("DEL k", None), ("FLUSHALL", None)])
-def test_a_read_that_a_write_has_overtaken_is_dropped(has_core: bool, words: str, expected: Any) -> None:
+def test_prefetched_record_is_discarded_if_a_write_came_during_the_read(
+    has_core: bool, words: str, expected: Any
+) -> None:
     simulation = a_cluster([1], has_core)
     simulation.ask(HOME, Level.DC_ONE, b"SET", b"k", b"old")
     store_of(simulation)._book.forget()
@@ -47,7 +49,7 @@ def test_a_read_that_a_write_has_overtaken_is_dropped(has_core: bool, words: str
     assert replies == [expected]
 
 
-def test_a_key_that_is_named_twice_is_not_fetched_once_it_is_here(
+def test_key_named_twice_is_not_prefetched_once_it_is_in_memory(
     has_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The fetch would not notice a write to the record in memory."""
@@ -95,7 +97,7 @@ ON_ELEMENTS: dict[str, Any] = {
 @pytest.mark.slow
 @pytest.mark.parametrize("racks", [[1], [1, 1, 1]], ids=["alone", "replicated"])
 @pytest.mark.parametrize("form", ["singly", "pipeline", "transaction", "numbered"])
-def test_no_turn_waits_for_named_elements(
+def test_elements_named_in_commands_are_prefetched_off_the_event_loop(
     has_core: bool, waited_for: list[bytes], racks: list[int], form: str
 ) -> None:
     simulation, select = a_cluster(racks, has_core), f"SELECT {int(form == 'numbered')}"
@@ -122,7 +124,7 @@ def test_no_turn_waits_for_named_elements(
 
 
 @pytest.mark.parametrize(("words", "expected"), [("HSET {t}h 1 new", b"new"), ("HDEL {t}h 1", None)])
-def test_a_fetched_cell_that_a_write_has_overtaken_is_dropped(
+def test_prefetched_hash_field_is_discarded_if_a_write_came_during_the_read(
     has_core: bool, words: str, expected: Any
 ) -> None:
     simulation = a_cluster([1], has_core)
@@ -153,7 +155,7 @@ def test_a_pipeline_on_many_large_hashes_reads_each_key_once(has_core: bool) -> 
 
 
 @pytest.mark.parametrize(("read_s", "clients", "most"), [(0.001, 10, 1), (0.001, 50, 3), (0.02, 50, 1)])
-def test_many_clients_share_threads_unless_reads_take_long(
+def test_disk_reads_of_many_clients_are_batched_unless_reads_are_slow(
     has_core: bool, monkeypatch: pytest.MonkeyPatch, read_s: float, clients: int, most: int
 ) -> None:
     simulation, sizes, read = a_cluster([1], has_core), list[int](), slow_disk.SlowDisk.read
@@ -172,7 +174,7 @@ def test_many_clients_share_threads_unless_reads_take_long(
     assert (sum(sizes), max(sizes)) == (clients, most)
 
 
-def test_consumers_of_a_queue_wait_together_while_others_are_served(
+def test_concurrent_lpops_wait_for_the_disk_together_while_others_are_served(
     has_core: bool, waited_for: list[bytes]
 ) -> None:
     simulation = a_cluster([1], has_core)
@@ -203,7 +205,7 @@ def test_a_malformed_request_does_not_stop_the_fetching_for_others(
     assert {name.encode() for name in USES} <= ROWS.keys()
 
 
-def test_nothing_more_is_read_while_the_rest_of_a_long_pipeline_waits(
+def test_connection_stops_reading_while_the_rest_of_a_long_pipeline_waits(
     has_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The end of the connection would drop it. Commands run 64 at a time."""
@@ -218,7 +220,7 @@ def test_nothing_more_is_read_while_the_rest_of_a_long_pipeline_waits(
 
 @pytest.mark.parametrize("first", ["PING", "SELECT 1"])
 @pytest.mark.parametrize("key", ["KEYS[1]", "KEYS[1]..''"], ids=["declared", "computed"])
-def test_a_script_gets_the_elements_that_its_arguments_name(
+def test_elements_named_in_script_arguments_are_prefetched(
     has_core: bool, waited_for: list[bytes], first: str, key: str
 ) -> None:
     simulation = a_cluster([1], has_core)
@@ -247,7 +249,7 @@ FINDING = {
 @pytest.mark.slow
 @pytest.mark.parametrize("words", FINDING, ids=["keys", "elements", "inner", "sort"])
 @pytest.mark.parametrize("is_primary", [True, False], ids=["here", "forwarded"])
-def test_a_request_waits_in_order_for_what_it_finds(
+def test_request_that_finds_its_keys_at_run_time_waits_for_the_disk_in_order(
     has_core: bool, waited_for: list[bytes], monkeypatch: pytest.MonkeyPatch, words: str, is_primary: bool
 ) -> None:
     simulation = a_cluster([1] if is_primary else [1, 1], has_core)
@@ -281,7 +283,9 @@ def test_a_request_waits_in_order_for_what_it_finds(
     assert store.fetcher.careful, "one that waits in its turn warns the next ones"
 
 
-def test_a_script_reads_in_its_turn_before_it_would_time_out(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_script_reads_the_disk_synchronously_before_its_prefetch_would_time_out(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     simulation = a_cluster([1], has_core=True)
     fill_large(simulation)
     monkeypatch.setattr(slow_disk, "_READS_S", [5])
@@ -293,7 +297,7 @@ def test_a_script_reads_in_its_turn_before_it_would_time_out(monkeypatch: pytest
     assert (replies, simulation.ask(HOME, Level.DC_ONE, b"LLEN", b"{t}l")) == ([b"0"], b":199\r\n")
 
 
-def test_a_script_that_has_run_for_long_is_not_repeated(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_long_running_script_is_not_restarted_to_prefetch_its_data(monkeypatch: pytest.MonkeyPatch) -> None:
     simulation = a_cluster([1], has_core=True)
     fill_large(simulation)
     monkeypatch.setattr(slow_disk, "_READS_S", [5])
@@ -307,7 +311,9 @@ def test_a_script_that_has_run_for_long_is_not_repeated(monkeypatch: pytest.Monk
     assert replies == [b"0"]
 
 
-def test_a_script_that_waits_for_the_disk_outlasts_a_long_script(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_script_waiting_for_the_disk_does_not_time_out_while_the_node_is_busy(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     simulation = a_cluster([1], has_core=True)
     fill_large(simulation)
     monkeypatch.setattr(slow_disk, "_READS_S", [0.2])
@@ -324,7 +330,7 @@ def test_a_script_that_waits_for_the_disk_outlasts_a_long_script(monkeypatch: py
     assert replies == [b"0"]
 
 
-def test_requests_without_a_forecast_take_a_turn_each(
+def test_commands_that_cannot_be_prefetched_run_one_per_event_loop_iteration(
     has_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     simulation = a_cluster([1], has_core)

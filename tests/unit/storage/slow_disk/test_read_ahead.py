@@ -18,7 +18,7 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize(("read_s", "is_wary"), [(0.00001, False), (0.001, True)])
-def test_walks_are_read_twice_only_if_fetched_elements_took_long(
+def test_range_read_ahead_is_enabled_only_after_slow_element_reads(
     has_core: bool, monkeypatch: pytest.MonkeyPatch, read_s: float, is_wary: bool
 ) -> None:
     monkeypatch.setattr(slow_disk, "_READS_S", [read_s])
@@ -34,7 +34,7 @@ def test_walks_are_read_twice_only_if_fetched_elements_took_long(
 
 
 @pytest.mark.parametrize("words", ["KEYS k*", "SCAN 0 COUNT 1000", "RANDOMKEY", "FLUSHDB"])
-def test_a_listing_reads_ahead_while_others_are_served(
+def test_key_listing_reads_ahead_while_other_clients_are_served(
     has_core: bool, unread: list[bytes], words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(slow_disk, "_TURN_S", 0.005)
@@ -151,7 +151,7 @@ def test_an_intersection_with_few_members_does_not_walk_a_large_set(
 @pytest.mark.parametrize(
     "words", ["ZRANGE {t}z 300 310", "ZCOUNT {t}z 50 (400", "ZRANGEBYSCORE {t}z 200 inf LIMIT 20 300"]
 )
-def test_a_sorted_set_with_blocks_is_read_ahead_in_part(
+def test_range_of_a_large_sorted_set_reads_ahead_only_part_of_it(
     has_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch, words: str
 ) -> None:
     monkeypatch.setattr("trio_dynomite.storage.rocksdb.order._BLOCK_MAX", 16)
@@ -170,7 +170,7 @@ def test_a_sorted_set_with_blocks_is_read_ahead_in_part(
     assert counted(store_of(simulation)) - before < 1100
 
 
-def test_draws_and_searches_are_read_ahead(
+def test_random_picks_and_list_searches_are_read_ahead(
     has_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("trio_dynomite.storage.patches.weight", lambda key, record: 1 << 20)  # reads a sample
@@ -191,7 +191,9 @@ def test_draws_and_searches_are_read_ahead(
     assert counted(store_of(simulation)) - before < 400, "a match near the end spares the rest"
 
 
-def test_walks_are_read_once_until_one_waits(has_core: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_smembers_is_read_ahead_only_after_a_read_has_waited_for_the_disk(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(slow_disk, "_WAITS", 0)
     monkeypatch.setattr(Verifier, "step", lambda verifier, now_s: None)
     simulation = a_cluster([1], has_core)
@@ -250,7 +252,7 @@ def test_tombstones_are_found_by_reading_ahead(has_core: bool, unread: list[byte
     assert ([sum(store.dead) for store in stores], unread) == ([0, 0], [])
 
 
-def test_idle_nodes_read_nothing_once_a_wrong_sum_is_corrected(has_core: bool) -> None:
+def test_idle_nodes_read_nothing_once_a_wrong_slot_digest_is_corrected(has_core: bool) -> None:
     simulation = Simulation(layout([1, 1], repair=Repair(interval=1)), seed=1)
     for node in simulation.nodes.values():
         node.has_core = has_core
