@@ -128,7 +128,9 @@ def begin(pair: Pair) -> None:
 )
 @example([(b"alice", [b"+select|0", b"+SELECT|1", b"+select|0", b"+select"])])
 @example([(b"alice", [b"%R~a", b"%W~a", b"%R~b"]), (b"", [b"on"]), (b"a b", [b"on"]), (b"a\0", [b"on"])])
-def test_rules_make_the_same_users(administrators: Pair, steps: list[tuple[bytes, list[bytes]]]) -> None:
+def test_acl_setuser_makes_the_same_users_as_in_valkey(
+    administrators: Pair, steps: list[tuple[bytes, list[bytes]]]
+) -> None:
     begin(administrators)
     for name, rules in steps:
         administrators.same("ACL", "SETUSER", name, *rules)
@@ -195,7 +197,7 @@ def test_acl_genpass_gives_passwords_as_long_as_valkeys(administrators: Pair, bi
     assert re.fullmatch(rb"\$[0-9]+\r\n[0-9a-f]+\r\n", ours)
 
 
-def test_categories_have_the_same_commands(administrators: Pair) -> None:
+def test_acl_cat_lists_only_commands_that_valkey_has_in_the_category(administrators: Pair) -> None:
     for category in ("read", "connection", "dangerous", "slow"):
         ours, theirs = (
             {line for line in side("ACL", "CAT", category).split(b"\r\n") if line[:1].isalpha()}

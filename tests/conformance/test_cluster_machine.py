@@ -191,7 +191,7 @@ def connected_to(path: str, resp: int) -> Iterator[Connection]:
         yield connection
 
 
-def test_two_clients_get_the_same_replies_from_both(
+def test_random_commands_of_two_clients_get_the_same_replies_from_a_cluster_and_valkey(
     whole_cluster: LocalCluster, valkey: Connection, server_path: str, resp: int
 ) -> None:
     stage = Stage()

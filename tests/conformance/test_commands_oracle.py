@@ -66,7 +66,7 @@ def test_random_conversations_get_the_same_replies(
 
 @ordinary
 @given(left=st.text("abcd", max_size=60), right=st.text("abcd", max_size=60), least=st.integers(-1, 5))
-def test_lcs_names_the_same_subsequence(
+def test_lcs_returns_the_same_subsequence_as_valkey(
     make_subject: MakeSubject, valkey: Connection, resp: int, left: str, right: str, least: int
 ) -> None:
     subject = make_subject(resp)
@@ -104,7 +104,7 @@ def test_incrbyfloat_rounds_as_valkey_does(
 
 @pytest.mark.parametrize("size", [0, 1, 63, 64, 16383, 16384, 100_000])
 @pytest.mark.parametrize("compress", [b"yes", b"no"])
-def test_payloads_are_restored_across_servers(
+def test_dump_payloads_of_strings_are_restored_by_valkey_and_the_reverse(
     make_subject: MakeSubject, valkey: Connection, resp: int, size: int, compress: bytes
 ) -> None:
     subject = make_subject(resp)
@@ -137,7 +137,7 @@ def test_payloads_are_restored_across_servers(
     ],
 )
 @pytest.mark.parametrize("ttl", [b"0", b"-1", b"x", b"100000", b"1"])
-def test_restore_takes_the_same_options(
+def test_restore_options_get_valkeys_replies(
     make_subject: MakeSubject, valkey: Connection, resp: int, tail: bytes, ttl: bytes
 ) -> None:
     subject = make_subject(resp)
@@ -158,7 +158,7 @@ def _payload(valkey: Connection, value: bytes) -> bytes:
 @pytest.mark.parametrize(
     ("value", "encoding"), [(b"12", "int"), (b"012", "embstr"), (b"x" * 44, "embstr"), (b"x" * 200, "raw")]
 )
-def test_a_set_string_has_the_same_encoding(
+def test_object_encoding_after_set_matches_valkey(
     make_subject: MakeSubject, valkey: Connection, resp: int, value: bytes, encoding: str
 ) -> None:
     subject = make_subject(resp)
@@ -173,7 +173,7 @@ def test_a_set_string_has_the_same_encoding(
 @example("[^]", "a")
 @example("[b-a]", "a")
 @example("*a*b*", "aabb")
-def test_globs_match_the_same_keys(valkey: Connection, pattern: str, text: str) -> None:
+def test_glob_patterns_match_the_same_keys_as_in_valkey(valkey: Connection, pattern: str, text: str) -> None:
     valkey(b"FLUSHALL")
     valkey(b"SET", text.encode(), b"")
     found = valkey(b"KEYS", pattern.encode()) != b"*0\r\n"

@@ -323,7 +323,7 @@ class Contract(RuleBasedStateMachine):
 
 
 @pytest.mark.parametrize("name", ENGINES)
-def test_an_engine_does_what_the_model_does(name: str) -> None:
+def test_storage_engine_behaves_like_the_reference_model(name: str) -> None:
     run_state_machine_as_test(  # type: ignore[no-untyped-call]
         lambda: Contract(ENGINES[name]()), settings=histories(name)
     )

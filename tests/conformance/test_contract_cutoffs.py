@@ -128,7 +128,7 @@ def fields(one: Replica) -> set[bytes]:
 
 @pytest.mark.parametrize("size", [1, 600])
 @pytest.mark.parametrize("is_late_here", [False, True])
-def test_disputed_cutoff_deletes_no_elements(
+def test_merge_with_a_disputed_tombstone_cutoff_deletes_no_elements(
     here: Replica, there: Replica, size: int, is_late_here: bool
 ) -> None:
     late, alone = (here, there) if is_late_here else (there, here)
@@ -146,7 +146,9 @@ def test_disputed_cutoff_deletes_no_elements(
     assert here.known() == there.known()
 
 
-def test_disputed_cutoff_hides_no_deletion(here: Replica, there: Replica) -> None:
+def test_merge_with_a_disputed_tombstone_cutoff_still_applies_a_deletion(
+    here: Replica, there: Replica
+) -> None:
     there.run(put(b"deleted"), 1)
     outdated = there.told()
     there.run(lambda ks: ks.delete(KEY), 2)
@@ -214,7 +216,7 @@ def test_effect_repeated_after_tombstone_collection_is_ignored(
 
 
 @pytest.mark.parametrize("kind", EFFECTS)
-def test_a_record_from_a_replica_with_an_equal_cutoff_is_merged(
+def test_a_record_from_a_replica_with_an_equal_tombstone_cutoff_is_merged(
     here: Replica, there: Replica, kind: str
 ) -> None:
     add, _ = EFFECTS[kind]
@@ -227,7 +229,7 @@ def test_a_record_from_a_replica_with_an_equal_cutoff_is_merged(
 
 
 @pytest.mark.parametrize("kind", EFFECTS)
-def test_a_store_that_has_collected_less_sends_its_tombstones(
+def test_merge_from_a_replica_that_has_not_collected_its_tombstones_changes_nothing(
     here: Replica, there: Replica, kind: str
 ) -> None:
     add, take = EFFECTS[kind]

@@ -111,7 +111,7 @@ def test_restored_keys_get_the_same_replies(
 
 
 @pytest.mark.parametrize("compress", [b"yes", b"no"])
-def test_compressed_payloads_are_read(
+def test_restore_reads_valkeys_compressed_payloads(
     make_subject: MakeSubject, valkey: Connection, resp: int, compress: bytes
 ) -> None:
     valkey(b"CONFIG", b"SET", b"rdbcompression", compress)

@@ -32,7 +32,7 @@ def redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Connection]:
 
 
 @pytest.mark.parametrize("name", VALUES)
-def test_values_go_to_redis_and_back(redis: Connection, name: str) -> None:
+def test_dump_and_restore_carry_values_to_redis_and_back(redis: Connection, name: str) -> None:
     redis(b"DEL", b"key")
     here, back = memory_subject(2), memory_subject(2)
     for request in VALUES[name]:

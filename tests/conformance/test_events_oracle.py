@@ -88,7 +88,7 @@ def lines(text: str) -> list[tuple[bytes, ...]]:
     )
 )
 @example(lines("SADD a x, SMOVE a b x, SADD a x y, SMOVE a b x, SMOVE a b y, SMOVE b b x, SINTERSTORE b a a"))
-def test_the_same_events_are_published(
+def test_keyspace_events_equal_valkeys(
     make_subject: MakeSubject,
     valkey: Connection,
     listener: Connection,

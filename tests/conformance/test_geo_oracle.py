@@ -53,7 +53,7 @@ CLOSE = st.tuples(st.floats(-0.01, 0.01), st.floats(-0.01, 0.01))
 )
 @example((180.0, 0.0), [(0.0, 0.0), (-0.001, 0.0)], 1000.0)
 @example((-73.9, 85.0), [(0.0, 0.0), (90.0, 0.0), (179.0, 0.0)], 2e6)
-def test_searches_find_the_same_in_the_same_order(
+def test_geosearch_returns_valkeys_members_in_valkeys_order(
     make_subject: MakeSubject,
     valkey: Connection,
     resp: int,

@@ -58,7 +58,7 @@ def test_hyperloglogs_get_the_same_replies(
 
 
 @pytest.mark.parametrize("size", [1, 7, 100])
-def test_adding_one_by_one_makes_the_same_bytes(
+def test_pfadd_stores_the_same_bytes_as_valkey_until_the_value_is_dense(
     make_subject: MakeSubject, valkey: Connection, resp: int, size: int
 ) -> None:
     """As many elements as it takes to become dense, and then some."""
@@ -70,7 +70,9 @@ def test_adding_one_by_one_makes_the_same_bytes(
 
 
 @pytest.mark.parametrize("size", [0, 1, 10, 1_000, 20_000, 400_000])
-def test_estimates_are_the_same(make_subject: MakeSubject, valkey: Connection, resp: int, size: int) -> None:
+def test_pfcount_returns_valkeys_estimates(
+    make_subject: MakeSubject, valkey: Connection, resp: int, size: int
+) -> None:
     subject = make_subject(resp)
     elements = [b"%d" % n for n in range(size)]
     for start in range(0, max(size, 1), 10_000):

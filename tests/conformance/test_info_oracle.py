@@ -39,7 +39,7 @@ def counts(valkey: Connection) -> tuple[int, int]:
 
 
 @pytest.mark.parametrize("is_native", [False, True], ids=["Python", "core"])
-def test_hits_and_misses_are_those_of_valkey(valkey: Connection, is_native: bool) -> None:
+def test_info_keyspace_hits_and_misses_equal_valkeys(valkey: Connection, is_native: bool) -> None:
     if is_native and why_missing() is not None:
         pytest.skip(f"no native core: {why_missing()}")
     subject, differ = NativeSubject(is_native), list[str]()

@@ -29,7 +29,9 @@ LINES = [line.strip() for row in REQUESTS.strip().splitlines() for line in row.s
 
 @pytest.mark.parametrize("line", LINES)
 @pytest.mark.parametrize("subcommand", [b"GETKEYS", b"GETKEYSANDFLAGS"])
-def test_the_same_keys_are_found(valkey: Connection, resp: int, line: str, subcommand: bytes) -> None:
+def test_command_getkeys_matches_valkey_for_keys_at_variable_positions(
+    valkey: Connection, resp: int, line: str, subcommand: bytes
+) -> None:
     args = [b"COMMAND", subcommand, *line.encode().split()]
     try:
         ours = command(args, resp)

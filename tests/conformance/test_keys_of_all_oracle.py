@@ -35,7 +35,7 @@ def requests(row: Row) -> st.SearchStrategy[list[bytes]]:
 
 
 @pytest.mark.parametrize("row", WITH_KEYS, ids=lambda row: row.name)
-def test_the_same_keys_are_found(valkey: Connection, resp: int, row: Row) -> None:
+def test_command_getkeys_matches_valkey_for_random_arguments(valkey: Connection, resp: int, row: Row) -> None:
     @settings(
         derandomize=True,
         deadline=None,

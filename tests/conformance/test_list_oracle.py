@@ -43,7 +43,7 @@ def test_lists_get_the_same_replies(
     elements=st.lists(st.sampled_from([b"a", b"b", b""]), min_size=1, max_size=12),
     requests=st.lists(st.one_of(SEARCHES), min_size=3, max_size=8),
 )
-def test_searches_find_the_same_places(
+def test_list_searches_get_valkeys_replies(
     make_subject: MakeSubject,
     valkey: Connection,
     resp: int,

@@ -114,7 +114,7 @@ def outcome(
     partitioner=st.sampled_from(["slots", "murmur", "md5"]),
     limits=st.sampled_from([Limits(), Limits(), Limits(bulk=302), Limits(bulk=100, multibulk=10)]),
 )
-def test_the_core_does_what_python_does(
+def test_node_behaves_the_same_with_and_without_the_native_core(
     requests, cuts, resp, database, feature, first, partitioner, limits
 ) -> None:
     data = b"".join(map(encoded, requests))
@@ -139,7 +139,9 @@ def in_core(subject: NativeSubject) -> int:
 @pytest.mark.usefixtures("few_slots")
 @pytest.mark.parametrize("partitioner", ["slots", "murmur", "jenkins"])
 @pytest.mark.parametrize("feature", FEATURES)
-def test_features_leave_other_keys_to_the_core(feature: str, partitioner: str) -> None:
+def test_native_core_still_runs_commands_on_keys_that_a_feature_does_not_concern(
+    feature: str, partitioner: str
+) -> None:
     subject = NativeSubject(True, partitioner)
     other, wire = subject.connect(), subject.connect()
     asked(subject, other, *FEATURES[feature][0])
@@ -155,7 +157,7 @@ def test_features_leave_other_keys_to_the_core(feature: str, partitioner: str) -
 
 
 @pytest.mark.usefixtures("few_slots")
-def test_changed_rights_apply_to_the_next_request() -> None:
+def test_native_core_applies_changed_permissions_to_the_next_request() -> None:
     subject = NativeSubject(True)
     admin, wire = subject.connect(), subject.connect()
     asked(subject, admin, "ACL SETUSER u on >pw +@all ~a*")
@@ -169,7 +171,7 @@ def test_changed_rights_apply_to_the_next_request() -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
-def test_client_without_login_gets_nothing_from_the_core() -> None:
+def test_native_core_answers_noauth_before_the_login() -> None:
     subject = NativeSubject(True)
     asked(subject, subject.connect(), "SET a 1", "CONFIG SET requirepass secret")
 
@@ -191,7 +193,7 @@ def test_slow_request_is_logged_without_the_bytes_behind_it() -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
-def test_pause_of_writes_leaves_reads_to_the_core() -> None:
+def test_native_core_serves_reads_during_client_pause_write() -> None:
     subject = NativeSubject(True)
     admin, wire = subject.connect(), subject.connect()
     asked(subject, admin, "SET a 1", "CLIENT PAUSE 100000 WRITE")
@@ -207,7 +209,9 @@ def test_pause_of_writes_leaves_reads_to_the_core() -> None:
 @pytest.mark.usefixtures("few_slots")
 @pytest.mark.parametrize("is_native", [True, False])
 @pytest.mark.parametrize("write", ["SET lock 2 NX", "MSET lock 2", "MSET a 1 lock 2", "RENAME {lock}b lock"])
-def test_key_that_is_written_just_after_its_expiry_has_its_event(write: str, is_native: bool) -> None:
+def test_expired_event_is_published_for_a_key_that_is_overwritten_just_after_its_expiry(
+    write: str, is_native: bool
+) -> None:
     subject = NativeSubject(is_native)
     other, wire = subject.connect(), subject.connect()
     asked(subject, other, "CONFIG SET notify-keyspace-events Ex", "SUBSCRIBE __keyevent@0__:expired")
@@ -221,7 +225,7 @@ def test_key_that_is_written_just_after_its_expiry_has_its_event(write: str, is_
 
 @pytest.mark.usefixtures("few_slots")
 @pytest.mark.parametrize("command", ["GET b", "INCR b", "MGET a b", "MSET a 1 b 2", "DEL a b"])
-def test_core_leaves_lent_keys_to_python(command: str) -> None:
+def test_native_core_leaves_keys_locked_by_a_transaction_to_python(command: str) -> None:
     subject = NativeSubject(True)
     wire = subject.connect()
     subject.server.engine.store.watched.lent[b"b"] = 1
@@ -234,7 +238,7 @@ def test_core_leaves_lent_keys_to_python(command: str) -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
-def test_low_threshold_logs_each_request_of_the_core_in_order() -> None:
+def test_slowlog_with_threshold_0_has_each_request_of_the_native_core_in_order() -> None:
     subject = NativeSubject(True)
     wire = subject.connect()
     asked(subject, wire, "CONFIG SET slowlog-log-slower-than 0")
@@ -269,7 +273,7 @@ def test_blocked_client_is_served_before_the_next_request_of_the_core(push: list
 
 @pytest.mark.usefixtures("few_slots")
 @pytest.mark.parametrize("name", [b"\0as", b"\0in", b"\0transaction", b"xgroup|destroy"])
-def test_commands_between_nodes_are_unknown_to_clients(name: bytes) -> None:
+def test_internal_peer_commands_are_unknown_to_clients(name: bytes) -> None:
     subject = NativeSubject(True)
 
     said = replies(subject, subject.connect(), [encoded((name, b"0", b"SET", b"k", b"v"))])
@@ -279,7 +283,7 @@ def test_commands_between_nodes_are_unknown_to_clients(name: bytes) -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
-def test_long_value_stays_in_the_core_however_it_is_cut() -> None:
+def test_native_core_runs_a_long_set_that_arrives_in_pieces() -> None:
     subject, value = NativeSubject(True), bytes(range(256)) * 500
     wire = subject.connect()
     asked(subject, wire, "PING")
@@ -294,7 +298,7 @@ def test_long_value_stays_in_the_core_however_it_is_cut() -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
-def test_request_with_many_long_arguments_stays_in_the_core() -> None:
+def test_native_core_runs_a_request_with_many_long_arguments() -> None:
     subject, values = NativeSubject(True), [bytes([number]) * 3000 * number for number in range(1, 21)]
     wire, data = subject.connect(), encoded((b"RPUSH", b"l", *values))
     asked(subject, wire, "PING")
@@ -307,7 +311,7 @@ def test_request_with_many_long_arguments_stays_in_the_core() -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
-def test_pipeline_of_medium_values_takes_no_turn_for_each() -> None:
+def test_pipeline_of_medium_values_is_answered_in_one_loop_iteration() -> None:
     subject = NativeSubject(True)
     wire, data = subject.connect(), encoded((b"SET", b"k", b"x" * 3000)) * 2
     asked(subject, wire, "PING")
@@ -321,7 +325,7 @@ def test_pipeline_of_medium_values_takes_no_turn_for_each() -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
-def test_request_that_the_core_has_begun_to_read_obeys_a_later_pause() -> None:
+def test_client_pause_holds_a_request_that_the_native_core_has_begun_to_read() -> None:
     subject = NativeSubject(True)
     admin, wire, data = subject.connect(), subject.connect(), encoded((b"SET", b"k", b"value"))
     replies(subject, wire, [data[:-4]])
@@ -334,7 +338,7 @@ def test_request_that_the_core_has_begun_to_read_obeys_a_later_pause() -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
-def test_changed_limit_of_input_holds_in_the_core() -> None:
+def test_native_core_obeys_a_changed_client_query_buffer_limit() -> None:
     subject = NativeSubject(True)
     wire, data = subject.connect(), encoded((b"SET", b"k", b"x" * 2_000_000))
     assert asked(subject, wire, f"CONFIG SET client-query-buffer-limit {'9' * 20}") == b"+OK\r\n"
@@ -378,7 +382,7 @@ def test_memcached_requests_of_the_core_are_counted_logged_and_checked() -> None
 
 
 @pytest.mark.usefixtures("few_slots")
-def test_memcached_client_of_the_core_is_not_idle() -> None:
+def test_client_list_shows_memcached_commands_of_the_native_core_as_activity() -> None:
     subject = NativeSubject(True)
     admin, wire = subject.connect(), subject.connect(of_memcached=True)
     subject.passed_ms += 5000
@@ -392,7 +396,7 @@ def test_memcached_client_of_the_core_is_not_idle() -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
-def test_exception_in_the_loop_ends_only_its_client(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_exception_in_the_native_core_disconnects_only_its_client(monkeypatch: pytest.MonkeyPatch) -> None:
     subject = NativeSubject(True)
     assert subject.server.native is not None
     errors: list[Exception] = []

@@ -121,7 +121,7 @@ def said(subject: NativeSubject, client: Client, until: Callable[[bytes], bool])
     raise AssertionError(f"only {len(data)} bytes came")
 
 
-def test_late_reader_gets_each_byte_once(connected: tuple[NativeSubject, Client]) -> None:
+def test_client_that_reads_late_gets_each_reply_byte_once(connected: tuple[NativeSubject, Client]) -> None:
     subject, client = connected
     values = [bytes([65 + at]) * 60_000 for at in range(20)]
     for at, value in enumerate(values):

@@ -62,7 +62,7 @@ def conversation(make_store: type[Store], requests: list[Request], pauses: list[
 
 
 @pytest.mark.parametrize("family", _COLLECTIONS, ids=lambda family: family.name)
-def test_native_views_do_what_pythons_do(family: Family) -> None:
+def test_collection_commands_give_equal_results_in_the_native_and_python_stores(family: Family) -> None:
     @settings_for(40)
     @given(family.conversations, st.lists(st.sampled_from([0, 1, 200_000]), min_size=1, max_size=3))
     def compare(requests: list[Request], pauses: list[int]) -> None:
@@ -97,6 +97,6 @@ def history(make_store: type[Store], acts: list[Any], seed: int) -> list[Any]:
     [EVERYTHING, *[[*acts, *acts, delete, expire] for acts in (HASH, SET, SORTED_SET, [push, pop])]],
     ids=["everything", "hashes", "sets", "sorted sets", "lists"],
 )
-def test_native_replicas_merge_what_pythons_merge(acts: list[Any]) -> None:
+def test_native_and_python_stores_merge_replicated_writes_alike(acts: list[Any]) -> None:
     for seed in range(int(10 * TIMES)):
         assert history(NativeStore, acts, seed) == history(MemoryStore, acts, seed), seed

@@ -13,7 +13,7 @@ STAMP = NOW_MS << 48 | 7
 KEYS = b"back", b"rewritten", b"stayed", b"learned"
 
 
-def test_only_the_older_records_of_slots_that_came_back_are_gone() -> None:
+def test_memcached_store_hides_older_records_of_slots_that_return_to_the_node() -> None:
     engine, slots = MemcachedEngine(), [redis_slot(key) for key in KEYS]
 
     def values(store: Store) -> list[bytes | None]:
@@ -38,7 +38,7 @@ def test_only_the_older_records_of_slots_that_came_back_are_gone() -> None:
         assert values(engine.restart(store, is_crash=False)) == [None, b"new", b"old", b"old"]
 
 
-def test_a_counter_begins_with_a_value_if_its_counts_could_be_lost() -> None:
+def test_memcached_store_counts_on_no_tombstone_from_before_its_slot_returned() -> None:
     engine = MemcachedEngine()
     with ExitStack() as stack:
         stack.callback(engine.end)

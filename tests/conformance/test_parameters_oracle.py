@@ -19,7 +19,9 @@ def refusal(name: str, value: bytes) -> str:
 
 
 @pytest.mark.parametrize("name", INERT)
-def test_a_value_of_another_kind_is_refused(valkey: Connection, resp: int, name: str) -> None:
+def test_config_set_refuses_a_value_of_the_wrong_type_with_valkeys_error(
+    valkey: Connection, resp: int, name: str
+) -> None:
     for value in (b"junk", b"200%", b"5%", b"1kb", b"-2", b"2", b"1e3", b"no"):
         reply = valkey(b"CONFIG", b"SET", name.encode(), value)
         theirs = reply.decode().rstrip().rpartition("') - ")[2]

@@ -149,7 +149,7 @@ LONG = library("four", registered("f4", "return 4" + " " * 5000))
 @pytest.mark.parametrize("dumped", [[], [ONE], [ONE, TWO], [TWO, LONG]])
 @pytest.mark.parametrize("present", [[], [ONE_AGAIN], [TWO], [THREE]])
 @pytest.mark.parametrize("policy", [[], [b"APPEND"], [b"replace"], [b"FLUSH"]])
-def test_each_server_restores_what_the_other_dumped(
+def test_function_dump_is_restored_by_valkey_and_the_reverse(
     subject: ScriptSubject,
     valkey: Connection,
     dumped: list[bytes],
@@ -178,7 +178,7 @@ def test_each_server_restores_what_the_other_dumped(
 @pytest.mark.parametrize(
     "damage", [lambda p: p[:-1], lambda p: p[:-1] + b"!", lambda p: b"", lambda p: b"x" + p]
 )
-def test_damaged_payloads_are_refused_alike(
+def test_function_restore_refuses_damaged_payloads_as_valkey_does(
     subject: ScriptSubject, valkey: Connection, damage: Callable[[bytes], bytes]
 ) -> None:
     valkey(b"FUNCTION", b"FLUSH")
@@ -187,13 +187,15 @@ def test_damaged_payloads_are_refused_alike(
     assert subject(b"FUNCTION", b"RESTORE", payload) == valkey(b"FUNCTION", b"RESTORE", payload)
 
 
-def test_a_payload_of_another_kind_is_refused_alike(subject: ScriptSubject, valkey: Connection) -> None:
+def test_function_restore_refuses_the_dump_of_a_key_as_valkey_does(
+    subject: ScriptSubject, valkey: Connection
+) -> None:
     valkey(b"SET", b"key", b"value")
     payload = valkey(b"DUMP", b"key").partition(b"\r\n")[2][:-2]
     assert subject(b"FUNCTION", b"RESTORE", payload) == valkey(b"FUNCTION", b"RESTORE", payload)
 
 
-def test_keys_are_found_alike(valkey: Connection) -> None:
+def test_keys_of_eval_and_fcall_are_those_that_valkey_finds(valkey: Connection) -> None:
     for request in [
         (b"EVAL", b"x", b"2", b"a", b"b", b"c"),
         (b"EVALSHA_RO", b"x", b"1", b"a"),

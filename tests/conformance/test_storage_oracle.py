@@ -93,12 +93,16 @@ def test_commands_on_rocksdb_and_redis_get_valkeys_replies(
     check()
 
 
-def test_storms_of_streams_get_the_same_replies(valkey: Connection, resp: int, make: Any) -> None:
+def test_random_stream_commands_on_rocksdb_and_redis_get_valkeys_replies(
+    valkey: Connection, resp: int, make: Any
+) -> None:
     test_streams_oracle.test_storms_get_the_same_replies(make, valkey, resp, seed=1)
 
 
 @pytest.mark.parametrize("trimming", [b"MAXLEN ~ 0 LIMIT 150", b"MINID = 250"])
-def test_trimming_gets_the_same_replies(valkey: Connection, resp: int, trimming: bytes, make: Any) -> None:
+def test_stream_trimming_on_rocksdb_and_redis_gets_valkeys_replies(
+    valkey: Connection, resp: int, trimming: bytes, make: Any
+) -> None:
     test_streams_oracle.test_trimming_a_stream_of_many_nodes_gets_the_same_replies(
         make, valkey, resp, trimming
     )

@@ -92,7 +92,7 @@ _CHANGES = [
 
 @pytest.mark.parametrize("make", [memory_subject, rocks_subject, redis_subject])
 @pytest.mark.parametrize("then", [[], ["DEL l h z s", "RENAME x l", "SADD h n"]], ids=["kept", "replaced"])
-def test_every_change_in_place_has_its_inverse(make: MakeSubject, then: list[str]) -> None:
+def test_undo_reverts_every_command_that_changes_a_value_in_place(make: MakeSubject, then: list[str]) -> None:
     subject = make(2)
     for number, change in enumerate(_CHANGES):
         before, undone = ([tuple(one.encode().split()) for one in some] for some in (_MADE, [change, *then]))

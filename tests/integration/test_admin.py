@@ -89,7 +89,7 @@ def test_a_node_out_of_service_is_alive_and_not_ready(own_cluster: LocalCluster)
         assert [here.get(f"drained:{number}") for number in range(50)] == [b"%d" % n for n in range(50)]
 
 
-def test_a_node_that_compares_everything_serves_again_by_itself(own_cluster: LocalCluster) -> None:
+def test_node_set_to_writes_only_becomes_ready_again_by_itself(own_cluster: LocalCluster) -> None:
     node = own_cluster["node2"]
     assert post(node, "/api/state", {"state": "WRITES_ONLY"}).json() == {"state": "WRITES_ONLY"}
     wait_until(lambda: get(node, "/readyz").status_code == 200, "it serves again")
@@ -140,7 +140,7 @@ def test_a_wrong_request_gets_an_error_with_the_remedy(
         (BEARER | {"Content-Type": "text/plain"}, 415, "application/json"),
     ],
 )
-def test_changes_need_the_token_and_json(
+def test_post_requests_need_the_admin_token_and_json(
     cluster: LocalCluster, headers: dict[str, str], status: int, said: str
 ) -> None:
     reply = post(cluster["node1"], "/api/drain", headers=headers)
@@ -148,7 +148,7 @@ def test_changes_need_the_token_and_json(
     assert get(cluster["node1"], "/readyz").status_code == 200
 
 
-def test_long_answers_are_compressed(cluster: LocalCluster) -> None:
+def test_admin_port_compresses_long_answers(cluster: LocalCluster) -> None:
     reply = get(cluster["node1"], "/api/cluster", **{"Accept-Encoding": "gzip"})
     assert reply.headers["Content-Encoding"] == "gzip"
     assert reply.json()["answered_by"] == "node1"
@@ -172,7 +172,7 @@ def test_a_malformed_request_ends_no_other_connection(cluster: LocalCluster) -> 
         assert other.get("/livez").status_code == 200
 
 
-def test_long_and_slow_requests_end(cluster: LocalCluster) -> None:
+def test_admin_port_refuses_oversized_requests_and_closes_slow_ones(cluster: LocalCluster) -> None:
     node = cluster["node1"]
     long = request(node, "POST", "/api/drain", content=b"x" * 100_000, headers=BEARER)
     assert long.status_code == 413
@@ -223,7 +223,7 @@ def assert_pongs(connected: socket.socket) -> None:
     assert connected.recv(7) == b"+PONG\r\n"
 
 
-def test_a_port_that_is_taken_is_served_once_it_is_free(own_cluster: LocalCluster) -> None:
+def test_admin_port_that_is_taken_is_opened_once_it_is_free(own_cluster: LocalCluster) -> None:
     node = own_cluster["node3"]
     node.stop()
     with socket.socket() as other:

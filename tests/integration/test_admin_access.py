@@ -75,7 +75,7 @@ def test_health_checks_and_the_dashboard_need_no_token(node: LocalNode) -> None:
     assert "reason" in get(node, "/readyz", **bearer("see")).json()
 
 
-def test_only_operators_change_something_and_the_log_names_them(node: LocalNode) -> None:
+def test_only_operator_tokens_may_post_and_the_log_names_them(node: LocalNode) -> None:
     assert change(node).status_code == 401
     refused = change(node, headers=bearer("see"))
     assert (refused.status_code, "'grafana' is for reading only" in refused.text) == (403, True)
@@ -86,12 +86,12 @@ def test_only_operators_change_something_and_the_log_names_them(node: LocalNode)
         wait_until(lambda line=line: re.search(line, node.log_text()), "it is logged")  # type: ignore[misc]
 
 
-def test_nodes_can_take_their_seeds_from_a_guarded_port(node: LocalNode) -> None:
+def test_get_seeds_accepts_a_viewer_token_in_the_url(node: LocalNode) -> None:
     url = f"http://node:see@{HOST}:{node.admin_port}/REST/v1/admin/get_seeds"
     assert trio.run(fetch, url, 1000) == (200, f"{HOST}:{node.peer_port}:rack1:dc1:16383".encode())
 
 
-def test_commands_send_the_token_that_they_find(
+def test_cli_commands_send_the_admin_token_that_they_find(
     node: LocalNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     where = ["where", "k", "--at", f"{HOST}:{node.admin_port}"]
@@ -106,7 +106,7 @@ def test_commands_send_the_token_that_they_find(
     assert "sesame" not in capsys.readouterr().err
 
 
-def test_tokens_change_without_a_restart(node: LocalNode) -> None:
+def test_admin_tokens_change_without_a_restart(node: LocalNode) -> None:
     def read() -> int:
         return get(node, "/metrics", **bearer("see")).status_code
 

@@ -35,7 +35,7 @@ def get(port: int, trusted: str, path: str = "/readyz") -> httpx.Response:
     return httpx.get(f"https://localhost:{port}{path}", verify=context, timeout=20)
 
 
-def test_both_ports_serve(beside: Beside) -> None:
+def test_admin_api_answers_on_the_plain_and_the_tls_port(beside: Beside) -> None:
     cluster, port, trusted = beside
     assert httpx.get(f"http://{HOST}:{cluster['node1'].admin_port}/readyz", timeout=20).status_code == 200
     assert get(port, trusted).json()["ready"]
@@ -44,7 +44,7 @@ def test_both_ports_serve(beside: Beside) -> None:
         httpx.get(f"https://localhost:{port}/readyz", timeout=20)
 
 
-def test_dyno_learns_the_tls_port(beside: Beside) -> None:
+def test_cluster_describe_reports_the_client_tls_port(beside: Beside) -> None:
     cluster, port, trusted = beside
     (node,) = get(port, trusted, "/REST/v1/admin/cluster_describe").json()
     assert node["secure_port"] == cluster["node1"].variables["TRIO_DYNOMITE__NODES__NODE1__CLIENT_TLS_PORT"]
@@ -64,7 +64,7 @@ def test_connections_without_a_tls_handshake_do_not_block_others(beside: Beside)
             assert get(port, trusted).status_code == 200
 
 
-def test_new_connections_have_the_new_certificate(beside: Beside) -> None:
+def test_new_admin_connections_get_a_replaced_certificate(beside: Beside) -> None:
     cluster, port, trusted = beside
     old = ssl.create_default_context(cafile=trusted)
     with httpx.Client(base_url=f"https://localhost:{port}", verify=old, timeout=20) as kept:

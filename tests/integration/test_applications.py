@@ -56,12 +56,12 @@ def finishes(program: str, nodes: list[LocalNode], **environment: str) -> None:
 
 
 @pytest.mark.parametrize("job", ["huey_job", "flask_job", "lock_job", "limits_job", "databases_job"])
-def test_an_application_finishes_its_job(cluster: LocalCluster, job: str) -> None:
+def test_third_party_application_finishes_its_job_on_the_cluster(cluster: LocalCluster, job: str) -> None:
     finishes(f"applications/{job}.py", survivors(cluster))
 
 
 @pytest.mark.parametrize("job", ["rq_job", "celery_job", "django_job"])
-def test_an_application_runs_over_our_client(cluster: LocalCluster, job: str) -> None:
+def test_third_party_applications_run_over_our_client(cluster: LocalCluster, job: str) -> None:
     assert cluster["node1"].command("FLUSHALL") == b"OK"
     finishes(f"applications/{job}.py", survivors(cluster), COMPAT="yes")
 

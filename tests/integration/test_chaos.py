@@ -33,7 +33,7 @@ def torment(seconds: int, *options: str) -> str:
 
 @pytest.mark.needs("ip", "faketime")
 @pytest.mark.ends_within(SECONDS + AROUND_S + 10)
-def test_six_nodes_under_all_faults_keep_their_promises(tmp_path: Path) -> None:
+def test_six_nodes_keep_their_consistency_guarantees_under_all_faults(tmp_path: Path) -> None:
     """Two nodes of the second datacenter run the latest release, if this checkout has it."""
     torment(SECONDS, *(["--released", str(tmp_path)] if check_out(LATEST, tmp_path) else []))
 

@@ -41,11 +41,13 @@ async def cache(node: LocalNode):
     await cache.client.close()
 
 
-async def test_a_value_without_an_invalidation_is_stale(cache: Cache) -> None:
+async def test_cache_checker_reports_a_changed_value_without_an_invalidation_as_stale(cache: Cache) -> None:
     assert await cache.check(ChangedCopy()) == ["STALE in a cache: None of b'key', which is b'new'"]
 
 
-async def test_a_cache_that_has_lost_its_connection_holds_nothing(node: LocalNode, cache: Cache) -> None:
+async def test_cache_checker_reports_nothing_stale_after_a_lost_connection(
+    node: LocalNode, cache: Cache
+) -> None:
     node.kill()
     node.start()
     node.wait_ready()

@@ -76,7 +76,7 @@ def test_clean_stop_under_load_leaves_few_outcomes_unknown(make_cluster: MakeClu
     wait_converged(cluster, writers)
 
 
-def test_a_node_with_clients_of_its_own_stops(make_cluster: MakeCluster) -> None:
+def test_sigterm_to_a_node_with_writing_clients_loses_no_write(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     leaving = cluster["node1"]
     with Writers([*cluster], QUORUM) as writers:

@@ -78,7 +78,7 @@ def strike(cluster: LocalCluster, how: str) -> LocalNode:
 
 
 @every_driver
-def test_a_program_goes_on_while_nodes_die_and_hang(make_cluster: MakeCluster, driver: str) -> None:
+def test_client_loses_no_write_while_nodes_die_and_hang(make_cluster: MakeCluster, driver: str) -> None:
     cluster = make_cluster(sections=SUSPICIOUS)
 
     async def program(db: Any) -> None:

@@ -65,7 +65,7 @@ def test_every_node_is_the_primary_of_its_share(cluster: LocalCluster) -> None:
     assert led == {"node1", "node2", "node3"}
 
 
-def test_a_plain_client_is_forwarded(cluster: LocalCluster) -> None:
+def test_commands_of_a_standalone_client_are_forwarded_to_the_primary(cluster: LocalCluster) -> None:
     key = key_led_by(cluster, cluster["node2"])
     before = forwarded(cluster)
     assert cluster["node1"].command("SET", key, "x") == b"OK"

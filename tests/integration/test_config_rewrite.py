@@ -58,7 +58,7 @@ def test_rewritten_settings_survive_a_restart(make_cluster: MakeCluster) -> None
     assert node.command("ACL", "LIST") == users
 
 
-def test_rewritten_then_removed_user_ends_with_rolling_restart(
+def test_user_saved_by_config_rewrite_and_removed_from_the_file_is_gone_after_restarts(
     make_cluster: MakeCluster,
 ) -> None:
     cluster = make_cluster({"dc1": [1, 1]})
@@ -74,7 +74,7 @@ def test_rewritten_then_removed_user_ends_with_rolling_restart(
     assert [node.command("ACL", "USERS") for node in cluster] == [[b"default"]] * 2
 
 
-def test_rewrite_does_not_hide_an_edit_of_users_from_the_reload(make_cluster: MakeCluster) -> None:
+def test_config_rewrite_does_not_hide_an_edit_of_users_from_the_reload(make_cluster: MakeCluster) -> None:
     cluster = make_cluster({"dc1": [1]}, start=False)
     path = config_file(cluster, "[[access.users]]", 'name = "gone"', 'rules = "on"', "")
     cluster.start()
@@ -89,7 +89,9 @@ def test_rewrite_does_not_hide_an_edit_of_users_from_the_reload(make_cluster: Ma
     assert node.command("ACL", "USERS") == [b"default", b"new", b"other"]
 
 
-def test_node_notices_that_the_rewrite_of_another_was_taken_back(make_cluster: MakeCluster) -> None:
+def test_config_rewrite_asks_for_sighup_after_another_nodes_rewrite_was_reverted(
+    make_cluster: MakeCluster,
+) -> None:
     cluster = make_cluster({"dc1": [1, 1]})
     writer, other = cluster
     path = cluster.directory / "cluster.toml"
@@ -104,7 +106,9 @@ def test_node_notices_that_the_rewrite_of_another_was_taken_back(make_cluster: M
     assert other.command("ACL", "USERS") == [b"default"]
 
 
-def test_rewrite_takes_back_what_another_node_has_written(make_cluster: MakeCluster) -> None:
+def test_config_rewrite_removes_a_deleted_user_that_another_node_has_written(
+    make_cluster: MakeCluster,
+) -> None:
     cluster = make_cluster({"dc1": [1, 1]})
     writer, other = cluster
     path = cluster.directory / "cluster.toml"
@@ -117,7 +121,7 @@ def test_rewrite_takes_back_what_another_node_has_written(make_cluster: MakeClus
     assert "leaver" not in path.read_text(encoding="utf-8")
 
 
-def test_reload_reads_the_rewritten_file_as_unchanged(make_cluster: MakeCluster) -> None:
+def test_sighup_after_config_rewrite_keeps_later_config_set_values(make_cluster: MakeCluster) -> None:
     node = make_cluster({"dc1": [1]})["node1"]
     node.command("CONFIG", "SET", "timeout", 600)
     assert node.command("CONFIG", "REWRITE") == b"OK"
@@ -132,7 +136,9 @@ def test_reload_reads_the_rewritten_file_as_unchanged(make_cluster: MakeCluster)
     assert "idle = 0" in (node.directory / "cluster.toml").read_text(encoding="utf-8")
 
 
-def test_rewrite_names_a_variable_that_overrides_the_file(make_cluster: MakeCluster) -> None:
+def test_config_rewrite_names_an_environment_variable_that_overrides_the_file(
+    make_cluster: MakeCluster,
+) -> None:
     cluster = make_cluster({"dc1": [1]}, start=False)
     node = cluster["node1"]
     node.variables["TRIO_DYNOMITE__LIMITS__CLIENTS"] = "300"
@@ -145,7 +151,7 @@ def test_rewrite_names_a_variable_that_overrides_the_file(make_cluster: MakeClus
     assert "clients = 400" in (cluster.directory / "cluster.toml").read_text(encoding="utf-8")
 
 
-def test_a_file_with_a_mistake_is_left_alone(make_cluster: MakeCluster) -> None:
+def test_config_rewrite_refuses_an_invalid_file_and_leaves_it_unchanged(make_cluster: MakeCluster) -> None:
     cluster = make_cluster({"dc1": [1]})
     path = config_file(cluster, "[limits]", "clients = -1", "")
     text = path.read_text(encoding="utf-8")

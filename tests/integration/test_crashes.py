@@ -115,7 +115,7 @@ def test_refused_quorum_write_fails_at_once_and_stores_nothing(make_cluster: Mak
             assert connected.mget("before", "alone", "counter", key) == [b"kept", b"goes on", b"1", None]
 
 
-def test_a_node_whose_data_is_gone_serves_only_what_it_has_learned(make_cluster: MakeCluster) -> None:
+def test_node_that_restarts_empty_serves_only_after_it_has_copied_all_keys(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     with client(cluster["node2"], QUORUM) as connected:
         for start in range(0, 20_000, 1000):
@@ -163,7 +163,7 @@ def wait_exist(connected: Any, keys: list[str], count: int) -> None:
     wait_until(lambda: replied(connected.exists, *keys) == count, f"{count} keys are there")
 
 
-def test_a_node_that_was_frozen_does_not_blame_the_others(make_cluster: MakeCluster) -> None:
+def test_node_that_was_frozen_marks_no_peer_down(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections=SUSPICIOUS)
     frozen = cluster["node1"]
     with client(frozen, QUORUM) as connected:

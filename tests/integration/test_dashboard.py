@@ -153,13 +153,15 @@ def test_transactions_across_primaries_are_shown_with_their_mean_time(dashboard:
     dashboard.sees("#verdict", "They take 3.0 ms on average. A hash tag would")
 
 
-def test_four_racks_are_not_promised_that_a_hash_tag_helps(dashboard: Dashboard) -> None:
+def test_dashboard_says_that_hash_tags_do_not_avoid_cross_shard_writes_with_four_racks(
+    dashboard: Dashboard,
+) -> None:
     nodes = [node(rack, rack=rack, spanning_per_second=1, spanning_mean_seconds=0.001) for rack in "abcd"]
     dashboard.show(document(*nodes))
     dashboard.sees("#verdict", "quorum writes count even if their keys have one hash tag")
 
 
-def test_texts_of_the_cluster_are_no_markup(dashboard: Dashboard) -> None:
+def test_dashboard_escapes_html_in_names_and_keys(dashboard: Dashboard) -> None:
     evil = "<img src=x onerror=\"document.title='owned'\">"
     nodes = [node(evil, evil, evil), down(evil + "2", evil, "b")]
     command = {"time": 0, "node": evil, "client": evil, "command": evil, "key": evil, "arguments": 3}
@@ -183,7 +185,7 @@ def test_texts_of_the_cluster_are_no_markup(dashboard: Dashboard) -> None:
     assert page.locator("img").count() == 0
 
 
-def test_unknown_values_are_dashes(dashboard: Dashboard) -> None:
+def test_dashboard_shows_unknown_values_as_dashes(dashboard: Dashboard) -> None:
     answer = unknown(
         document(node("node1"), node("node2", rack="b", history=None), work=[warm_up("node2", "node1")])
     )
@@ -309,7 +311,7 @@ def test_the_dashboard_pauses_and_shows_a_saved_document(dashboard: Dashboard) -
     dashboard.sees("h1", "Every key can be read and written.")
 
 
-def test_every_cluster_fits_on_a_phone(open_page: Open) -> None:
+def test_dashboard_fits_the_width_of_a_phone_for_any_cluster(open_page: Open) -> None:
     clusters = {
         "one node": [node("node1")],
         "long names": [node(LONG + rack, LONG, LONG + rack) for rack in "abc"],

@@ -203,7 +203,7 @@ async def test_an_external_server_is_reached_with_tls_and_a_password(
     assert told[0] == "up"
 
 
-async def test_an_untrusted_server_gets_nothing(
+async def test_storage_server_with_an_untrusted_certificate_is_not_used(
     hub: Hub, tmp_path: Path, secured: Endpoint, wishes: Wishes, told: list[str]
 ) -> None:
     redis = Redis(address=secured, password=b"hush", tls=True)
@@ -218,7 +218,9 @@ async def test_an_untrusted_server_gets_nothing(
     assert facts_of(store.connection, store.managed)["storage_server_up"] == 0
 
 
-async def test_a_wrong_password_is_named(hub: Hub, tmp_path: Path, secured: Endpoint, wishes: Wishes) -> None:
+async def test_wrong_storage_password_is_reported_without_showing_it(
+    hub: Hub, tmp_path: Path, secured: Endpoint, wishes: Wishes
+) -> None:
     redis = Redis(address=secured, password=b"guess", tls=True, tls_verify=False)
     store = datastore_of(Settings(storage=ON_REDIS, redis=redis, nodes=()), tmp_path, hub, wishes)
 

@@ -62,7 +62,7 @@ def example(name: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.parametrize("name", sorted(path.name for path in EXAMPLES.glob("[!_]*.py")))
-def test_an_example_runs_as_it_is(name: str) -> None:
+def test_example_programs_run_unchanged(name: str) -> None:
     done = example(name)
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stderr == ""

@@ -59,7 +59,7 @@ def loaded(kind: str, folder: Path, hold_ports: HoldPorts) -> Contents:
         return contents(port, 2)
 
 
-def test_servers_load_an_export_and_import_changes_nothing(
+def test_export_loads_in_real_servers_and_import_restores_the_same_keys(
     cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
     port, file = cluster["node2"].port, tmp_path / "dump.rdb"

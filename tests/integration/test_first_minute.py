@@ -132,7 +132,9 @@ def test_a_new_user_starts_reads_writes_kills_and_stops(
     )
 
 
-def test_advice_works_with_another_file_and_port(tmp_path: Path, hold_ports: HoldPorts) -> None:
+def test_suggested_commands_work_with_a_custom_config_file_and_port(
+    tmp_path: Path, hold_ports: HoldPorts
+) -> None:
     reader, port = Reader(tmp_path, [], {}), hold_ports(10)[0]
     reader.environment["DYNOMITE_RUN_AS"] = "trio-dynomite"
     (tmp_path / "my files").mkdir()
@@ -298,7 +300,7 @@ def keep_a_redis_below_a_node(reader: Reader, port: int) -> None:
         assert reader.shell("trio-dynomite cli keys old", folder="above") == "old\n"
 
 
-def test_guides_work_on_the_cluster_of_run(
+def test_commands_in_the_guides_work_on_the_default_cluster(
     tmp_path: Path, terminals: list[Terminal], hold_ports: HoldPorts
 ) -> None:
     ports, (source_port,) = hold_ports(9), hold_ports(1)

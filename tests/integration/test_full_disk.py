@@ -47,7 +47,7 @@ def fill(place: Path, leave: int) -> Path:
     return filler
 
 
-def test_disk_without_inodes_has_no_room(small_disk: Path) -> None:
+def test_free_bytes_is_zero_on_a_disk_without_free_inodes(small_disk: Path) -> None:
     subprocess.run(["mount", "-o", "remount,nr_inodes=2", str(small_disk)], check=True)
     assert free_bytes(small_disk) == DISK_MB << 20
 
@@ -74,7 +74,7 @@ def test_writes_are_refused_before_the_disk_is_full(
 
 
 @pytest.mark.parametrize("engine", ["rocksdb", "redis"])
-def test_a_write_that_fails_is_done_when_there_is_room(
+def test_write_that_a_full_disk_refused_is_stored_once_there_is_room(
     make_cluster: MakeCluster, small_disk: Path, engine: str
 ) -> None:
     (node,) = make_cluster({"dc1": [1]}, settings(small_disk, 0, engine))

@@ -29,7 +29,9 @@ def wait_forgotten(node: LocalNode) -> None:
 
 
 @pytest.mark.parametrize("size", [10, 10_000, MB])
-def test_a_client_that_never_reads_costs_little(make_cluster: MakeCluster, size: int) -> None:
+def test_client_that_never_reads_uses_bounded_memory_and_slows_no_other(
+    make_cluster: MakeCluster, size: int
+) -> None:
     node = make_cluster({"dc1": [1]})["node1"]
     with client(node) as connected:
         connected.set("value", os.urandom(size))
@@ -56,7 +58,7 @@ def test_a_client_that_never_reads_forwarded_replies_costs_little_memory(make_cl
     bystander.assert_kept_its_pace()
 
 
-def test_announced_bytes_cost_nothing_until_they_come(make_cluster: MakeCluster) -> None:
+def test_announced_bulk_length_allocates_no_memory_before_its_bytes_arrive(make_cluster: MakeCluster) -> None:
     node = make_cluster({"dc1": [1]})["node1"]
     before = resident(node)
     with ExitStack() as stack:

@@ -173,7 +173,7 @@ def broken(record: bytes) -> bytes:
 
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1, ssl.TLSVersion.TLSv1_1])
-def test_old_versions_are_refused_by_name(subject: Subject, version: ssl.TLSVersion) -> None:
+def test_old_tls_versions_get_a_protocol_version_alert(subject: Subject, version: ssl.TLSVersion) -> None:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.set_ciphers("ALL:@SECLEVEL=0")
@@ -186,7 +186,7 @@ def test_old_versions_are_refused_by_name(subject: Subject, version: ssl.TLSVers
     wait_logged(subject.node, "unsupported protocol")
 
 
-def test_other_certificates_are_refused_by_name(subject: Subject) -> None:
+def test_missing_or_untrusted_client_certificate_is_refused_and_logged(subject: Subject) -> None:
     none = client_context(subject.ca, None, None)
     stranger = subject.cluster.directory / "stranger"
     stranger.mkdir()
@@ -200,7 +200,7 @@ def test_other_certificates_are_refused_by_name(subject: Subject) -> None:
     wait_logged(subject.node, "the certificate is not trusted")
 
 
-def test_garbage_ends_a_handshake(subject: Subject) -> None:
+def test_garbage_in_a_tls_handshake_closes_the_connection(subject: Subject) -> None:
     with subject.unharmed():
         for at in range(40):
             with closing(Wire(call(subject.node), subject.context)) as wire:
@@ -248,7 +248,7 @@ def test_handshake_goes_on_if_a_read_ends_within_its_second_record(subject: Subj
         assert wire.read() == PONG
 
 
-def test_plain_text_gets_an_error(subject: Subject) -> None:
+def test_plain_text_at_the_tls_port_gets_an_error(subject: Subject) -> None:
     with subject.unharmed():
         for said in (PING, b"GET / HTTP/1.1\r\n\r\n", b"\0"):
             with closing(call(subject.node)) as sock:

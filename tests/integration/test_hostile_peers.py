@@ -182,7 +182,7 @@ def hello(node: LocalNode) -> bytes:
     )
 
 
-def test_a_wrong_secret_is_named_once_however_often_it_comes(guarded: LocalCluster) -> None:
+def test_wrong_peer_secret_is_logged_once_for_many_attempts(guarded: LocalCluster) -> None:
     node = guarded["node1"]
     seen = len(node.log_text())
     with unharmed(guarded):
@@ -195,7 +195,7 @@ def test_a_wrong_secret_is_named_once_however_often_it_comes(guarded: LocalClust
     assert 'address=127.0.0.1 reason="it has a different peers.secret"' in line
 
 
-def test_a_recorded_proof_proves_nothing(guarded: LocalCluster) -> None:
+def test_replayed_peer_authentication_is_refused(guarded: LocalCluster) -> None:
     node = guarded["node1"]
     with unharmed(guarded):
         with closing(call(node)) as wire:
@@ -207,7 +207,7 @@ def test_a_recorded_proof_proves_nothing(guarded: LocalCluster) -> None:
                 assert heard(wire).endswith(NO)
 
 
-def test_broken_off_connections_leave_nothing_behind(guarded: LocalCluster) -> None:
+def test_peer_handshakes_that_break_off_at_any_byte_do_no_harm(guarded: LocalCluster) -> None:
     node = guarded["node1"]
     whole = MAGIC + os.urandom(NONCE_BYTES) + os.urandom(32)
     frame = question(member(guarded["node2"]))
@@ -225,7 +225,9 @@ def test_broken_off_connections_leave_nothing_behind(guarded: LocalCluster) -> N
                 assert heard(wire) == b""
 
 
-def test_a_refusal_names_the_missing_proof(guarded: LocalCluster, secure: LocalCluster) -> None:
+def test_unauthenticated_peer_is_refused_with_the_name_of_the_required_setting(
+    guarded: LocalCluster, secure: LocalCluster
+) -> None:
     for cluster, setting in ((guarded, "peers.secret"), (secure, "peers.tls")):
         node, other = cluster["node1"], cluster["node2"]
         with unharmed(cluster):
@@ -238,7 +240,9 @@ def test_a_refusal_names_the_missing_proof(guarded: LocalCluster, secure: LocalC
         assert setting in refusals(node, 0)[-1]
 
 
-def test_garbage_ends_soon_and_does_not_fill_the_log(guarded: LocalCluster, secure: LocalCluster) -> None:
+def test_garbage_at_the_peer_port_reveals_no_names_and_does_not_fill_the_log(
+    guarded: LocalCluster, secure: LocalCluster
+) -> None:
     rng = Random(1)
     for cluster in (guarded, secure):
         node = cluster["node1"]
@@ -357,7 +361,7 @@ def test_the_peer_port_accepts_only_certificates_of_its_authority(secure: LocalC
 
 
 @pytest.mark.parametrize("shown", ["of a client", "of another node"])
-def test_a_certificate_is_for_one_node(secure: LocalCluster, shown: str) -> None:
+def test_peer_certificate_of_a_client_or_another_node_is_refused(secure: LocalCluster, shown: str) -> None:
     node, claimed, folder = secure["node1"], secure["node2"], secure.directory / "certs"
     if shown == "of a client":
         files, told = certify_client(folder, AUTHORITY, claimed.name + "-client"), "no node's"

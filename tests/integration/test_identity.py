@@ -45,7 +45,7 @@ def test_a_second_node_with_one_name_ends_and_the_others_go_on(
     assert cluster["node2"].info("dynomite")["state"] == "NORMAL"
 
 
-def test_seeds_are_refused_in_an_edit_that_replaces_a_node(make_cluster: MakeCluster) -> None:
+def test_node_exits_if_one_config_change_enables_seeds_and_replaces_a_node(make_cluster: MakeCluster) -> None:
     sections: dict[str, dict[str, object]] = {"storage": {"engine": "rocksdb"}}
     cluster = make_cluster(sections=sections)
     node = cluster["node1"]
@@ -61,7 +61,9 @@ def test_seeds_are_refused_in_an_edit_that_replaces_a_node(make_cluster: MakeClu
     assert "may have data that this node lacks (node2)" in node.log_text()
 
 
-def test_seeds_are_refused_while_a_deleted_majority_may_have_writes(make_cluster: MakeCluster) -> None:
+def test_node_exits_if_seeds_are_enabled_while_a_deleted_majority_may_have_writes(
+    make_cluster: MakeCluster,
+) -> None:
     sections: dict[str, dict[str, object]] = {"storage": {"engine": "rocksdb"}}
     cluster = make_cluster(sections=sections)
     node, *deleted = cluster

@@ -96,7 +96,7 @@ def check_everything(cluster: LocalCluster) -> None:
 
 
 @EACH_KIND
-def test_a_running_server_is_copied_repeatedly_and_whatever_database_a_url_names(
+def test_import_copies_all_databases_repeatedly_whichever_one_the_url_names(
     cluster: LocalCluster, server: Any
 ) -> None:
     empty(cluster)
@@ -112,7 +112,9 @@ def test_a_running_server_is_copied_repeatedly_and_whatever_database_a_url_names
     assert counted == [(0, MANY + 4, MANY + 4), (4, 1, 1)]
 
 
-def test_a_cluster_without_a_quorum_is_written_at_its_own_level(make_cluster: Any, tmp_path: Path) -> None:
+def test_import_writes_at_the_configured_level_into_a_cluster_without_a_quorum(
+    make_cluster: Any, tmp_path: Path
+) -> None:
     cluster = make_cluster({"dc1": [1, 1]})
     with serving(tmp_path) as source:
         with following(source, cluster) as running:
@@ -126,7 +128,7 @@ def test_a_cluster_without_a_quorum_is_written_at_its_own_level(make_cluster: An
     assert (code, outcome["keys"]) == (0, 20), said
 
 
-def test_a_higher_level_of_the_cluster_is_kept(make_cluster: Any) -> None:
+def test_import_keeps_a_configured_consistency_level_above_quorum(make_cluster: Any) -> None:
     cluster = make_cluster({"dc1": [1], "dc2": [1]}, {"consistency": {"write": "DC_EACH_SAFE_QUORUM"}})
 
     async def write() -> list[Any]:
@@ -138,7 +140,7 @@ def test_a_higher_level_of_the_cluster_is_kept(make_cluster: Any) -> None:
     assert isinstance(trio.run(write)[0], ClientError)
 
 
-def test_a_server_that_loads_its_file_is_waited_for(tmp_path: Path) -> None:
+def test_import_waits_for_a_source_that_is_still_loading(tmp_path: Path) -> None:
     with serving(tmp_path) as source:
         source.mset({f"key{number}": os.urandom(2000) for number in range(10)})
         source.move("key0", 5)
@@ -155,7 +157,7 @@ def test_a_server_that_loads_its_file_is_waited_for(tmp_path: Path) -> None:
 
 
 @EACH_KIND
-def test_a_snapshot_is_copied_but_nothing_of_a_damaged_one(
+def test_import_copies_a_snapshot_but_nothing_of_a_damaged_one(
     cluster: LocalCluster, server: Any, tmp_path: Path
 ) -> None:
     empty(cluster)
@@ -185,7 +187,7 @@ def test_refused_and_unreadable_keys_are_named_and_the_rest_is_copied(
 
 
 @EACH_KIND
-def test_a_stop_copies_the_changes_that_have_not_arrived_yet(cluster: LocalCluster, server: Any) -> None:
+def test_stopped_import_first_copies_the_pending_changes(cluster: LocalCluster, server: Any) -> None:
     empty(cluster)
     with following(server, cluster) as running:
         first = json.loads(running.stdout.readline())
@@ -215,7 +217,7 @@ def test_a_stop_copies_the_changes_that_have_not_arrived_yet(cluster: LocalClust
         assert db.get("last") == b"one"
 
 
-def test_a_lost_source_is_not_reported_as_copied(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_import_does_not_report_a_lost_source_as_copied(cluster: LocalCluster, tmp_path: Path) -> None:
     empty(cluster)
     with serving(tmp_path) as server, following(server, cluster) as running:
         assert json.loads(running.stdout.readline())["is_complete"]
@@ -242,7 +244,9 @@ def test_an_impossible_import_gives_a_one_line_error(words: list[str], reason: s
 
 
 @EACH_KIND
-def test_a_node_adopts_what_its_server_had_before(make_cluster: Any, server: Any) -> None:
+def test_import_from_a_nodes_own_storage_server_gives_its_keys_to_all_nodes(
+    make_cluster: Any, server: Any
+) -> None:
     """The server below node1 is the source: afterwards all nodes have its keys, and count them."""
     path = server.get_connection_kwargs()["path"]
     cluster = make_cluster({"dc1": [1, 1]}, {"redis": {"address": f"unix:{path}"}}, start=False)

@@ -103,7 +103,7 @@ Launch = Callable[..., Launched]
 
 
 @pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGINT])
-def test_a_node_in_the_foreground_stops_in_order(launch: Launch, signum: int) -> None:
+def test_foreground_node_shuts_down_gracefully_on_a_signal(launch: Launch, signum: int) -> None:
     node = launch("node", "5", "n1", "serves")
     node.wait_for("begins")
 
@@ -184,7 +184,7 @@ def test_a_killed_node_is_started_again_and_the_others_stay(launch: Launch) -> N
     assert supervisor.text().count("all ready") == 1
 
 
-def test_a_node_that_crashes_once_gets_its_second_chance(launch: Launch) -> None:
+def test_supervisor_restarts_a_node_that_crashes_once(launch: Launch) -> None:
     supervisor = launch("supervise", "5", "n1=flaky")
 
     supervisor.pids()
@@ -259,7 +259,7 @@ def test_a_second_signal_to_the_supervisor_is_passed_on(launch: Launch) -> None:
     assert "stopping at once signal=SIGINT" in supervisor.text()
 
 
-def test_one_signal_to_every_process_is_no_second_signal(launch: Launch) -> None:
+def test_signal_to_both_supervisor_and_node_does_not_force_the_stop(launch: Launch) -> None:
     supervisor = launch("supervise", "0.5", "n1=deaf")
     os.kill(supervisor.pids()["n1"], signal.SIGTERM)
     supervisor.wait_for("stopping reason=SIGTERM")

@@ -14,7 +14,7 @@ LEVELS = (ONE, QUORUM, SAFE, EACH)
 
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("name", ["node1", "node2", "node3"])
-def test_every_level_works_on_every_node(cluster: LocalCluster, level: str, name: str) -> None:
+def test_every_consistency_level_works_on_every_node(cluster: LocalCluster, level: str, name: str) -> None:
     with client(cluster[name], level) as connected:
         for number in range(20):
             assert connected.set(f"{level}:{name}:{number}", number)
@@ -24,7 +24,7 @@ def test_every_level_works_on_every_node(cluster: LocalCluster, level: str, name
                 assert connected.get(f"{level}:{name}:{number}") == b"%d" % number
 
 
-def test_a_connections_level_is_its_own(make_cluster: MakeCluster) -> None:
+def test_conn_consistency_applies_only_to_its_own_connection(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     key = key_led_by(cluster, cluster["node1"])
     with client(cluster["node1"]) as plain, client(cluster["node1"], QUORUM) as strict:
@@ -70,7 +70,7 @@ def test_config_set_changes_sessions_that_chose_no_level(make_cluster: MakeClust
         assert follows.set(key, "three")
 
 
-def test_the_configuration_gives_the_levels(make_cluster: MakeCluster) -> None:
+def test_default_consistency_levels_come_from_the_config_file(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections={"consistency": {"read": QUORUM, "write": SAFE}})
     with client(cluster["node3"]) as connected:
         levels = {"read-consistency": QUORUM, "write-consistency": SAFE}

@@ -105,7 +105,7 @@ def test_a_drain_outlasts_a_crashed_server(node: LocalNode) -> None:
     wait_until(lambda: get(node, "/readyz").json()["ready"], "the node serves again")
 
 
-def test_a_file_that_is_reloaded_between_two_runs_takes_effect(
+def test_config_reload_while_the_storage_server_restarts_takes_effect(
     cluster: PatientCluster, node: LocalNode, sections: Sections
 ) -> None:
     assert node.command("CONFIG", "SET", "maxclients", 77, "timeout", 500) == b"OK"
@@ -134,7 +134,9 @@ def test_a_reload_at_the_end_of_a_stop_is_no_crash(node: LocalNode) -> None:
 
 
 @pytest.mark.parametrize("engine", ["redis"])
-def test_a_redis_that_is_killed_at_a_stop_may_lack_writes(node: LocalNode, tmp_path: Path) -> None:
+def test_managed_redis_killed_during_a_stop_is_recorded_as_possibly_missing_writes(
+    node: LocalNode, tmp_path: Path
+) -> None:
     wait_until(lambda: (last := read_last_run(tmp_path / node.name)) and last.witness, "the witness is noted")
     first = read_last_run(tmp_path / node.name)
     assert node.command("SET", "key", "value") == b"OK"
@@ -187,7 +189,9 @@ def test_a_clean_stop_is_not_logged_as_a_lost_server(node: LocalNode) -> None:
 
 
 @pytest.mark.parametrize("engine", ["redis"])
-def test_noloop_holds_for_a_write_that_waits_for_its_record(node: LocalNode, engine: str) -> None:
+def test_tracking_noloop_skips_an_own_write_that_waits_for_the_storage_server(
+    node: LocalNode, engine: str
+) -> None:
     with socket.create_connection((node.host, node.port), PATIENCE_S) as wire:
         wire.sendall(b"HELLO 3\r\nCLIENT TRACKING ON BCAST NOLOOP\r\nINCR own\r\n")
         told = b""
@@ -302,7 +306,7 @@ def test_a_node_whose_server_still_loads_stops_at_once(tmp_path: Path) -> None:
         ({"redis": {"database": 1}}, "redis.database"),
     ],
 )
-def test_data_of_other_settings_is_left_alone(
+def test_node_refuses_data_that_was_written_with_other_settings_and_keeps_it(
     cluster: PatientCluster, node: LocalNode, sections: Sections, change: Sections, setting: str
 ) -> None:
     assert node.command("SET", "key", "value") == b"OK"

@@ -29,7 +29,7 @@ def cluster(make_cluster: MakeCluster, tmp_path: Path) -> LocalCluster:
     return make_cluster(sections=sections)
 
 
-def test_strings_are_kept_and_the_rest_is_refused(cluster: LocalCluster) -> None:
+def test_memcached_storage_keeps_strings_and_refuses_other_types(cluster: LocalCluster) -> None:
     first, second, third = cluster
     assert first.command("SET", "k", "1") == b"OK"
     assert second.command("INCRBY", "k", 41) == 42
@@ -57,7 +57,7 @@ def test_strings_are_kept_and_the_rest_is_refused(cluster: LocalCluster) -> None
         assert refusal in str(third.command(*request)), request
 
 
-def test_flushing_forgets_everything(cluster: LocalCluster) -> None:
+def test_flushall_empties_memcached_storage(cluster: LocalCluster) -> None:
     first, second, third = cluster
     for number in range(100):
         first.command("SET", f"k:{number}", number)
@@ -150,7 +150,7 @@ def test_other_racks_are_asked_for_all_keys_of_a_pipeline_together(cluster: Loca
             assert [replies.readline() for _ in keys] == [b":101\r\n"] * 20
 
 
-def test_other_racks_are_asked_for_a_key_of_which_only_the_expiry_came(
+def test_replica_that_got_only_an_expire_fetches_the_value_from_other_racks(
     make_cluster: MakeCluster, tmp_path: Path
 ) -> None:
     cluster = make_cluster(sections={"storage": {"engine": "memcached", "path": str(tmp_path)}})

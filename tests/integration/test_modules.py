@@ -199,7 +199,7 @@ def test_command_info_and_getkeys_know_module_commands(cluster: LocalCluster) ->
     assert node.command("COMMAND", "GETKEYS", "PROBE.SET", "NUMBER", "k", "1") == [b"k"]
 
 
-def test_users_are_held_to_their_keys(cluster: LocalCluster) -> None:
+def test_acl_rules_apply_to_module_commands(cluster: LocalCluster) -> None:
     node = cluster["node1"]
     node.command("ACL", "SETUSER", "all", "on", ">pw", "~mine:*", "+@all")
     node.command("ACL", "SETUSER", "some", "on", ">pw", "~*", "+get")

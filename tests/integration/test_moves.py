@@ -80,7 +80,7 @@ def test_slots_that_come_back_to_a_memcached_bring_no_old_values(capsys: pytest.
         assert set(first.command("MGET", *keys)) == {b"new", None}
 
 
-def test_a_preview_changes_nothing(operator: Operator) -> None:
+def test_plan_option_previews_a_move_and_changes_nothing(operator: Operator) -> None:
     joined = operator.targets(
         "join", "127.0.0.1:1", "--rack", "rack1", "--name", "new", "--weight", "2", "--plan"
     )
@@ -111,7 +111,7 @@ def test_an_impossible_change_is_refused(operator: Operator, words: tuple[str, .
     assert (code, reason in error) == (1, True), error
 
 
-def test_a_preview_has_all_processes_of_a_machine(operator: Operator) -> None:
+def test_join_plan_lists_all_processes_of_the_new_machine(operator: Operator) -> None:
     alone = Path(operator.file).with_name("processes.toml")
     alone.write_text(
         '[cluster]\nprocesses = 2\nbase_port = 9000\n[[nodes]]\nname = "a"\nrack = "r"\n', "utf-8"
@@ -158,7 +158,7 @@ def test_replace_runs_a_node_from_a_file_of_its_own(
     assert f"127.0.0.1:{cluster['node1'].peer_port}" in Path(file).read_text(encoding="utf-8")
 
 
-def test_a_node_that_is_taken_back_has_the_weight_of_its_file(capsys: pytest.CaptureFixture[str]) -> None:
+def test_rebalance_add_gives_a_removed_node_its_configured_weight(capsys: pytest.CaptureFixture[str]) -> None:
     cluster = PatientCluster({"dc1": [2]}, SECTIONS)
     file = cluster.directory / "cluster.toml"
     file.write_text(file.read_text("utf-8").replace('name = "node2"', 'name = "node2"\nweight = 3'), "utf-8")

@@ -84,7 +84,9 @@ def test_writes_of_every_type_reach_every_server(whole: LocalCluster, path: Path
         assert node.command("ZSCORE", "types:z", "a") == b"1.5"
 
 
-def test_no_server_has_a_part_of_a_value(whole: LocalCluster, path: Path) -> None:
+def test_write_to_a_key_that_one_cache_server_lacks_leaves_no_partial_value(
+    whole: LocalCluster, path: Path
+) -> None:
     leads, lacks, _ = whole
     one, two = (f"{{{key_led_by(whole, leads)}}}{number}" for number in (1, 2))
     for key in (one, two):
@@ -165,7 +167,7 @@ def test_a_write_of_many_elements_reaches_every_server(whole: LocalCluster, path
     wait_until(lambda: sizes() == {(20_000, 10_000)}, "every server has all elements")
 
 
-def test_a_key_may_look_like_one_of_another_database(whole: LocalCluster) -> None:
+def test_passthrough_cache_accepts_a_key_with_the_internal_database_prefix(whole: LocalCluster) -> None:
     key = b"\xff{db1}a"
     for node in whole:
         with client(node) as connected:
@@ -233,7 +235,9 @@ def test_cluster_clients_and_flushall_work_on_a_plain_cache(whole: LocalCluster,
         wait_until(lambda node=node: server_says(node, path, "KEYS", "*") == [MARK], f"{node.name} is empty")
 
 
-def test_a_killed_node_comes_back_cold(make_cluster: MakeCluster, tmp_path: Path) -> None:
+def test_killed_cache_node_restarts_empty_and_becomes_primary_again(
+    make_cluster: MakeCluster, tmp_path: Path
+) -> None:
     cluster = plain(make_cluster, tmp_path)
     first, away, _ = cluster
     led = key_led_by(cluster, away)

@@ -111,7 +111,9 @@ def test_keys_are_counted_again_if_the_server_has_evicted(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lru"])
-def test_a_write_makes_an_eviction_by_the_primarys_server_final(tmp_path: Path, policy: str) -> None:
+def test_write_to_a_key_evicted_by_the_primarys_redis_brings_no_old_value_back(
+    tmp_path: Path, policy: str
+) -> None:
     """Otherwise the replica merges it with the old value, which later returns to the primary."""
     script = "return redis.call('INCR', KEYS[1])"
     cases: dict[str, tuple[list[Any], list[Any], list[Any], Any]] = {  # before, the write, a read, its reply

@@ -35,7 +35,7 @@ def node(tmp_path: Path) -> Iterator[LocalNode]:
         yield cluster["node1"]
 
 
-def test_a_command_on_all_keys_sees_what_was_asked_before_it(node: LocalNode) -> None:
+def test_dbsize_keys_and_flush_see_the_earlier_commands_of_their_pipeline(node: LocalNode) -> None:
     rounds = sized(10, 50)
     with redis.Redis(port=node.port) as client, client.pipeline(transaction=False) as pipeline:
         for number in range(rounds):
@@ -161,7 +161,7 @@ def test_a_rank_with_its_score_does_not_depend_on_the_server(node: LocalNode) ->
         assert replies.readline() == b"_\r\n"
 
 
-def test_a_server_that_is_nearly_full_takes_deletes_and_no_more(node: LocalNode) -> None:
+def test_nearly_full_redis_storage_accepts_only_deletes(node: LocalNode) -> None:
     server = ServerSide(node)
     with redis.Redis(port=node.port) as client:
         client.flushall()

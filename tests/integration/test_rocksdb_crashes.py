@@ -90,7 +90,7 @@ class Machine:
 
 
 @pytest.mark.parametrize("seed", range(CRASHES))
-def test_synced_writes_survive_a_power_failure_whole(tmp_path: Path, seed: int) -> None:
+def test_synced_rocksdb_writes_survive_a_power_failure_intact(tmp_path: Path, seed: int) -> None:
     rng, machine = Random(seed), Machine(tmp_path / "data")
     machine.path.mkdir()
     for _ in range(2):

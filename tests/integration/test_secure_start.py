@@ -155,7 +155,7 @@ def cluster() -> Iterator[LocalCluster]:
         yield cluster
 
 
-def test_no_secret_is_shown(cluster: LocalCluster) -> None:
+def test_secrets_appear_in_no_admin_route_output_or_log(cluster: LocalCluster) -> None:
     node, shown = cluster["node1"], {}
     headers = {"Authorization": f"Bearer {SECRETS['viewer']}"}
     with httpx.Client(base_url=f"http://{HOST}:{node.admin_port}", headers=headers, timeout=20) as admin:

@@ -147,7 +147,7 @@ def _forget(node: LocalNode, node_id: bytes) -> bool:
     return bool(node.command("CLUSTER", "FORGET", node_id) == b"OK")
 
 
-def test_nodes_that_run_alone_are_introduced_by_hand(seeded: SeededNodes) -> None:
+def test_cluster_meet_joins_nodes_that_ran_alone(seeded: SeededNodes) -> None:
     for name in ("node1", "node2"):
         seeded.lay_out(name, f"rack-{name}")
         seeded.configure(name, "[]").start()

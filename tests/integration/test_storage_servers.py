@@ -207,7 +207,7 @@ async def test_a_server_directory_that_another_node_uses_is_refused(tmp_path: Pa
         assert it.server.starts == 1
 
 
-async def test_a_server_that_does_not_start_is_a_clear_mistake(tmp_path: Path) -> None:
+async def test_managed_server_that_fails_to_start_raises_an_error_with_its_log(tmp_path: Path) -> None:
     server = managed(REDIS, tmp_path, Events().log)
     server.arguments = ["--appendonly", "perhaps"]
     with (
@@ -217,14 +217,14 @@ async def test_a_server_that_does_not_start_is_a_clear_mistake(tmp_path: Path) -
         await server.run()
 
 
-async def test_a_program_of_another_kind_is_a_clear_mistake(tmp_path: Path) -> None:
+async def test_managed_server_program_that_is_not_redis_raises_an_error(tmp_path: Path) -> None:
     server = managed(REDIS, tmp_path, Events().log)
     server.program = "/bin/echo"
     with pytest.raises(DynomiteError, match=r"/bin/echo is .*; needed is Redis 7 or 8"):
         await server.run()
 
 
-async def test_a_server_that_keeps_nothing_begins_empty(tmp_path: Path) -> None:
+async def test_managed_server_without_persistence_restarts_empty(tmp_path: Path) -> None:
     async with running(REDIS, tmp_path, append_only="no") as it:
         await asked(it.hub, it.connection, SET[REDIS][0])
     async with running(REDIS, tmp_path, append_only="no") as it:

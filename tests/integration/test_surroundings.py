@@ -63,7 +63,7 @@ def test_a_sighup_during_the_start_is_not_lost(new_interpreters: None, alone: Lo
     wait_until(lambda: alone.command("CONFIG", "GET", "maxclients")[1] == b"60", "the edit is in force")
 
 
-def test_at_sighup_the_configuration_is_read_again(alone: LocalNode) -> None:
+def test_sighup_reloads_the_configuration(alone: LocalNode) -> None:
     alone.command("CONFIG", "SET", "request-timeout", "1234")
 
     rewrite(alone, "clients = 50", "clients = 60\nhints = 1000000\nmax_memory = 5000000")
@@ -80,7 +80,7 @@ def test_at_sighup_the_configuration_is_read_again(alone: LocalNode) -> None:
     wait_logged(alone, "setting=consistency.read before=DC_ONE now=DC_QUORUM")
 
 
-def test_a_password_in_the_file_is_asked_for_from_then_on(alone: LocalNode) -> None:
+def test_requirepass_in_the_file_takes_effect_at_a_reload(alone: LocalNode) -> None:
     rewrite(alone, "[limits]", '[access]\nrequirepass = "first"\n[limits]')
     wait_until(lambda: str(alone.command("GET", "k")).startswith("NOAUTH"), "it is taken over")
     assert "first" not in wait_logged(alone, "setting=access.requirepass")
@@ -90,7 +90,7 @@ def test_a_password_in_the_file_is_asked_for_from_then_on(alone: LocalNode) -> N
     wait_logged(alone, "setting=access.requirepass", times=2)
 
 
-def test_a_mistake_in_the_file_changes_nothing(alone: LocalNode) -> None:
+def test_reload_of_an_invalid_file_changes_nothing_and_is_reported(alone: LocalNode) -> None:
     rewrite(alone, "[limits]", "[limits]\nno_such = 1")
     wait_logged(alone, "configuration not read again")
 
@@ -153,7 +153,7 @@ def answers(node: LocalNode) -> bool:
         return False
 
 
-def test_clients_leave_open_files_for_the_data(make_cluster: MakeCluster) -> None:
+def test_many_clients_leave_file_descriptors_for_rocksdb(make_cluster: MakeCluster) -> None:
     rocksdb = {"write_buffer": "64kb", "cache": "8mb"}
     cluster = make_cluster({"dc1": [1]}, start=False)
     storage = {"engine": "rocksdb", "path": str(cluster.directory / "data")}

@@ -128,7 +128,7 @@ def heard(wire: socket.socket) -> list[tuple[int, list[Any]]]:
     return frames
 
 
-def test_a_stranger_at_the_peer_port_learns_nothing(make_cluster: MakeCluster) -> None:
+def test_peer_port_refuses_a_member_query_without_the_secret(make_cluster: MakeCluster) -> None:
     node = make_cluster({"dc1": [1]}, {"peers": {"secret": SECRET}})["node1"]
     question = encode(Kind.MEMBERS, PROTOCOL, "local", "slots", [])
     with socket.create_connection((node.host, node.peer_port), PATIENCE_S) as wire:

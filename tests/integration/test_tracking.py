@@ -55,7 +55,7 @@ class Cache:
 
 
 @pytest.mark.parametrize("options", [[], ["BCAST", "PREFIX", "key:"]], ids=["keys that were read", "BCAST"])
-def test_caches_hear_of_keys_that_their_node_does_not_hold(
+def test_client_tracking_invalidates_keys_that_the_clients_node_does_not_hold(
     make_cluster: MakeCluster, options: list[str]
 ) -> None:
     cluster = make_cluster({"dc1": [2, 2]})
@@ -131,7 +131,7 @@ class Real:
 
 @pytest.mark.parametrize("engine", ["rocksdb", "redis"])
 @pytest.mark.parametrize("racks", [[1], [2, 1]], ids=str)
-def test_no_cache_stays_stale(
+def test_client_tracking_leaves_no_stale_value_on_any_engine(
     make_cluster: MakeCluster, tmp_path: Path, racks: list[int], engine: str
 ) -> None:
     # With so small a cache, requests keep waiting for the server.

@@ -137,7 +137,9 @@ def scanned(clients: list[Any]) -> set[bytes]:
     raise AssertionError("the scan does not end")
 
 
-def test_nodes_are_upgraded_and_secured_in_one_go(make_cluster: MakeCluster, released: Path) -> None:
+def test_one_rolling_restart_upgrades_nodes_and_enables_secret_and_tls(
+    make_cluster: MakeCluster, released: Path
+) -> None:
     """Each gets the new version, the secret and TLS with its restart; nobody refuses the released ones."""
     cluster = make_cluster(start=False)
     certify(cluster)

@@ -92,7 +92,9 @@ def assert_told_apart(here: Store, there: Store) -> None:
 
 @pytest.mark.parametrize("kind", MAKERS)
 @pytest.mark.parametrize("name", WRITES)
-def test_a_missed_write_is_seen_at_every_power_of_two(kind: str, name: str) -> None:
+def test_digests_differ_for_a_missed_write_at_any_power_of_two_timestamp_distance(
+    kind: str, name: str
+) -> None:
     for power in range(62):
         here, there = pair(kind)
         for store in (here, there):
@@ -140,7 +142,7 @@ def test_any_two_different_histories_of_a_slot_have_different_digests(kind: str,
 
 
 @given(history=HISTORIES)
-def test_the_core_has_the_digests_of_python_in_both_forms(history: Any) -> None:
+def test_native_store_computes_pythons_mixed_and_truncated_digests(history: Any) -> None:
     found = []
     for store, _ in map(pair, MAKERS):
         for distance, name, key, node, _ in history:

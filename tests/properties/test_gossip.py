@@ -44,7 +44,7 @@ def test_death_spreads_soon_without_false_deaths(count: int, seeds: int, loss: f
 
 
 @pytest.mark.skipif(not os.environ.get("GOSSIP_1000"), reason="takes a minute; GOSSIP_1000=1 runs it")
-def test_a_thousand_nodes_know_of_a_death() -> None:
+def test_gossip_spreads_a_death_to_a_thousand_nodes() -> None:
     made = world(1000, loss=0.01, settle_s=1.0)
     made.kill("node1")
     made.run_for(6.0)
@@ -83,7 +83,7 @@ def test_paused_node_accuses_no_member_and_comes_back(paused: int, loss: float) 
         assert made.count(EventKind.DIED, but=sleepers) == 0
 
 
-def test_cut_between_two_members_is_harmless() -> None:
+def test_cut_link_between_two_members_causes_no_death() -> None:
     made = world(5)
     made.cut(["node0"], ["node1"])
     made.cut(["node2"], ["node3"], both_ways=False)
@@ -119,7 +119,7 @@ def test_healed_partition_merges_without_new_deaths(count: int) -> None:
     assert made.count(EventKind.DIED) == 0
 
 
-def test_one_contact_is_enough_and_it_may_come_last() -> None:
+def test_members_agree_although_their_only_seed_starts_last() -> None:
     made = GossipWorld(seed=3)
     for number in (4, 3, 2, 1):
         made.start(made.member(number), seeds=[CONTACT])
@@ -128,7 +128,7 @@ def test_one_contact_is_enough_and_it_may_come_last() -> None:
     assert made.until_agreed(5.0) < 5.0
 
 
-def test_a_newcomer_is_known_to_all_at_once() -> None:
+def test_new_member_is_known_to_a_hundred_nodes_within_three_seconds() -> None:
     made = world(100)
     made.start(made.member(100), seeds=[CONTACT])
     assert made.until_agreed(5.0) < 3.0
@@ -235,7 +235,7 @@ def test_a_node_that_moved_is_found_at_its_new_address() -> None:
     assert hosts == {"10.9.9.9"}
 
 
-def test_a_quiet_cluster_costs_little() -> None:
+def test_idle_gossip_sends_less_than_a_kilobyte_a_second() -> None:
     made = world(100, settle_s=5.0)
     before = [node.gossip.counters.bytes_out for node in made.running]
     made.run_for(20.0)
@@ -245,7 +245,7 @@ def test_a_quiet_cluster_costs_little() -> None:
     assert made.longest <= 1300
 
 
-def test_a_newcomer_is_soon_probed_by_somebody() -> None:
+def test_death_of_a_new_member_is_soon_detected() -> None:
     made = world(60)
     made.start(made.member(60), seeds=[CONTACT])
     made.run_for(1.0)

@@ -84,7 +84,7 @@ class Storm:
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_views_agree_after_a_storm_and_departed_members_stay_out(seed: int) -> None:
+def test_member_views_agree_after_random_faults_and_departed_members_stay_out(seed: int) -> None:
     storm = Storm(seed)
     storm.run()
     world = storm.world

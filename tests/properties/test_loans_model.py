@@ -282,13 +282,13 @@ class Model:
 @pytest.mark.parametrize(
     ("keys", "faults"), [(2, 1), (2, 2)] if os.environ.get("MODEL_SIZE") == "3" else [(2, 0), (1, 2)]
 )
-def test_transactions_are_whole_and_in_order(keys: int, faults: int) -> None:
+def test_cross_shard_transactions_are_atomic_and_ordered_in_the_model(keys: int, faults: int) -> None:
     states = Model(keys, faults).explore()
     print(f"{states} states")
     assert states > 100
 
 
 @pytest.mark.parametrize("rule", RULES)
-def test_each_rule_is_needed(rule: str) -> None:
+def test_transaction_model_finds_an_anomaly_without_any_one_rule(rule: str) -> None:
     with pytest.raises(AnomalyError):
         Model(1, 2, without=rule).explore()

@@ -54,17 +54,17 @@ def records(draw: st.DrawFn) -> Record:
 
 
 @given(records(), records())
-def test_join_commutes(a: Record, b: Record) -> None:
+def test_merge_is_commutative(a: Record, b: Record) -> None:
     assert merge_cells(a, b) == merge_cells(b, a)
 
 
 @given(records(), records(), records())
-def test_join_associates(a: Record, b: Record, c: Record) -> None:
+def test_merge_is_associative(a: Record, b: Record, c: Record) -> None:
     assert merge_cells(merge_cells(a, b), c) == merge_cells(a, merge_cells(b, c))
 
 
 @given(records())
-def test_join_is_idempotent_and_absent_is_its_zero(a: Record) -> None:
+def test_merge_is_idempotent_and_absent_is_its_identity(a: Record) -> None:
     assert merge_cells(a, a) == a == merge_cells(a, ABSENT)
 
 
@@ -85,7 +85,7 @@ def test_a_stripped_record_keeps_its_digest_and_merges_with_the_full_one(a: Reco
 
 
 @given(records())
-def test_a_record_travels_unchanged(a: Record) -> None:
+def test_record_sent_as_an_effect_arrives_unchanged(a: Record) -> None:
     kind, _, _, _, payload, _ = effect.record_effect(0, b"k", a)
     assert effect.apply(ABSENT, kind, 1, payload, 0, NOW) == a
 
@@ -143,7 +143,7 @@ def test_effects_in_any_order_and_doubled_lead_to_the_same_record(seed: int, ord
 
 
 @given(st.lists(st.tuples(st.booleans(), st.integers(0, 2**40)), max_size=30))
-def test_a_clock_never_goes_back(events: list[tuple[bool, int]]) -> None:
+def test_hybrid_clock_timestamps_always_increase(events: list[tuple[bool, int]]) -> None:
     clock, last = HybridClock(5), 0
     for is_wall, value in events:
         if is_wall:

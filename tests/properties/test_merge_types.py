@@ -116,7 +116,7 @@ def test_types_that_change_converge_by_effects_alone(make_store: MakeStore) -> N
     check()
 
 
-def test_a_record_travels_unchanged(make_store: MakeStore) -> None:
+def test_record_of_any_type_is_equal_after_packing_and_unpacking(make_store: MakeStore) -> None:
     @examples(make_store, 400)
     @given(seeds)
     def check(seed: int) -> None:
@@ -131,7 +131,7 @@ def test_a_record_travels_unchanged(make_store: MakeStore) -> None:
     check()
 
 
-def test_the_order_of_exchange_does_not_matter(make_store: MakeStore) -> None:
+def test_merged_records_are_equal_in_any_order_of_replicas(make_store: MakeStore) -> None:
     def joined(seed: int, turns: list[int]) -> Any:
         sites = run(make_store, seed, EVERYTHING, deliver=0.3)
         fresh = Site(9, 0, make_store)

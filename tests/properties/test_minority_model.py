@@ -249,6 +249,6 @@ def test_five_racks_lose_no_acknowledged_write() -> None:
 
 
 @pytest.mark.parametrize("rule", RULES)
-def test_each_rule_is_needed(rule: str) -> None:
+def test_minority_write_model_finds_an_anomaly_without_any_one_rule(rule: str) -> None:
     with pytest.raises(AnomalyError):
         Model(without=rule).explore()

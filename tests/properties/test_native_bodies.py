@@ -118,7 +118,7 @@ def test_native_cells_equal_pythons(kind: str, names: int, seed: int) -> None:
     assert_same(native, python, rng, has_order=False)
 
 
-def test_a_body_of_three_levels_keeps_its_ranks_and_sums_while_it_shrinks() -> None:
+def test_large_native_sorted_set_equals_pythons_while_it_shrinks() -> None:
     rng, native, python = Random(1), NativeCells(SORTED_SET), ShelvedCells(SORTED_SET)
     members = [b"%d" % number for number in range(PARTS_FROM + 500)]
     for at, member in enumerate(members):
@@ -145,7 +145,7 @@ def test_a_large_body_is_freed_in_steps() -> None:
 
 
 @pytest.mark.parametrize("make", [ShelvedCells, NativeCells], ids=["python", "native"])
-def test_reads_pass_no_tombstones(make: Any) -> None:
+def test_scans_and_samples_of_a_set_return_no_tombstones(make: Any) -> None:
     body, live = make(SET), [b"live%d" % number for number in range(200)]
     for member in [*live, *[b"gone%d" % number for number in range(3000)]]:
         body.put(member, (1, b"", 0, 0, None))
@@ -217,7 +217,7 @@ def test_native_entries_equal_a_sorted_dictionary(seed: int) -> None:
         b"\1" + bytes(13),
     ],
 )
-def test_a_cell_that_no_node_can_have_made_changes_nothing(cell: Any) -> None:
+def test_native_hash_rejects_a_malformed_cell_and_stays_unchanged(cell: Any) -> None:
     body = NativeBodies().adopted((*ABSENT[:COUNTS], ShelvedCells(HASH)))[COUNTS]
     with pytest.raises((TypeError, ValueError, OverflowError)):
         body.put(b"field", cell)

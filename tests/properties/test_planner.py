@@ -104,7 +104,7 @@ def test_all_moves_end_one_rack_after_the_other_and_keep_the_replicas(
     assert [sum(slot_counts(rack, OWNED).values()) for rack in plan.racks().values()] == [FEW] * 3
 
 
-def test_a_learner_keeps_its_highest_slots_when_more_nodes_join() -> None:
+def test_joining_node_keeps_its_highest_slots_when_more_nodes_join() -> None:
     """It copies them first."""
     plan, highest = first(SLOT_COUNT), {}
     for name, place in [(f"{place[1]}-{number}", place) for number in range(3) for place in PLACES[:2]]:
@@ -139,7 +139,7 @@ def test_racks_that_grow_and_shrink_alike_keep_the_same_bounds() -> None:
     assert len(replicas) == 3
 
 
-def test_a_learner_keeps_its_slots_when_another_node_joins() -> None:
+def test_joining_node_gets_no_other_slots_when_another_node_joins() -> None:
     one = changes.join(first(SLOT_COUNT), "b", PLACES[0])
     two = changes.join(one, "a", PLACES[0])
 
@@ -216,7 +216,7 @@ def test_a_node_stays_if_its_replacement_is_removed_before_the_switch() -> None:
             changes.remove(unwilling, names)
 
 
-def test_the_last_node_of_a_rack_leaves_only_if_that_is_meant() -> None:
+def test_removing_the_last_node_of_a_rack_needs_whole_racks() -> None:
     with pytest.raises(changes.PlanError, match="fewer replicas"):
         changes.remove(first(SLOT_COUNT), ["rack1"])
     with pytest.raises(changes.PlanError, match="no rack"):

@@ -21,7 +21,7 @@ SEEDS = int(os.environ.get("DELTA_SEEDS", "2"))
     "kind", STORMS if SEEDS > 2 else ["storm", "parted", "collecting", "served", "transacting"]
 )
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_storms_find_nothing_if_every_collection_and_slot_is_large(
+def test_random_faults_cause_no_anomaly_if_every_collection_and_slot_is_repaired_in_parts(
     kind: str, seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for module, limits in {
@@ -38,12 +38,12 @@ def test_storms_find_nothing_if_every_collection_and_slot_is_large(
     assert not STORMS[kind](seed, SHORT).run()
 
 
-def test_a_storm_restores_hints_from_torn_logs() -> None:
+def test_hints_are_restored_from_torn_logs_under_random_faults() -> None:
     storm = LastingStorm(0)
     assert storm.run() == []
     restored = [note for note in storm.simulation.notes if "hints.restored" in note]
     assert any("'hints': 0" not in note for note in restored)
 
 
-def test_effects_that_a_new_borrower_repeats_are_no_conflict() -> None:
+def test_writes_that_a_new_transaction_coordinator_repeats_are_no_conflict() -> None:
     assert SpanningStorm(48, SHORT).run() == []

@@ -73,7 +73,7 @@ def test_the_ranges_cover_the_ring_exactly_once(cluster: tuple[Partitioner, list
 
 
 @given(_clusters(), st.data())
-def test_a_placement_is_the_walked_owner_of_every_rack(
+def test_replicas_of_a_position_are_the_token_owners_of_each_rack(
     cluster: tuple[Partitioner, list[Node]], data: st.DataObject
 ) -> None:
     partitioner, nodes = cluster
@@ -111,7 +111,9 @@ def test_the_view_is_the_same_whatever_the_order_of_the_nodes(
 
 
 @given(_clusters())
-def test_shares_add_up_to_a_copy_a_rack_and_one_primary(cluster: tuple[Partitioner, list[Node]]) -> None:
+def test_owned_shares_sum_to_one_per_rack_and_primary_shares_to_one_per_datacenter(
+    cluster: tuple[Partitioner, list[Node]],
+) -> None:
     partitioner, nodes = cluster
     view = View.of(nodes, partitioner)
     for datacenter, racks in _racks(nodes).items():
@@ -127,7 +129,7 @@ def test_shares_add_up_to_a_copy_a_rack_and_one_primary(cluster: tuple[Partition
     racks=st.integers(1, 5),
     data=st.data(),
 )
-def test_racks_with_equal_tokens_lead_equal_shares(
+def test_racks_with_equal_tokens_are_primary_for_equal_shares(
     partitioner: Partitioner, racks: int, data: st.DataObject
 ) -> None:
     tokens = data.draw(st.sets(st.integers(0, partitioner.ring_size - 1), min_size=1, max_size=20))
@@ -144,7 +146,7 @@ def test_racks_with_equal_tokens_lead_equal_shares(
 
 @settings(max_examples=50)
 @given(_clusters(), st.data())
-def test_a_new_token_changes_the_order_only_where_it_cuts(
+def test_new_token_changes_the_replica_order_only_in_the_range_that_it_splits(
     cluster: tuple[Partitioner, list[Node]], data: st.DataObject
 ) -> None:
     partitioner, nodes = cluster

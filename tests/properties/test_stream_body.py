@@ -113,7 +113,7 @@ def test_repacked_body_behaves_like_the_original(operations: list[list[Any]]) ->
 
 @pytest.mark.parametrize("seed", range(20))
 @pytest.mark.usefixtures("few_slots")
-def test_the_operations_of_commands_make_the_same_body_again(seed: int) -> None:
+def test_replayed_stream_operations_give_the_replica_an_equal_stream(seed: int) -> None:
     ks = memory_keyspace()
     for request in storm(Random(seed), 300):
         ks.clock.advance(ks.now_ms + 7)

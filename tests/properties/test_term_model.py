@@ -126,7 +126,7 @@ class Search:
 
 
 @pytest.mark.parametrize("racks", [3, 4])
-def test_term_outlasts_its_leases_but_no_other_borrower(racks: int) -> None:
+def test_coordinator_term_survives_lapsed_leases_unless_another_node_took_over(racks: int) -> None:
     search = Search(racks)
     search.run()
     assert search.outlasted

@@ -75,7 +75,7 @@ def test_added_nodes_hear_of_the_former_quorum_from_a_node_that_has_restarted_tw
 
 
 @pytest.mark.parametrize("own_keys", [0, 200])
-def test_cutoffs_of_an_added_node_that_starts_first_delete_no_older_keys(own_keys: int) -> None:
+def test_tombstone_collection_by_an_added_node_that_starts_first_deletes_no_older_keys(own_keys: int) -> None:
     settings = {"repair.interval": 2.0, "repair.tombstone_grace": 0.5}
     story = check("wait 2; kill; edit a1 a2; start a2; wait 4; end", nodes="a1", settings=settings)
     cluster = story.stage.cluster
@@ -111,7 +111,7 @@ def test_a_replica_that_lost_writes_copies_the_slots_that_its_former_partner_giv
     assert cluster.stored_keys("b1") == written
 
 
-def test_a_write_of_unknown_outcome_is_not_withdrawn_with_one_that_another_replica_has_lost() -> None:
+def test_write_of_unknown_outcome_is_not_rolled_back_with_one_that_another_replica_has_lost() -> None:
     check(f"""
         wait 2; kill c1; wait 2; write b1; wait 0.2; isolate a1; try-write b1; wait 1
         kill a1; heal; wipe a1; edit {SIX}; start; wait 5; restart b1; wait 5; read a1; end

@@ -136,7 +136,7 @@ def test_the_first_plan_waits_for_a_former_replica_that_only_others_wait_for() -
 
 
 @WITH_AND_WITHOUT_SEEDS
-def test_a_replica_that_lost_writes_does_not_speak_for_the_former_quorum(settings: dict) -> None:
+def test_replica_that_lost_writes_does_not_count_for_the_former_quorum(settings: dict) -> None:
     check(
         f"{WAITING_FOR_B1}; {refused('a1 c1 d1 e1')}; start b1; wait 5; read a1 c1 d1 e1; end",
         settings=settings,

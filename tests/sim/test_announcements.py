@@ -110,7 +110,9 @@ def test_an_announcement_waits_for_a_write_to_a_slow_primary(cluster: SimCluster
         "SET JOB 1; EVAL redis.call('SET',KEYS[1],1) 1 QUEUE",
     ],
 )
-def test_writes_that_announce_nothing_do_not_wait_for_each_other(cluster: SimCluster, text: str) -> None:
+def test_ordinary_writes_and_a_push_after_a_push_do_not_wait_for_earlier_writes(
+    cluster: SimCluster, text: str
+) -> None:
     job, queue = cluster.key_of(SLOW, "job"), cluster.key_of(THIRD, "queue")
     # The core leaves a script's first EVAL to Python, which begins after the earlier replies.
     send(cluster.connect(HERE, ONE), text, "other", "{other}2")
@@ -123,7 +125,7 @@ def test_writes_that_announce_nothing_do_not_wait_for_each_other(cluster: SimClu
     assert cluster.ask(THIRD, f"EXISTS {queue}", level=ONE) == 1
 
 
-def test_the_core_itself_runs_a_push_that_has_waited(native_cluster: SimCluster) -> None:
+def test_native_core_runs_a_push_that_has_waited_for_an_earlier_write(native_cluster: SimCluster) -> None:
     cluster = native_cluster
     job, queue = cluster.key_of(SLOW, "job"), cluster.key_of(HERE, "queue")
     cluster.pause(SLOW)
@@ -244,7 +246,7 @@ def test_a_script_without_a_quorum_publishes_nothing(cluster: SimCluster) -> Non
 @pytest.mark.parametrize(
     "store", [*STORES, "GET JOB; SET QUEUE:x 1; SET JOB 1", "CLIENT REPLY SKIP; SET JOB 1"]
 )
-def test_announcements_behind_an_unknown_write_are_refused(cluster: SimCluster, store: str) -> None:
+def test_pushes_and_publishes_behind_an_unknown_write_are_refused(cluster: SimCluster, store: str) -> None:
     job, queue = cluster.key_of(SLOW, "job"), cluster.key_of(HERE, "queue")
     found = worker(cluster, HERE, job, f"SUBSCRIBE {queue}")
     clients = {push: cluster.connect(HERE, ONE) for push in ANNOUNCEMENTS}
@@ -337,7 +339,9 @@ def test_a_message_behind_a_write_that_fails_immediately_is_refused(cluster: Sim
 
 
 @pytest.mark.parametrize("behind", ["", "; PUBLISH QUEUE x"])
-def test_the_core_runs_the_first_request_after_the_error(native_cluster: SimCluster, behind: str) -> None:
+def test_native_core_runs_a_push_that_is_sent_after_an_unknown_reply(
+    native_cluster: SimCluster, behind: str
+) -> None:
     cluster = native_cluster
     client = cluster.connect(HERE, ONE)
     cluster.pause(SLOW)

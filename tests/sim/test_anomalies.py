@@ -43,7 +43,7 @@ def test_a_tombstone_in_a_hint_does_not_come_back_over_a_newer_value() -> None:
 
 
 @pytest.mark.parametrize("ahead_s", [0, -8, -60])
-def test_writes_of_a_wiped_node_are_not_taken_for_old(ahead_s: float) -> None:
+def test_writes_of_a_wiped_node_win_over_older_values(ahead_s: float) -> None:
     cluster, asked = SimCluster.started(), "a1"
     for life in range(1, 4):
         on_all_keys(cluster, asked, f"SET {{}} {life}")

@@ -58,7 +58,7 @@ def test_a_backup_from_before_the_first_plan_accepts_a_node_that_has_joined_its_
     )
 
 
-def test_the_keys_of_one_former_owner_do_not_vouch_for_the_range_of_another():
+def test_keys_of_one_former_owner_do_not_mark_the_range_of_another_as_complete():
     check(
         f"""
         backup old a1 a3; rebalance a3=9; settle; wait 3
@@ -69,7 +69,7 @@ def test_the_keys_of_one_former_owner_do_not_vouch_for_the_range_of_another():
     )
 
 
-def test_the_keys_of_a_second_move_do_not_vouch_for_those_of_the_first():
+def test_keys_of_a_second_move_do_not_mark_the_range_of_the_first_as_complete():
     check(
         f"""
         backup old a2; rebalance a2=2; settle; wait 3; backup old a1; rebalance a2=9; settle; wait 3

@@ -70,7 +70,7 @@ def test_background_comparisons_of_a_growing_set_repair_nothing(reader: str) -> 
 
 
 @pytest.mark.parametrize("has_core", [True, False])
-def test_a_write_in_every_turn_does_not_starve_a_quorum_read(has_core: bool) -> None:
+def test_constant_writes_do_not_starve_a_quorum_read(has_core: bool) -> None:
     cluster = with_large_set(has_core=has_core)
     writer, members = cluster.connect(PRIMARY), iter(range(SIZE, 1 << 30))
 

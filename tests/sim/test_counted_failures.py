@@ -31,7 +31,7 @@ def counted_errors(cluster: SimCluster, node: str) -> Counter[str]:
 
 @pytest.mark.parametrize("has_core", [False, True])
 @pytest.mark.parametrize("is_noticed", [False, True])
-def test_failures_are_counted_as_the_clients_get_them(is_noticed: bool, has_core: bool) -> None:
+def test_error_metrics_equal_the_errors_that_clients_got(is_noticed: bool, has_core: bool) -> None:
     cluster = SimCluster.started(has_core=has_core)
     cluster.wait(1)
     cluster.isolate("a1")

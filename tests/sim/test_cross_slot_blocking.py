@@ -22,7 +22,7 @@ BORROWER = "b1"
     ],
 )
 @pytest.mark.parametrize("has_failed", [False, True])
-def test_a_short_block_still_tries_its_key_after_a_recall_or_failover(
+def test_blocking_command_with_a_short_timeout_tries_its_key_after_an_unlock_or_failover(
     push: str, take: str, has_failed: bool
 ) -> None:
     cluster = SimCluster.started()
@@ -38,7 +38,7 @@ def test_a_short_block_still_tries_its_key_after_a_recall_or_failover(
     assert client.ask("DEL almond", take) is None
 
 
-def test_blocking_commands_pass_over_keys_that_cannot_be_recalled() -> None:
+def test_blocking_commands_skip_keys_that_a_transaction_cannot_unlock() -> None:
     cluster = SimCluster.started(SIX)
     journal = cluster.replicas("a1", "cocoa")  # the borrower keeps its journal on these nodes
     by_primary = {cluster.replicas("a1", key)[0]: key for key in [f"k{at}" for at in range(60)]}
@@ -57,7 +57,7 @@ def test_blocking_commands_pass_over_keys_that_cannot_be_recalled() -> None:
     assert replies == [[reply] for reply in expected.values()]
 
 
-def test_blocking_command_does_not_wait_for_each_lent_key_in_turn() -> None:
+def test_blocking_command_without_replicas_fails_without_waiting_for_each_locked_key() -> None:
     cluster = SimCluster.started()
     client = cluster.connect("a1", ONE)
     client.ask("MULTI", "DEL almond beet cocoa", "EXEC")
@@ -113,7 +113,7 @@ def test_blocked_move_fails_for_the_type_of_its_destination_but_not_of_its_sourc
         assert popped == [["almond", "x"]]
 
 
-def test_blocked_move_does_not_pass_an_earlier_pop_while_their_key_is_on_loan() -> None:
+def test_blocked_move_does_not_overtake_an_earlier_pop_while_a_transaction_locks_the_key() -> None:
     cluster = SimCluster.started()
     client, waiting = cluster.connect("a1", ONE), []
     for request in ("BLPOP almond 0", "BLMOVE almond beet LEFT LEFT 0"):

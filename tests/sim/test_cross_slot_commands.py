@@ -20,7 +20,9 @@ TRANSFER = ["EVAL", "redis.call('DECR', KEYS[1]) return redis.call('INCR', ARGV[
 @pytest.mark.parametrize(
     ("nodes", "primaries"), [("a1 b1 c1", "a1 c1 b1"), (SIX, "b1 b2 a1"), ("a1 a2 a3", "a1 a3 a2")]
 )
-def test_the_example_keys_have_three_primaries_and_the_last_one_borrows(nodes: str, primaries: str) -> None:
+def test_example_keys_have_three_primaries_and_the_last_coordinates_transactions(
+    nodes: str, primaries: str
+) -> None:
     cluster = SimCluster.started(nodes)
     cluster.ask("a1", *BOTH)
 
@@ -62,7 +64,7 @@ def test_commands_work_on_any_keys_and_are_read_immediately(
     cluster.wait_until(lambda: not cluster.total("keys_on_loan"))
 
 
-def test_watch_sees_writes_at_the_primary_and_at_the_borrower() -> None:
+def test_watch_sees_writes_at_the_primary_and_at_the_transaction_coordinator() -> None:
     cluster = SimCluster.started()
     client, other = cluster.connect("a1", ONE), cluster.connect(BORROWER, ONE)
     assert client.ask("WATCH almond cocoa", *BOTH) == [1, 1]
@@ -89,7 +91,7 @@ def test_failed_watch_aborts_the_transaction_until_it_is_repeated(then: str) -> 
     assert isinstance(client.ask(*BOTH), list)
 
 
-def test_a_transaction_sees_the_frequency_and_idle_time_of_a_borrowed_key() -> None:
+def test_object_freq_and_idletime_work_in_a_cross_shard_transaction() -> None:
     cluster = SimCluster.started()
     client = cluster.connect("a1", ONE)
     for name in cluster.nodes:
@@ -120,7 +122,7 @@ def test_mget_sees_no_later_transaction_of_its_pipeline() -> None:
         ] == ["1", "1"]
 
 
-def test_records_of_loans_show_in_no_listing_and_no_event() -> None:
+def test_internal_lock_records_appear_in_no_key_listing_or_event() -> None:
     cluster = SimCluster.started()
     client, cache = cluster.connect("a1", ONE), cluster.connect(BORROWER, ONE)
     cache.ask("HELLO 3", "CLIENT TRACKING on BCAST", "CONFIG SET notify-keyspace-events KEAn")
@@ -186,7 +188,7 @@ def test_a_primary_at_maxmemory_refuses_transactions_that_need_memory() -> None:
     assert client.ask("MULTI", "DEL almond", "DEL beet", "EXEC") == [1, 0]
 
 
-def test_datacenters_see_each_others_transactions_at_the_highest_level() -> None:
+def test_datacenters_see_each_others_transactions_at_dc_each_safe_quorum() -> None:
     cluster = SimCluster.started("a1 b1 c1 x1 y1")
     clients = [cluster.connect(name, "DC_EACH_SAFE_QUORUM") for name in ("a1", "x1")]
     for number in range(1, 7):

@@ -30,7 +30,7 @@ def hammer(cluster: SimCluster, commands: Any, clients: int, replies: list[Any])
 
 
 @pytest.mark.parametrize("flush", ["FLUSHALL", "FLUSHDB"])
-def test_flush_deletes_keys_that_are_lent_all_the_time(flush: str) -> None:
+def test_flush_deletes_keys_that_transactions_lock_constantly(flush: str) -> None:
     cluster, replies = SimCluster.started(), list[Any]()
     client = cluster.connect("a1", ONE)
     client.ask("MSET almond 1000 beet 1000")
@@ -42,7 +42,7 @@ def test_flush_deletes_keys_that_are_lent_all_the_time(flush: str) -> None:
     assert all([isinstance(reply, list) for reply in replies])
 
 
-def test_recalls_starve_no_transaction_in_a_slow_network() -> None:
+def test_unlock_requests_starve_no_transaction_in_a_slow_network() -> None:
     cluster, replies = SimCluster.started(), list[Any]()
     cluster.delay("a1 b1 c1", "a1 b1 c1", 0.035)
     add = "redis.call('SET', 'job' .. redis.call('INCR', KEYS[1]), 1) return {redis.call('INCR', KEYS[2])}"
@@ -74,7 +74,7 @@ def test_hot_keys_starve_no_request() -> None:
 
 
 @pytest.mark.parametrize(("storage", "has_core"), [("redis", True), ("memory", False), ("memory", True)])
-def test_pipeline_waits_behind_its_write_to_a_lent_key(storage: Any, has_core: bool) -> None:
+def test_pipeline_waits_behind_its_write_to_a_locked_key(storage: Any, has_core: bool) -> None:
     cluster, seen = SimCluster.started(storage=storage, has_core=has_core), list[Any]()
     hammer(cluster, ("MULTI", "GET {t}x", "INCR almond", "INCR beet", "EXEC"), 2, [])
     hammer(cluster, ("MULTI", "MGET {t}x {t}y", "GET almond", "GET beet", "EXEC"), 1, seen)
@@ -90,7 +90,7 @@ def test_pipeline_waits_behind_its_write_to_a_lent_key(storage: Any, has_core: b
 
 
 @pytest.mark.parametrize("connections", [1, 30])
-def test_scripts_that_wait_for_a_hot_key_borrow_their_new_keys_together(connections: int) -> None:
+def test_scripts_that_wait_for_a_hot_key_lock_their_new_keys_together(connections: int) -> None:
     cluster, took_s = SimCluster.started(), []
     add = "local id = redis.call('INCR', KEYS[1]) redis.call('RPUSH', KEYS[2], id)"
     script = ["EVAL", f"{add} return {{id, redis.call('INCR', 'job' .. id)}}", "2", "almond", "beet"]
@@ -105,7 +105,7 @@ def test_scripts_that_wait_for_a_hot_key_borrow_their_new_keys_together(connecti
     assert took_s[1] < 4 * took_s[0]
 
 
-def test_long_pipeline_on_hot_keys_needs_few_recalls() -> None:
+def test_long_pipeline_on_hot_keys_waits_for_few_locks() -> None:
     cluster = SimCluster.started()
     for key in ("{t}x", "{t}y"):
         hammer(cluster, ("MULTI", f"GET {key}", "INCR almond", "INCR beet", "EXEC"), 3, [])

@@ -33,7 +33,9 @@ def test_a_read_that_only_the_primary_serves_is_repeated_when_it_dies(command: s
 
 
 @pytest.mark.parametrize(("command", "reply", "left"), [("DBSIZE", 2, 2), ("FLUSHDB", "OK", 0)])
-def test_command_on_all_keys_waits_for_the_next_borrower(command: str, reply: object, left: int) -> None:
+def test_command_on_all_keys_waits_for_the_next_transaction_coordinator(
+    command: str, reply: object, left: int
+) -> None:
     cluster = SimCluster.started()
     client = cluster.connect("a1")
     client.ask("SELECT 1", "MULTI", "GET almond", "GET beet", "EXEC")
@@ -42,7 +44,7 @@ def test_command_on_all_keys_waits_for_the_next_borrower(command: str, reply: ob
     assert client.pipeline(command, "EXISTS almond beet") == [reply, left]
 
 
-def test_reading_script_whose_borrower_dies_is_not_called_a_write() -> None:
+def test_read_only_script_gets_timeout_if_its_transaction_coordinator_dies() -> None:
     cluster = SimCluster.started()
     cluster.delay(BORROWER, " ".join(cluster.nodes), 0.2, is_one_way=True)
     replies = cluster.connect("a1", ONE).send(["EVAL_RO", "return 1", "2", "almond", "beet"])

@@ -112,7 +112,7 @@ def test_reads_with_one_hash_tag_keep_their_order_while_keys_are_fetched() -> No
     assert replies[-1] == "new"
 
 
-def test_pipelined_scripts_run_in_order_at_the_borrower_without_a_common_key() -> None:
+def test_pipelined_cross_shard_scripts_run_in_order_without_a_common_key() -> None:
     cluster = SimCluster.started()
     client = cluster.connect("a1", ONE)
     finds = [

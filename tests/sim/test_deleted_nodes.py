@@ -151,7 +151,7 @@ def test_no_collection_of_tombstones_drops_the_writes_of_the_deleted_majority(co
 
 
 @pytest.mark.parametrize("begins_alone", [False, True])
-def test_a_new_replica_does_not_stand_for_the_deleted_majority(begins_alone: bool) -> None:
+def test_added_replica_does_not_end_the_wait_for_a_deleted_majority(begins_alone: bool) -> None:
     deleted = "not in [[nodes]] (b1, c1)"
     alone = "start d1; wait 5; expect-info d1 state NORMAL; start a1; wait 5"
     check(

@@ -127,7 +127,7 @@ def test_an_added_node_gets_both_parts_of_a_slot(deleted: tuple[str, ...], resta
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])
-def test_a_write_of_unknown_outcome_does_not_return_from_the_other_part(is_restarted: bool) -> None:
+def test_rolled_back_write_does_not_return_from_the_other_part_of_a_divided_slot(is_restarted: bool) -> None:
     cluster, (first, second, third) = filled(SIX), LOW
     primary, successor, _ = cluster.replicas("a1", first)
     beside = primary.replace("1", "2")

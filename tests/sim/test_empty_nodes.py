@@ -27,7 +27,7 @@ def test_a_node_that_has_its_data_serves_without_an_answer() -> None:
     check(f"kill b1; isolate b1; start b1; wait {LONG_S}; expect-ready b1; end", nodes="a1 b1")
 
 
-def test_one_answer_is_enough_from_a_node_that_has_all_keys() -> None:
+def test_empty_node_serves_once_one_peer_with_all_keys_has_answered() -> None:
     check(
         f"kill b1; cut b1 c1; cut b1 d1; cut b1 e1; start b1; wait {LONG_S}; expect-keys b1 all; end",
         nodes="a1 b1 c1 d1 e1",
@@ -76,7 +76,7 @@ def test_a_node_that_all_peers_refuse_does_not_serve(storage: str) -> None:
     assert "you are of cluster 'typo'" in said[0]
 
 
-def test_a_refused_connection_is_no_answer_if_disks_may_have_data() -> None:
+def test_empty_node_with_a_disk_waits_for_warm_up_if_peers_refuse_connections() -> None:
     """After `timeouts.warm_up`, it is the first node of a new cluster."""
     check(
         f"start a1; wait 1; expect-waiting a1; wait {LONG_S}; expect-info a1 state NORMAL; end", is_cold=True

@@ -9,7 +9,7 @@ COLLECTING = {"repair.interval": 0.5, "repair.tombstone_grace": 0.3}
 DELETE = "delete a1; wait 6; expect-info a1 tombstones 0"
 
 
-def test_a_restored_replica_drops_no_key_for_the_cutoffs_of_the_former_owner() -> None:
+def test_restored_replica_drops_no_key_for_the_tombstone_cutoffs_of_the_former_owner() -> None:
     check(
         """
         wait 2; backup old b1; delete-beside a1; wait 5; expect-info a1 tombstones 0

@@ -137,7 +137,7 @@ def assert_deleted(cluster: SimCluster) -> None:
 
 
 @pytest.mark.parametrize("fault", ["kill", "isolate"])
-def test_a_replica_that_was_left_out_of_a_collection_copies_afresh(fault: str) -> None:
+def test_replica_that_missed_an_early_tombstone_collection_brings_no_deleted_key_back(fault: str) -> None:
     cluster = cache("a1 b1 c1", "volatile-lru", NO_HINTS)
     cluster.ask("a1", *WRITES)
     cluster.wait(0.1)

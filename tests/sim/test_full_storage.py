@@ -99,7 +99,7 @@ def test_primaries_stay_if_all_replicas_are_above_their_limits(policy: str) -> N
     assert (outcomes(cluster), seen) == ({"OOM"}, {("a1", "b1", "c1")})
 
 
-def test_a_primary_gives_way_although_pops_keep_it_just_below_its_limit() -> None:
+def test_primary_at_maxmemory_is_replaced_although_pops_keep_it_just_below_the_limit() -> None:
     cluster, refused = SimCluster.started(), []
     cluster.ask("c1", "CONFIG SET maxmemory 50000")
     client, push = cluster.connect("a1"), f"RPUSH {KEY_OF['c1']} {'x' * 1000}"
@@ -114,7 +114,7 @@ def test_a_primary_gives_way_although_pops_keep_it_just_below_its_limit() -> Non
     assert not any(refused[100:])
 
 
-def test_a_node_that_has_given_way_evicts_once_its_policy_allows_that() -> None:
+def test_former_primary_at_maxmemory_evicts_once_its_policy_allows_that() -> None:
     cluster = SimCluster.started()
     limit_memory(cluster, "a1", 20_000, "noeviction")
     client = cluster.connect("a1")
@@ -265,7 +265,7 @@ def test_a_refusal_for_a_full_disk_counts_as_failed_on_the_node_that_was_asked()
     ("state", "full", "down"),
     [("below reserve", "b1 c1", ""), ("short", "b1 c1", ""), ("below reserve", "b1", "c1")],
 )
-def test_the_last_replica_that_can_write_has_no_spare(state: str, full: str, down: str) -> None:
+def test_spare_replicas_is_zero_if_only_one_replica_can_write(state: str, full: str, down: str) -> None:
     cluster = cluster_with(state, full)
     if down:
         cluster.kill(down)
@@ -277,7 +277,7 @@ def test_the_last_replica_that_can_write_has_no_spare(state: str, full: str, dow
 
 
 @pytest.mark.parametrize(("level", "spares"), [("DC_ONE", 1), ("DC_QUORUM", 0)])
-def test_a_replica_that_stores_nothing_is_no_spare(level: str, spares: int) -> None:
+def test_spare_replicas_does_not_count_a_replica_whose_storage_fails(level: str, spares: int) -> None:
     cluster = cluster_with("failing", "b1", settings={"consistency.read": level, "consistency.write": level})
     assert [cluster.metric(name, "spare_replicas") for name in ("a1", "b1")] == [spares, spares]
 
@@ -290,7 +290,7 @@ def with_full_memory_on_b1() -> SimCluster:
     return cluster
 
 
-def test_a_primary_is_needed_if_the_next_one_has_no_memory() -> None:
+def test_primary_is_the_sole_writer_if_the_next_replica_is_at_maxmemory() -> None:
     cluster = with_full_memory_on_b1()
     assert sole_writers(cluster) == {"a1"}
     assert cluster.metric("b1", "spare_replicas") == -1

@@ -65,7 +65,7 @@ def test_nodes_that_start_together_found_one_cluster(nodes):
         assert cluster_id
 
 
-def test_a_minority_founds_nothing_and_joins():
+def test_minority_of_new_nodes_gets_no_cluster_id_until_the_others_start():
     cluster = SimCluster("a1 b1 c1 d1 e1")
     start(cluster, "a1 b1", 5)
     assert ids(cluster) == {0}
@@ -192,7 +192,7 @@ def test_a_new_cluster_with_the_same_node_names_stays_apart_at_a_former_address(
     assert len(ids(cluster, "c1 other.a1") - {0}) == 2
 
 
-def test_a_node_with_the_name_and_address_of_a_stopped_one_stays_with_the_namesakes_of_running_ones():
+def test_node_of_another_cluster_with_a_stopped_members_name_and_address_stays_apart():
     cluster = on_disks("a1 b1", "a1 b1 c1 d1")
     cluster.kill("c1")
 
@@ -223,7 +223,7 @@ def test_the_gossip_of_two_clusters_without_ids_stays_apart():
 
 
 @pytest.mark.parametrize("is_met", [False, True])
-def test_a_node_without_its_list_joins_a_cluster_that_meets_it_but_none_with_a_stale_seed(is_met):
+def test_node_without_seeds_joins_by_cluster_meet_but_not_by_a_stale_seed_entry(is_met):
     cluster = on_disks()
     cluster.add("e1", storage="memory", settings={"cluster.seeds": ""})
     cluster.lose_seeds("e1")
@@ -299,7 +299,7 @@ def test_a_new_cluster_at_the_former_address_of_a_seed_ends_no_node():
 
 
 @pytest.mark.parametrize("host", ["b1", "d1"], ids=["a member", "a seed"])
-def test_another_cluster_ends_no_node_whose_cluster_has_no_id(host):
+def test_name_clash_with_another_cluster_stops_no_node_of_a_cluster_without_an_id(host):
     cluster = on_disks("a1 b1 c1 d1")
     assert ids(cluster) == {0}
     cluster.kill()

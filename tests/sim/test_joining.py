@@ -191,7 +191,7 @@ def test_a_node_that_was_given_another_address_is_found_there_in_the_same_ring()
 
 
 @pytest.mark.parametrize("command", ["SCAN", "KEYS", "DBSIZE"])
-def test_a_walk_over_all_keys_goes_on_while_the_ring_changes(command):
+def test_listing_of_all_keys_continues_while_the_ring_changes(command):
     cluster = three_racks()
     keys = {f"key:{number}" for number in range(500)}
     assert cluster.ask("a1", *[f"SET {key} v" for key in sorted(keys)]) == "OK"

@@ -116,7 +116,7 @@ def poll(cluster: SimCluster, seconds: float) -> None:
 
 @pytest.mark.parametrize("write", ["SET almond 1", "SADD almond 1"])
 @pytest.mark.parametrize(("others", "skew_ms"), [("", 0), ("", 300), ("", -300), ("x1", 0)])
-def test_a_key_that_expires_on_loan_and_is_overwritten_expires_once(
+def test_key_that_expires_while_a_transaction_locks_it_gets_one_expired_event(
     write: str, others: str, skew_ms: int
 ) -> None:
     cluster = SimCluster(f"a1 b1 c1 {others}")
@@ -131,7 +131,7 @@ def test_a_key_that_expires_on_loan_and_is_overwritten_expires_once(
 
 
 @pytest.mark.parametrize("write", ["HSET almond field 2", "HSET almond other 2"])
-def test_a_field_that_expires_on_loan_does_so_before_the_next_write(write: str) -> None:
+def test_field_that_expires_while_locked_gets_its_event_before_the_next_write(write: str) -> None:
     cluster = SimCluster.started()
     heard, client = listen(cluster), cluster.connect("a1", ONE)
     client.ask("HSETEX almond PX 200 FIELDS 1 field 1")
@@ -140,7 +140,7 @@ def test_a_field_that_expires_on_loan_does_so_before_the_next_write(write: str) 
     assert heard("almond") == {"new del new"}
 
 
-def test_keys_and_fields_expire_although_they_stay_on_loan() -> None:
+def test_keys_and_fields_expire_although_transactions_keep_them_locked() -> None:
     cluster = SimCluster.started()
     listener = cluster.connect("a1", ONE)
     listener.ask(

@@ -46,7 +46,7 @@ def test_a_large_script_is_whole_or_absent_after_a_kill(victim: str, moment: str
     assert client.ask(EXISTS) == (JOBS + 1 if is_lost else 0)
 
 
-def test_script_that_ends_at_the_first_job_does_not_borrow_its_whole_queue() -> None:
+def test_script_that_ends_at_the_first_job_does_not_lock_its_whole_queue() -> None:
     cluster, client = with_jobs(SIX)
     client.ask(["RPUSH", "jobs", *map(str, range(JOBS, 5000))], "DEL job:0")
     script = """for _, id in ipairs(redis.call('LRANGE', KEYS[1], 0, -1)) do

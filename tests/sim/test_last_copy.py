@@ -35,7 +35,7 @@ def test_the_only_replica_is_forgotten_only_by_force() -> None:
     assert members(cluster) == ["a1"]
 
 
-def test_a_replica_that_has_just_begun_to_hang_is_no_copy() -> None:
+def test_cluster_forget_counts_no_hanging_replica_as_a_copy() -> None:
     cluster = with_tokens("a1 a2 b1")
     lose(cluster, "a2")
     cluster.pause("b1")
@@ -43,7 +43,7 @@ def test_a_replica_that_has_just_begun_to_hang_is_no_copy() -> None:
     assert cluster.ask("a1", "CLUSTER FORGET a2").startswith("ERR a2 has the last copy")
 
 
-def test_peers_have_forgotten_a_member_before_the_reply() -> None:
+def test_cluster_forget_replies_after_peers_have_forgotten_the_member() -> None:
     cluster = SimCluster.started("a1 b1 c1", seeds="a1")
     lose(cluster, "c1")
     cluster.delay("a1", "b1", 0.1)
@@ -54,7 +54,7 @@ def test_peers_have_forgotten_a_member_before_the_reply() -> None:
 
 
 @pytest.mark.parametrize("full", ["a1", "a2"])
-def test_a_replica_that_could_not_store_its_writes_is_no_copy(full: str) -> None:
+def test_cluster_forget_counts_no_replica_with_a_full_disk_as_a_copy(full: str) -> None:
     cluster = with_tokens("a1 a2 b1", storage="rocksdb")
     key = next(key for key in "abcdefgh" if full in cluster.replicas("b1", key))
     cluster.fill_storage(full)
@@ -66,7 +66,7 @@ def test_a_replica_that_could_not_store_its_writes_is_no_copy(full: str) -> None
 
 
 @pytest.mark.parametrize("has_copied", [True, False])
-def test_a_successor_counts_as_a_copy_when_it_has_copied(has_copied: bool) -> None:
+def test_cluster_forget_counts_a_successor_as_a_copy_only_after_it_has_copied(has_copied: bool) -> None:
     cluster = with_tokens("a1 a2 b1 b2")
     if not has_copied:
         cluster.isolate("b2")
@@ -90,7 +90,7 @@ def test_the_successor_of_a_forgotten_node_waits_for_a_stopped_replica() -> None
     story.then("expect-ready a1")
 
 
-def test_two_replicas_that_are_forgotten_at_once_do_not_count_on_each_other() -> None:
+def test_pipelined_cluster_forget_of_both_replicas_is_refused() -> None:
     cluster = with_tokens("a1 a2 b1 b2")
     lose(cluster, "a2 b2")
 
@@ -100,7 +100,7 @@ def test_two_replicas_that_are_forgotten_at_once_do_not_count_on_each_other() ->
     assert members(cluster) == ["a1", "a2", "b1", "b2"]
 
 
-def test_a_replica_that_has_lost_its_data_is_no_copy() -> None:
+def test_cluster_forget_counts_no_replica_that_lost_its_data_as_a_copy() -> None:
     cluster = with_tokens("a1 a2 b1 b2")
     cluster.isolate("b2")
     lose(cluster, "a2")

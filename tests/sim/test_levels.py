@@ -53,7 +53,9 @@ def test_each_level_needs_its_number_of_replicas_in_one_datacenter(racks: int, h
 
 
 @pytest.mark.parametrize(("dead_here", "has_core"), [(0, True), (1, False), (2, True)])
-def test_only_the_highest_level_needs_replicas_in_another_datacenter(dead_here: int, has_core: bool) -> None:
+def test_only_dc_each_safe_quorum_needs_replicas_in_another_datacenter(
+    dead_here: int, has_core: bool
+) -> None:
     cluster = SimCluster.started("a1 b1 c1 x1 y1 z1", has_core=has_core)
     replicas = cluster.replicas("a1", "key")
     for dead_there, victims in enumerate([replicas[:dead_here], ["x1"], ["y1"], ["z1"]]):

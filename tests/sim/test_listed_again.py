@@ -41,7 +41,7 @@ def test_racks_that_are_listed_again_wait_for_the_former_quorum_that_a_restarted
     )
 
 
-def test_racks_that_are_listed_again_bring_no_deleted_key_back_if_they_pass_a_cutoff_to_each_other() -> None:
+def test_racks_listed_again_bring_no_deleted_key_back_if_they_share_a_tombstone_cutoff() -> None:
     check(
         f"""
         {in_full_stops("a1 b1 c1 e1", "a1 b1 c1")}; delete a1; wait 8; expect-info a1 tombstones 0
@@ -90,7 +90,7 @@ def test_a_deleted_datacenter_that_runs_on_keeps_its_quorum_writes(near: str, ru
     assert_far_writes_stay(story)
 
 
-def test_the_cutoff_of_one_far_node_with_a_wrong_file_drops_no_write() -> None:
+def test_tombstone_collection_by_a_remote_node_with_a_wrong_node_list_drops_no_write() -> None:
     story = check(
         "wait 4; edit a1; restart a1; wait 5; isolate a1; end", nodes="a1 x1 y1 z1", settings=SLOWER
     )

@@ -52,7 +52,7 @@ def test_scan_finds_each_key_of_its_transaction_on_one_page() -> None:
     assert sorted(found) == sorted(keys)
 
 
-def test_random_key_is_one_that_exists_at_its_place() -> None:
+def test_randomkey_in_a_transaction_returns_a_key_that_exists_at_that_point() -> None:
     client = SimCluster.started().connect("a1", ONE)
     assert client.ask("MULTI", "SET a 1", "RANDOMKEY", "SET b 1", "EXEC")[1] == "a"
     for _ in range(8):
@@ -61,7 +61,7 @@ def test_random_key_is_one_that_exists_at_its_place() -> None:
 
 
 @pytest.mark.parametrize("first", ["PING", UNDECLARED.format("k")])
-def test_no_transaction_sees_a_part_of_another(first: str) -> None:
+def test_transactions_with_dbsize_see_no_part_of_each_other(first: str) -> None:
     cluster = SimCluster.started()
     writer, reader = (cluster.connect(name) for name in cluster.nodes[:2])
     written = writer.send(*["MULTI", first, "INCR almond", "DBSIZE", "INCR beet", "EXEC"] * 10)
@@ -73,7 +73,7 @@ def test_no_transaction_sees_a_part_of_another(first: str) -> None:
 
 @pytest.mark.parametrize("storage", ["memory", "redis"])
 @pytest.mark.parametrize("database", [0, 1])
-def test_key_that_expires_meanwhile_is_counted_once(storage: Any, database: int) -> None:
+def test_dbsize_in_a_transaction_counts_an_expiring_key_once(storage: Any, database: int) -> None:
     cluster = SimCluster.started(storage=storage)
     client = cluster.connect("a1")
     client.ask(f"SELECT {database}", "SET cocoa 1")
@@ -83,7 +83,7 @@ def test_key_that_expires_meanwhile_is_counted_once(storage: Any, database: int)
         assert client.ask("MULTI", "SET beet 2", "DBSIZE", "DEL beet", "EXEC")[1] == 2
 
 
-def test_list_has_the_key_that_a_blocked_client_empties_afterwards() -> None:
+def test_keys_in_a_transaction_lists_a_key_that_a_blocked_client_empties_afterwards() -> None:
     cluster = SimCluster.started()
     cluster.connect("a1", ONE).send("BLPOP q 0")
     cluster.wait(0.1)

@@ -107,7 +107,7 @@ def test_requests_on_several_primaries_wait_for_a_script(node: str) -> None:
     assert behind == [[1], ["OK", "OK"]]
 
 
-def test_a_transaction_through_any_node_outlasts_the_longest_script_of_a_lender() -> None:
+def test_cross_shard_write_succeeds_behind_the_longest_script_on_one_of_its_primaries() -> None:
     cluster, lender = with_slow_scripts(SIX)[0], "a2"  # it has no slot in common with the borrower
     cluster.set_script_speed(lender, LOOK_S)
     own, others = cluster.key_of(lender), [name for name in cluster.nodes if name != lender]
@@ -179,7 +179,7 @@ def test_a_node_that_is_cut_off_during_a_script_is_replaced(level: str) -> None:
 @pytest.mark.parametrize("has_core", [True, False])
 @pytest.mark.parametrize("is_forwarded", [True, False])
 @pytest.mark.parametrize("keys", [["1", "cocoa"], ["2", "cocoa", "almond"]])
-def test_time_goes_on_behind_a_long_script_but_not_in_its_transaction(
+def test_expiry_clock_advances_after_a_long_script_but_not_within_its_transaction(
     has_core: bool, is_forwarded: bool, keys: list[str]
 ) -> None:
     cluster, _ = with_slow_scripts(key="cocoa", has_core=has_core)
@@ -197,7 +197,7 @@ def test_time_goes_on_behind_a_long_script_but_not_in_its_transaction(
 
 
 @pytest.mark.parametrize("wait", ["BLPOP cocoa 0.4", "WAIT 3 400"])
-def test_a_wait_behind_a_long_script_gets_all_its_time(wait: str) -> None:
+def test_blocking_command_after_a_long_script_gets_its_full_timeout(wait: str) -> None:
     cluster, primary = with_slow_scripts(key="cocoa")
     began_s = cluster.now_s
 
@@ -206,7 +206,7 @@ def test_a_wait_behind_a_long_script_gets_all_its_time(wait: str) -> None:
     assert 0.89 < cluster.now_s - began_s < 1.2
 
 
-def test_a_script_does_not_loop_on_keys_that_are_not_borrowed_yet() -> None:
+def test_script_does_not_loop_on_keys_that_are_not_locked_yet() -> None:
     cluster, _ = with_slow_scripts(key="cocoa", look_s=0.01)
     cluster.ask("a1", "MSET almond beet beet cocoa cocoa end", level=ONE)
     walk = "local k, n = KEYS[1], 0 while k ~= 'end' do k, n = redis.call('GET', k) or k, n + 1 end return n"
@@ -216,7 +216,7 @@ def test_a_script_does_not_loop_on_keys_that_are_not_borrowed_yet() -> None:
     assert cluster.now_s - began_s < 0.5
 
 
-def test_a_long_script_behind_a_trial_runs_to_its_end_only_once() -> None:
+def test_long_script_with_undeclared_keys_runs_to_its_end_only_once() -> None:
     cluster, _ = with_slow_scripts(key="cocoa", look_s=0.01)
     source, rest = "return redis.call('INCR', ARGV[1])", ["2", "almond", "beet", "cocoa"]
     first, long = ["EVAL", source, *rest], ["EVAL", f"for i = 1, 400000 do end {source}", *rest]

@@ -29,7 +29,7 @@ def restored(label: str, names: str) -> str:
 
 
 @pytest.mark.parametrize("first", ["", restored("empty", "a2")], ids=["at once", "after an older backup"])
-def test_cutoffs_of_empty_replicas_delete_no_restored_key(first: str) -> None:
+def test_tombstone_collection_by_wiped_replicas_deletes_no_restored_key(first: str) -> None:
     check_from_empty(f"""
         {FILLED}; {wiped(REPLICAS)}; expect-keys a1 some DC_QUORUM; expect-problem a1 range_lost
         restart c2; wait 4; {first}; {restored("full", "b2")}; {ALL_ARE_BACK}
@@ -37,7 +37,7 @@ def test_cutoffs_of_empty_replicas_delete_no_restored_key(first: str) -> None:
 
 
 @pytest.mark.parametrize("names", ["a2 b2", REPLICAS])
-def test_a_backup_that_is_not_from_before_such_a_loss_brings_no_deleted_key_back(names: str) -> None:
+def test_backup_that_predates_no_loss_of_all_replicas_brings_no_deleted_key_back(names: str) -> None:
     after_the_loss = f"expect-problem a1 range_lost; {FILL}; backup full b2"
     check_from_empty(f"""
         {FILLED}; {wiped(names)}; {after_the_loss if names == REPLICAS else "expect-no-problem a1 range_lost"}
@@ -45,7 +45,7 @@ def test_a_backup_that_is_not_from_before_such_a_loss_brings_no_deleted_key_back
     """)
 
 
-def test_a_wiped_replica_with_keys_of_another_range_is_no_survivor() -> None:
+def test_restored_keys_stay_although_a_wiped_replica_has_keys_of_another_range() -> None:
     check_from_empty(
         f"""
         {FILLED}; kill a2 b1; wipe a2 b1; start b1; wait 4; start a2; wait 4; {COLLECT}
@@ -88,7 +88,9 @@ def test_restored_keys_stay_if_their_node_writes_and_restarts_before_it_meets_it
 
 
 @pytest.mark.parametrize("first", ["a2", "c2"])
-def test_cutoffs_of_replicas_that_have_all_gone_back_delete_no_restored_key(first: str) -> None:
+def test_tombstone_collection_by_replicas_restored_from_older_backups_deletes_no_restored_key(
+    first: str,
+) -> None:
     story = check_from_empty(f"""
         {BACKED_UP_TWICE}; kill {REPLICAS}; restore empty {REPLICAS}
         start a2 b2; wait 5; expect-problem a1 writes_unsaved
@@ -114,7 +116,7 @@ def test_a_backup_that_a_replica_has_outlasted_brings_no_deleted_key_back(restor
     )
 
 
-def test_a_write_that_another_range_has_kept_through_a_full_stop_is_no_loss() -> None:
+def test_old_backup_brings_no_deleted_key_back_after_a_full_stop_without_data_loss() -> None:
     story = check_from_empty(FILL, nodes="a1 a2 b1")
     assert story.stage.cluster.ask("a1", "SET last v") == "OK"
 
@@ -167,7 +169,7 @@ def test_a_wiped_replica_keeps_what_it_has_copied_from_a_returned_backup() -> No
     ["wipe b2; start b2; wait 5", "restore empty b2; kill c2; start b2; wait 5; start c2; wait 5"],
     ids=["wiped", "restored alone"],
 )
-def test_a_replica_learns_of_the_losses_of_others_with_the_cutoffs(renewal: str) -> None:
+def test_replica_learns_of_data_loss_with_the_tombstone_cutoffs_and_keeps_restored_keys(renewal: str) -> None:
     """The other nodes know of these losses, too, so a2 cannot reach them."""
     check_from_empty(f"""
         {BACKED_UP_TWICE}; {restored("empty", REPLICAS)}; kill a2 b2; restore full a2; {renewal}; kill c2
@@ -177,7 +179,7 @@ def test_a_replica_learns_of_the_losses_of_others_with_the_cutoffs(renewal: str)
 
 
 @pytest.mark.parametrize("loss", [wiped(REPLICAS), restored("empty", REPLICAS)], ids=["wiped", "restored"])
-def test_a_returned_backup_counts_again_if_no_replica_has_read_it(loss: str) -> None:
+def test_backup_restored_a_second_time_brings_its_keys_back_if_no_replica_had_copied_them(loss: str) -> None:
     story = check_from_empty(f"{BACKED_UP_TWICE}; {loss}; kill a2; restore full a2; start a2")
     cluster = story.stage.cluster
     keys = cluster.stored_keys("b2")

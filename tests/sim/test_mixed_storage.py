@@ -83,7 +83,9 @@ def test_a_new_rack_does_not_end_the_wait_for_a_stopped_disk(first: str, second:
 
 @pytest.mark.parametrize("edited", ["a1 b2 b1", "a1 b2"])
 @pytest.mark.parametrize("gap_s", [0, 4])
-def test_a_former_replica_that_was_in_memory_is_no_source(edited: str, gap_s: float) -> None:
+def test_nodes_wait_for_the_former_replica_with_a_disk_and_not_the_one_in_memory(
+    edited: str, gap_s: float
+) -> None:
     steps = f"kill; edit {edited}; start b2; wait {gap_s}; start a1; wait 8; {waiting('a1 b2', 'b1')}"
     with_disks("b", steps, nodes="a1 b1 b2")
 

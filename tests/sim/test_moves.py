@@ -164,7 +164,7 @@ def test_nodes_that_start_shortly_after_each_other_copy_each_key_once():
     assert cluster.bytes_sent / size == pytest.approx(len(KEYS) - held(cluster, "a1"), abs=3)
 
 
-def test_a_learner_copies_at_the_rate_and_its_death_costs_no_replica():
+def test_joining_node_copies_at_the_configured_rate_and_its_death_costs_no_replica():
     cluster = with_keys(settings=SLOWLY)
     before = ring(cluster)
     join(cluster, "a2")
@@ -181,7 +181,7 @@ def test_a_learner_copies_at_the_rate_and_its_death_costs_no_replica():
     assert held(cluster, "a1") + held(cluster, "a2") == len(KEYS) > held(cluster, "a1")
 
 
-def test_a_learner_gets_the_writes_to_its_slots_also_from_the_only_owner():
+def test_joining_node_gets_the_writes_to_its_slots_also_from_the_only_owner():
     cluster = with_keys("a1", {"repair.move_rate": 10})
     join(cluster, "a2")
     cluster.wait_until(lambda: held(cluster, "a2"))
@@ -194,7 +194,7 @@ def test_a_learner_gets_the_writes_to_its_slots_also_from_the_only_owner():
     assert cluster.replicas("a2", key) == ["a1"]
 
 
-def test_a_key_that_is_collected_while_a_learner_is_down_stays_deleted():
+def test_key_whose_tombstone_is_collected_while_a_joining_node_is_down_stays_deleted():
     cluster = with_keys(settings=SLOWLY | COLLECTING)
     join(cluster, "a2")
     cluster.wait_until(lambda: held(cluster, "a2"))

@@ -134,7 +134,7 @@ def test_split_write_with_a_lost_part_is_unknown() -> None:
     assert asked(cluster, ONE, "MSET " + " 1 ".join(KEYS) + " 1") == ["UNKNOWN"]
 
 
-def test_a_read_of_the_core_is_repaired_by_chance() -> None:
+def test_read_in_the_native_core_triggers_background_read_repair() -> None:
     cluster = SimCluster.started(settings={"repair.read_chance": 1.0})
     cluster.wait(1.0)
     with cluster.losing_writes("a1", KEYS):

@@ -68,7 +68,7 @@ def test_links_to_other_nodes_open_for_a_request_and_close_when_idle():
     assert not cluster.logged("peer.limbo")
 
 
-def test_the_death_of_a_sleeping_peer_is_noticed():
+def test_death_of_a_peer_without_an_open_link_is_noticed():
     cluster = idle()
     key = key_of(cluster)
 
@@ -92,7 +92,7 @@ def test_a_request_finds_a_dead_primary_before_gossip_does():
     assert cluster.ask("a1", f"INCR {key_of(cluster)}") == 1
 
 
-def test_gossip_brings_the_state_of_a_sleeping_peer():
+def test_gossip_brings_the_state_of_a_peer_without_an_open_link():
     cluster = idle()
 
     cluster.admin("a2", "/api/state", state="STANDBY")
@@ -102,7 +102,7 @@ def test_gossip_brings_the_state_of_a_sleeping_peer():
     assert links(cluster) == 2
 
 
-def test_changes_of_users_reach_sleeping_peers_before_the_reply():
+def test_acl_changes_reach_peers_without_an_open_link_before_the_reply():
     cluster = idle()
 
     assert cluster.ask("a1", "ACL SETUSER ann on") == "OK"
@@ -111,7 +111,7 @@ def test_changes_of_users_reach_sleeping_peers_before_the_reply():
     assert all([has_user(cluster, node) for node in cluster.nodes])
 
 
-def test_visits_to_sleeping_peers_recover_what_a_dead_node_did_not_spread():
+def test_acl_change_of_a_dead_node_still_reaches_peers_without_an_open_connection():
     cluster = idle()
     cluster.isolate("a1 b1 c1")
     cluster.connect("a1").send("ACL SETUSER ann reset on")
@@ -234,7 +234,7 @@ def test_publish_does_not_wait_for_nodes_without_subscribers():
 
 
 @pytest.mark.parametrize("node", ["b1", "a2"], ids=["neighbour", "sleeping peer"])
-def test_a_message_right_after_the_confirmation_arrives(node):
+def test_publish_right_after_a_subscription_is_confirmed_reaches_the_subscriber(node):
     cluster = idle()
     cluster.delay(node, "a1", 0.1, is_one_way=True)
     connect(cluster, node).send("SUBSCRIBE other")

@@ -31,7 +31,7 @@ def key_led_by_a1(cluster: SimCluster) -> str:
     return next(key for key in KEYS if cluster.replicas("a1", key)[0] == "a1")
 
 
-def test_a_replica_that_has_started_alone_lists_only_at_dc_one() -> None:
+def test_key_listings_on_a_replica_that_started_alone_work_only_at_dc_one() -> None:
     cluster = filled_without_c1()
     cluster.kill()
     cluster.heal()
@@ -44,7 +44,7 @@ def test_a_replica_that_has_started_alone_lists_only_at_dc_one() -> None:
     assert cluster.ask_each("c1", LISTINGS, level="DC_ONE") == [0, [], ["0", []], None]
 
 
-def test_a_replica_whose_peers_have_stopped_lists_only_at_dc_one() -> None:
+def test_dbsize_on_a_replica_whose_peers_have_stopped_works_only_at_dc_one() -> None:
     cluster = filled_without_c1()
 
     cluster.kill("b1")
@@ -56,7 +56,7 @@ def test_a_replica_whose_peers_have_stopped_lists_only_at_dc_one() -> None:
     assert cluster.ask("a1", "DBSIZE", level="DC_ONE") == len(KEYS)
 
 
-def test_a_replica_that_lags_lists_every_acknowledged_write() -> None:
+def test_quorum_dbsize_on_a_lagging_replica_includes_every_acknowledged_write() -> None:
     cluster = filled()
     cluster.delay("a1", "c1", 0.4, is_one_way=True)
 
@@ -114,7 +114,7 @@ def test_a_script_counts_no_keys_of_a_range_that_is_cut_off(name: str, declared:
         assert isinstance(cluster.ask(node, count_of_all(name, *[own][:declared])), ErrorReply)
 
 
-def test_every_node_lists_while_one_link_is_cut() -> None:
+def test_keys_and_scan_work_on_every_node_while_one_link_is_cut() -> None:
     cluster = filled()
     cluster.cut("a1", "b1")
     cluster.wait(4)
@@ -140,7 +140,7 @@ def test_a_script_at_a_primary_that_is_just_replaced_misses_no_write(name: str) 
     assert cluster.ask(second, [name, f"return {COUNT}", 1, tag]) != 0
 
 
-def test_a_lone_survivor_lists_in_a_script_at_dc_one() -> None:
+def test_script_counts_all_keys_at_dc_one_on_the_last_running_node() -> None:
     cluster = filled()
     cluster.kill("b1 c1")
     cluster.wait(3)
@@ -148,7 +148,7 @@ def test_a_lone_survivor_lists_in_a_script_at_dc_one() -> None:
     assert cluster.ask("a1", count_of_all("EVAL"), level="DC_ONE") == len(KEYS)
 
 
-def test_lists_take_few_round_trips() -> None:
+def test_keys_and_randomkey_take_few_round_trips() -> None:
     cluster = filled()
     cluster.delay("a1 b1", "b1 c1", 0.004)
 
@@ -170,7 +170,7 @@ def test_a_primary_that_is_cut_off_lists_no_write_of_unknown_outcome(after_s: fl
 
 
 @pytest.mark.parametrize("command", LISTINGS)
-def test_a_list_goes_on_when_a_primary_that_hangs_is_replaced(command: str) -> None:
+def test_key_listing_succeeds_when_a_hanging_primary_is_replaced(command: str) -> None:
     cluster = filled()
 
     cluster.pause("b1")
@@ -178,7 +178,7 @@ def test_a_list_goes_on_when_a_primary_that_hangs_is_replaced(command: str) -> N
     assert not isinstance(cluster.ask("a1", command), ErrorReply)
 
 
-def test_a_replica_that_has_lost_writes_makes_no_majority_for_a_list() -> None:
+def test_quorum_dbsize_does_not_count_a_replica_that_has_lost_writes() -> None:
     cluster = SimCluster.started(storage="disk")
     cluster.wait(2)
     backup = cluster.back_up("b1")
@@ -195,7 +195,7 @@ def test_a_replica_that_has_lost_writes_makes_no_majority_for_a_list() -> None:
         assert cluster.ask(name, "DBSIZE").startswith("NOREPLICAS")
 
 
-def test_a_wiped_node_that_has_met_none_of_its_seeds_lists_nothing() -> None:
+def test_quorum_dbsize_fails_on_a_wiped_node_that_has_reached_no_seed() -> None:
     cluster = filled(seeds="a1 b1 c1")
     cluster.wait(4)
     cluster.kill()
@@ -207,7 +207,7 @@ def test_a_wiped_node_that_has_met_none_of_its_seeds_lists_nothing() -> None:
     assert cluster.ask("a1", "DBSIZE").startswith("NOREPLICAS")
 
 
-def test_a_replica_whose_peers_have_another_ring_lists_nothing() -> None:
+def test_quorum_dbsize_fails_on_a_replica_whose_peers_have_another_ring() -> None:
     cluster = filled()
     cluster.wait(2)
     cluster.edit("a1 a2 b1 c1")

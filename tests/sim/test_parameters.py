@@ -19,7 +19,7 @@ def events(cluster: SimCluster) -> set[str]:
     return {get(cluster, "notify-keyspace-events", name) for name in cluster.nodes}
 
 
-def test_a_restart_does_not_undo_a_change_of_events() -> None:
+def test_config_set_notify_keyspace_events_survives_a_restart() -> None:
     cluster = SimCluster.started(settings={EVENTS: "Ex"})
     assert events(cluster) == {"xE"}
     cluster.ask("a1", "CONFIG SET notify-keyspace-events Kg")
@@ -29,14 +29,14 @@ def test_a_restart_does_not_undo_a_change_of_events() -> None:
     assert events(cluster) == {"gK"}
 
 
-def test_a_reload_of_events_on_one_node_reaches_all() -> None:
+def test_reloaded_keyspace_events_setting_reaches_all_nodes() -> None:
     cluster = SimCluster.started(settings={EVENTS: "Ex"})
     cluster.configure({EVENTS: ""}, on="c1")
     cluster.reload("c1")
     assert events(cluster) == {""}
 
 
-def test_a_node_whose_file_has_no_events_takes_those_of_its_peers() -> None:
+def test_node_without_a_keyspace_events_setting_takes_that_of_its_peers() -> None:
     cluster = SimCluster.started(settings={EVENTS: "Ex"})
     cluster.configure({EVENTS: ""}, on="b1")
     cluster.kill("b1")
@@ -53,7 +53,7 @@ def notices(cluster: SimCluster) -> list[Any]:
     ("name", "safe", "usual", "command"),
     [("min-replicas-to-write", "1", "0", "SET a 1"), ("slave-serve-stale-data", "no", "yes", "GET a")],
 )
-def test_a_safety_parameter_makes_a_node_without_replicas_refuse(
+def test_redis_safety_parameters_make_a_node_without_replicas_answer_noreplicas(
     name: str, safe: str, usual: str, command: str
 ) -> None:
     cluster = SimCluster.started()
@@ -66,7 +66,7 @@ def test_a_safety_parameter_makes_a_node_without_replicas_refuse(
     assert (get(cluster, "read-consistency"), get(cluster, "write-consistency")) == (ONE, ONE)
 
 
-def test_the_end_of_a_safety_parameter_does_not_lower_a_chosen_level() -> None:
+def test_min_replicas_to_write_0_does_not_lower_a_chosen_consistency_level() -> None:
     cluster = SimCluster.started()
     for pair in ("min-replicas-to-write 1", "write-consistency DC_QUORUM", "min-replicas-to-write 0"):
         assert cluster.ask("a1", f"CONFIG SET {pair}") == "OK"
@@ -81,7 +81,9 @@ def test_the_end_of_a_safety_parameter_does_not_lower_a_chosen_level() -> None:
         ("masterauth", "sesame", "", "peers.secret"),
     ],
 )
-def test_status_notes_a_promise_that_is_not_kept(name: str, value: str, usual: str, advice: str) -> None:
+def test_status_has_a_notice_for_a_config_set_parameter_that_is_not_honoured(
+    name: str, value: str, usual: str, advice: str
+) -> None:
     cluster = SimCluster.started()
     assert cluster.ask("a1", ["CONFIG", "SET", name, value]) == "OK"
     (notice,) = notices(cluster)

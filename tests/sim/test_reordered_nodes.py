@@ -94,7 +94,7 @@ def test_a_wiped_former_owner_is_no_source() -> None:
     )
 
 
-def test_a_range_takes_no_writes_while_its_former_owner_takes_its_own_copy_for_complete() -> None:
+def test_moved_range_refuses_writes_until_its_former_owner_has_given_it_up() -> None:
     """After an edit that is undone, that owner would serve without them."""
     story = check("kill; edit a3 a1 a2; start a1 a2; wait 8; expect-waiting a2; end", nodes="a1 a2 a3")
     cluster = story.stage.cluster
@@ -145,7 +145,7 @@ def test_replicas_that_were_down_during_an_edit_make_no_quorum_without_its_write
 
 
 @pytest.mark.parametrize("edited", ["a2 a1 b1 b2 c1 c2", "a1 a2 b2 b1 c1 c2"])
-def test_a_replica_that_lost_writes_does_not_speak_for_a_range_that_moves(edited: str) -> None:
+def test_replica_that_lost_writes_is_not_the_only_source_of_a_moving_range(edited: str) -> None:
     check(
         f"""
         wait 2; backup old a1; kill c1; wait 2; write a1; wait 2; kill; restore old a1

@@ -111,7 +111,7 @@ CASES += [(kind, way) for kind in NEXT for way in (by_a_gap, by_a_transactions_g
 
 
 @pytest.mark.parametrize(("kind", "way"), CASES)
-def test_the_repair_of_a_large_collection_costs_what_was_lost(kind: str, way: Way) -> None:
+def test_repair_of_a_large_collection_sends_only_the_lost_elements(kind: str, way: Way) -> None:
     cluster = filled(kind, has_servers=kind in ("stream", "set"))
     write_unnoticed(cluster, *CHANGE[kind])
     with repairing(cluster):
@@ -120,7 +120,7 @@ def test_the_repair_of_a_large_collection_costs_what_was_lost(kind: str, way: Wa
 
 @pytest.mark.parametrize("comparing", ["a1", "c1"])
 @pytest.mark.parametrize("kind", [*FILL, "replaced list"])
-def test_a_comparison_of_a_large_collection_costs_what_was_lost(kind: str, comparing: str) -> None:
+def test_anti_entropy_on_a_large_collection_sends_only_the_lost_elements(kind: str, comparing: str) -> None:
     cluster = filled(kind.split()[-1], has_servers=kind in ("stream", "set"), comparing=comparing)
     write_unnoticed(cluster, *CHANGE.get(kind, REPLACE))
     with repairing(cluster):
@@ -161,7 +161,7 @@ def test_a_replica_on_which_a_collection_has_expired_gets_all_of_it_again(change
 
 
 @pytest.mark.parametrize("kind", FILL)
-def test_a_write_of_unknown_outcome_that_is_kept_costs_only_itself(kind: str) -> None:
+def test_commit_of_an_unknown_write_does_not_send_the_whole_collection(kind: str) -> None:
     cluster = filled(kind, has_servers=kind in ("stream", "set"))
     client = cluster.connect("a1")
     with repairing(cluster):
@@ -224,7 +224,9 @@ WITHDRAWN = {
 
 @pytest.mark.parametrize("is_killed", [False, True], ids=["cut off", "killed"])
 @pytest.mark.parametrize(("kind", "later"), [*NEXT.items(), *[(kind, "SET {k}other 1") for kind in FILL]])
-def test_a_withdrawal_costs_what_differs(kind: str, later: str, is_killed: bool) -> None:
+def test_rollback_of_an_unknown_write_sends_only_the_differing_elements(
+    kind: str, later: str, is_killed: bool
+) -> None:
     cluster = filled(kind, has_servers=is_killed)
     write(cluster, *CHANGE[kind])
     cluster.isolate("a1")
@@ -248,7 +250,7 @@ def test_a_withdrawal_costs_what_differs(kind: str, later: str, is_killed: bool)
 
 @pytest.mark.parametrize("is_back", [False, True])
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
-def test_a_list_in_a_move_to_another_primary_is_sent_whole_only_if_a_late_write_may_replace_it(
+def test_cross_shard_rpoplpush_sends_the_whole_list_only_if_a_late_write_may_replace_it(
     level: str, is_back: bool
 ) -> None:
     cluster = SimCluster.started(seed=7)
@@ -269,7 +271,7 @@ def test_a_list_in_a_move_to_another_primary_is_sent_whole_only_if_a_late_write_
 
 
 @pytest.mark.parametrize("kind", ["list", "zset"])
-def test_another_datacenter_fills_a_gap_through_its_gateway(kind: str) -> None:
+def test_remote_datacenter_fetches_a_missed_write_without_the_whole_collection(kind: str) -> None:
     cluster = filled(kind, "a1 b1 x1 y1")
     with cluster.losing_writes("x1 y1", ["k"]):
         write(cluster, *CHANGE[kind])
@@ -279,7 +281,7 @@ def test_another_datacenter_fills_a_gap_through_its_gateway(kind: str) -> None:
 
 
 @pytest.mark.parametrize("later", [[], [NEXT["list"]]])
-def test_a_script_that_is_undone_makes_no_later_repair_dearer(later: list[str]) -> None:
+def test_undone_script_does_not_make_a_later_repair_send_the_whole_list(later: list[str]) -> None:
     cluster = filled("list")
     write_unnoticed(cluster, *CHANGE["list"])
     script = "redis.call('RPUSH', KEYS[1], 'undone') pcall(error, 'not enough memory', 0)"

@@ -68,7 +68,7 @@ def test_a_replica_fills_the_gaps_of_overlapping_transactions_without_a_deadlock
     [["HINCRBY {t}h missed 1"], ["MULTI", "HINCRBY {t}h missed 1", "SET {t}a new", "EXEC"]],
     ids=["a command", "a transaction"],
 )
-def test_the_reset_of_an_expired_field_fills_no_gap(commands: list[str]) -> None:
+def test_write_to_an_expired_field_does_not_hide_a_missed_write_of_its_hash(commands: list[str]) -> None:
     before = "HSET {t}h stays 1 expired 1; HPEXPIRE {t}h 50 FIELDS 1 expired"
     cluster, (first, second, third) = with_gap(before, "HSET {t}h missed 1")
 

@@ -28,7 +28,9 @@ def cluster() -> SimCluster:
 
 
 @pytest.mark.parametrize("keys", [["almond"], ["beet"], ["cocoa"], ["almond", "beet"]], ids=" ".join)
-def test_a_script_is_known_behind_the_command_that_brings_it(cluster: SimCluster, keys: list[str]) -> None:
+def test_evalsha_finds_a_script_loaded_earlier_in_its_pipeline_or_transaction(
+    cluster: SimCluster, keys: list[str]
+) -> None:
     client, rest = cluster.connect("a1", ONE), [str(len(keys)), *keys]
     for first in (["SCRIPT", "LOAD", SOURCE], ["EVAL", SOURCE, "1", "cocoa"], ["EVAL", SOURCE, "0"]):
         both = [first, ["EVALSHA", SHA.upper(), *rest]]

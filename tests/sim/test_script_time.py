@@ -22,14 +22,14 @@ def walking(cluster: SimCluster, first: str, last: str) -> list[Any]:
     return client.send(["EVAL", first + walk + last, "1", "step0"])
 
 
-def test_requests_of_one_turn_get_different_times() -> None:
+def test_time_differs_between_pipelined_requests_and_is_constant_within_a_script() -> None:
     script = ["EVAL", "return {redis.call('TIME'), redis.call('TIME')}", "1", "almond"]
     replies = SimCluster.started().connect("a1", ONE).pipeline(*[script] * 5, *["TIME"] * 5)
     assert all(first == second for first, second in replies[:5])
     assert len({tuple(time) for time in [pair[0] for pair in replies[:5]] + replies[5:]}) == 10
 
 
-def test_script_with_many_steps_runs_at_the_present() -> None:
+def test_script_that_locks_keys_in_many_rounds_sees_the_time_of_its_last_run() -> None:
     cluster = SimCluster.started()
     replies = walking(cluster, NOW_MS, "redis.call('SET', key, 1, 'PX', 1000) return now")
     cluster.wait_until(lambda: cluster.total("keys_borrowed") >= STEPS, every_s=0.001)
@@ -51,7 +51,7 @@ def test_script_whose_keys_depend_on_the_time_revives_no_expired_key() -> None:
     assert (replies, other.ask("GET end")) == ([0], None)
 
 
-def test_scripts_between_the_steps_get_new_random_numbers() -> None:
+def test_scripts_get_new_random_numbers_while_another_script_locks_its_keys() -> None:
     cluster = SimCluster.started()
     other, numbers = cluster.connect("a1"), []
     replies = walking(cluster, "", "return 1")

@@ -28,7 +28,7 @@ return at"""
 
 
 @pytest.mark.parametrize("name", SUMS)
-def test_script_that_uses_each_value_needs_few_trials(name: str) -> None:
+def test_script_that_uses_each_value_needs_few_trial_runs(name: str) -> None:
     cluster, ids = SimCluster.started(SIX), [str(at) for at in range(1, 201)]
     client = cluster.connect("a2")
     cluster.set_script_speed("", 0)
@@ -58,7 +58,9 @@ def test_script_follows_a_chain_for_longer_than_a_request_may_take() -> None:
 
 
 @pytest.mark.parametrize(("steps", "ends"), [(30, True), (90, False)])
-def test_chain_from_a_hot_key_starves_no_writer_and_ends_or_gives_advice(steps: int, ends: bool) -> None:
+def test_script_that_follows_keys_from_a_hot_key_starves_no_writer_and_ends_or_gives_advice(
+    steps: int, ends: bool
+) -> None:
     cluster, client = with_chain(0.003 if ends else 0.006)
     replies, writer = client.send(["EVAL", CHAIN, "1", "almond", str(steps)]), cluster.connect("a1")
     for start in range(100, 2000, 100):
@@ -66,14 +68,14 @@ def test_chain_from_a_hot_key_starves_no_writer_and_ends_or_gives_advice(steps: 
     assert int(replies[0]) % 100 == steps if ends else "pass the keys in KEYS" in replies[0], replies
 
 
-def test_script_in_a_numbered_database_borrows_no_keys_of_the_first() -> None:
+def test_script_in_a_numbered_database_locks_no_keys_of_database_0() -> None:
     cluster = SimCluster.started()
     script = ["EVAL", "return redis.call('MSET', KEYS[1], 1, KEYS[2], 1)", "2", "almond", "beet"]
     assert cluster.connect("a1").pipeline("SELECT 1", script) == ["OK", "OK"]
     assert (cluster.total("keys_borrowed"), cluster.total("spanning_trials")) == (2, 0)
 
 
-def test_function_remembers_nothing_from_its_trials() -> None:
+def test_function_keeps_no_state_from_its_trial_runs() -> None:
     cluster = SimCluster.started()
     library = """#!lua name=memo
     local prices = {}
@@ -90,7 +92,7 @@ def test_function_remembers_nothing_from_its_trials() -> None:
     assert client.ask("FCALL total 1 ids") == sum(range(30))
 
 
-def test_a_wrong_guess_of_a_value_leads_to_few_loans() -> None:
+def test_wrongly_guessed_value_in_a_trial_run_locks_few_keys() -> None:
     cluster = SimCluster.started()
     client = cluster.connect("a1")
     cluster.set_script_speed("", 0)

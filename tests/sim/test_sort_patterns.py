@@ -75,13 +75,13 @@ def test_sort_after_watch_gets_the_keys_of_all_primaries() -> None:
     ]
 
 
-def test_sort_into_its_source_gives_up() -> None:
+def test_sort_store_into_its_source_fails_while_the_source_keeps_changing() -> None:
     """With a copy of its source, it would undo the writes since."""
     assert "kept changing" in sorted_under_writes("SORT feed BY weight* STORE feed", ONE, 0.1)
 
 
 @pytest.mark.parametrize("pattern", ["*{t}", "*->{t}"])
-def test_tag_behind_the_star_does_not_keep_keys_on_one_primary(pattern: str) -> None:
+def test_sort_pattern_with_a_hash_tag_after_the_star_finds_keys_of_all_primaries(pattern: str) -> None:
     client, tags = SimCluster.started("a1 a2 a3").connect("a1", ONE), [f"{{{number}}}" for number in range(8)]
     client.ask(*[f"SET {tag}{{t}} v" for tag in tags], *[f"HSET {tag} {{t}} v" for tag in tags])
     client.ask("RPUSH {t}ids " + " ".join(tags))
@@ -91,7 +91,9 @@ def test_tag_behind_the_star_does_not_keep_keys_on_one_primary(pattern: str) -> 
 
 @pytest.mark.parametrize("is_at_primary", [True, False], ids=["here", "forwarded"])
 @pytest.mark.parametrize("command", ["SORT_RO", "SORT"])
-def test_sort_on_one_hash_tag_ends_while_its_keys_are_lent(command: str, is_at_primary: bool) -> None:
+def test_sort_on_one_hash_tag_ends_while_transactions_lock_its_keys(
+    command: str, is_at_primary: bool
+) -> None:
     cluster = SimCluster.started("a1 a2 a3")
     tag, borrower = "{almond}", "a2"
     home = "a1" if is_at_primary else borrower

@@ -21,7 +21,7 @@ REQUESTS = {
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_nodes_that_starve_together_only_become_slow(seed):
+def test_nodes_that_all_lack_cpu_mark_no_peer_down_and_fail_no_request(seed):
     # Each step of a request can meet a pause of almost a second, so the default would end some of them.
     cluster = SimCluster.started(seed=seed, settings=REAL_TIMEOUTS | {"timeouts.request": 10.0})
     cluster.wait(1)

@@ -26,7 +26,7 @@ def test_an_empty_cluster_is_flushed_in_few_round_trips() -> None:
 
 
 @pytest.mark.usefixtures("all_slots")
-def test_a_flush_deletes_more_keys_of_one_slot_than_a_turn_can() -> None:
+def test_flush_deletes_all_keys_of_a_slot_that_needs_several_loop_iterations() -> None:
     cluster = SimCluster.started()
     for at in range(0, 10_000, 500):  # a turn deletes 5000
         pairs = [word for number in range(at, at + 500) for word in (f"{{a}}{number}", "v")]

@@ -39,7 +39,9 @@ def race(cluster: SimCluster, *commands: Command) -> list[Any]:
         [["EVAL", "return 1", "0"], "DBSIZE"],
     ],
 )
-def test_watch_guards_a_write_behind_a_list_of_keys(cluster: SimCluster, first: list[Command]) -> None:
+def test_watch_guards_a_write_after_a_key_listing_in_its_transaction(
+    cluster: SimCluster, first: list[Command]
+) -> None:
     assert race(cluster, *first, f"INCR {A}").count(None) == 2
     assert cluster.ask("a1", f"GET {A}") == "1"
 
@@ -71,7 +73,7 @@ def test_watch_ignores_the_writes_of_earlier_steps(cluster: SimCluster, watched:
     assert replies[::2] == [2, "OK", 1, 1, 1, 1, "x", 1, "OK", 1]
 
 
-def test_watch_guards_a_flush_behind_a_list_of_keys(cluster: SimCluster) -> None:
+def test_watch_guards_a_flushall_after_keys_in_its_transaction(cluster: SimCluster) -> None:
     client = cluster.connect("a1")
     client.ask(f"WATCH {A}")
     replies = client.send("MULTI", *["KEYS *"] * 5, "FLUSHALL", "EXEC")

@@ -17,7 +17,7 @@ CASES = [
 @pytest.mark.parametrize("has_core", [True, False])
 @pytest.mark.parametrize("is_cut", [True, False], ids=["the others are cut off", "the others answer"])
 @pytest.mark.parametrize("level", ["DC_QUORUM", "DC_SAFE_QUORUM"])
-def test_a_write_that_changes_nothing_waits_for_the_write_that_its_reply_tells_of(
+def test_no_op_write_waits_until_the_write_that_it_saw_is_acknowledged(
     level: str, is_cut: bool, has_core: bool
 ) -> None:
     cluster = SimCluster.started(has_core=has_core)

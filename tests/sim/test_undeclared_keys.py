@@ -23,7 +23,7 @@ ONE_ROUTE = {"cluster.primaries": "one rack"}
 
 
 @pytest.mark.parametrize("has_one_route", [False, True])
-def test_sort_reads_no_old_value_of_a_lent_key(has_one_route: bool) -> None:
+def test_sort_reads_no_old_value_of_a_key_locked_by_a_transaction(has_one_route: bool) -> None:
     cluster = (
         SimCluster.started("a1 b1 c1 d1 e1", settings=ONE_ROUTE) if has_one_route else SimCluster.started(SIX)
     )
@@ -143,7 +143,7 @@ def test_script_that_removes_members_chooses_the_same_in_each_run(members: str, 
     assert cluster.total("spanning_trials") <= 4
 
 
-def test_scripts_with_hash_tags_borrow_nothing() -> None:
+def test_scripts_with_hash_tags_need_no_cross_shard_transaction() -> None:
     cluster = SimCluster.started()
     script = ["EVAL", "return redis.call('INCR', KEYS[1] .. ':n')", "1", "{t}"]
     for name in cluster.nodes:
@@ -157,7 +157,7 @@ def test_script_lists_a_key_that_a_transaction_has_just_made() -> None:
     assert cluster.connect("a1", ONE).ask(*BOTH, "MSETNX {t}new 1 cocoa 1 other 1", listing) == ["{t}new"]
 
 
-def test_a_borrowing_script_keeps_the_user_and_database_of_its_client() -> None:
+def test_cross_shard_script_keeps_the_user_and_database_of_its_client() -> None:
     cluster = SimCluster.started()
     client = cluster.connect("a1", ONE)
     assert client.ask("SELECT 3", TRANSFER, "MGET almond beet") == ["-1", "1"]
@@ -204,7 +204,7 @@ def test_script_without_declared_keys_lists_a_hash_tag_that_it_has_used(level: s
         assert client.pipeline(strays, strays, counts) == [1, 2, [6, 1]]
 
 
-def test_script_lists_its_hash_tag_after_loan_or_undeclared_key() -> None:
+def test_script_lists_its_hash_tag_after_a_locked_or_undeclared_key() -> None:
     cluster = SimCluster.started()
     client = cluster.connect("a1", ONE)
     counts = ["EVAL", "return {redis.call('INCR', ARGV[1]), #redis.call('KEYS', '{t}:*')}", "1", "{t}"]

@@ -100,7 +100,7 @@ def test_a_transaction_that_reaches_the_replicas_after_the_failover_is_dropped()
 
 
 @pytest.mark.parametrize("reset", ["SET {t}a 0", "DEL {t}a"])
-def test_an_unknown_reset_wipes_no_later_increments(reset: str) -> None:
+def test_unknown_overwrite_of_a_counter_wipes_no_later_increments(reset: str) -> None:
     cluster, (first, second, _) = with_accounts()
     write_alone(cluster, first, reset)
     write(cluster, second, "INCR {t}a")

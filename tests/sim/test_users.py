@@ -51,7 +51,7 @@ def accepted(cluster: SimCluster) -> list[str]:
     ]
 
 
-def test_file_that_is_read_again_before_its_node_serves_takes_effect_everywhere() -> None:
+def test_users_reloaded_before_their_node_serves_take_effect_everywhere() -> None:
     cluster = with_file("first")
     name = "a1"
     cluster.kill(name)
@@ -90,7 +90,9 @@ def test_a_user_that_is_deleted_after_a_reload_on_a_starting_node_stays_deleted(
         ("SIGHUP to one", "first", "first"),
     ],
 )
-def test_changed_file_wins_with_a_rolling_restart(how: str, first: str | None, last: str | None) -> None:
+def test_changed_users_in_the_file_replace_acl_changes_in_a_rolling_restart(
+    how: str, first: str | None, last: str | None
+) -> None:
     cluster = with_file(first)
     change(cluster, how)
     assert accepted(cluster) == ["second"] * 3
@@ -146,7 +148,7 @@ def test_users_functions_and_events_reach_a_node_that_their_author_cannot_reach(
     assert cluster.ask("c1", "CONFIG GET notify-keyspace-events")[1] == "gK"
 
 
-def test_change_during_a_rolling_restart_applies_to_all_nodes() -> None:
+def test_acl_setuser_during_a_rolling_restart_applies_to_all_nodes() -> None:
     cluster = with_file("first")
     edit(cluster, "third")
     restart(cluster, "a1")
@@ -173,7 +175,9 @@ def test_node_that_was_cut_off_brings_no_old_password_back() -> None:
 
 @pytest.mark.parametrize("last", ["third", None])
 @pytest.mark.parametrize("was_changed", [False, True])
-def test_change_that_would_spread_the_old_file_is_refused(last: str | None, was_changed: bool) -> None:
+def test_acl_setuser_that_would_spread_the_old_files_user_is_refused(
+    last: str | None, was_changed: bool
+) -> None:
     cluster = with_file("first")
     if was_changed:
         change(cluster, "SETUSER")
@@ -187,7 +191,7 @@ def test_change_that_would_spread_the_old_file_is_refused(last: str | None, was_
     assert accepted(cluster) == [last or ""] * 3
 
 
-def test_change_without_permission_waits_for_no_peer() -> None:
+def test_acl_setuser_without_permission_fails_without_waiting_for_peers() -> None:
     cluster = with_file("first")
     cluster.ask("a1", "ACL SETUSER default reset on nopass +@all -acl")
     cluster.isolate("c1")
@@ -195,7 +199,7 @@ def test_change_without_permission_waits_for_no_peer() -> None:
     assert cluster.ask("a1", "ACL SETUSER shop +get", within_s=0.1).startswith("NOPERM")
 
 
-def test_change_with_one_result_for_both_files_is_accepted() -> None:
+def test_acl_setuser_with_the_same_result_for_old_and_new_file_is_accepted() -> None:
     cluster = with_file("first")
     edit(cluster, "third")
     restart(cluster, "a1")

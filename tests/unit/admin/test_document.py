@@ -43,13 +43,13 @@ def differences(sample: Any, value: Any, path: str = "") -> list[str]:
     return []
 
 
-def test_document_has_the_fields_of_the_sample() -> None:
+def test_status_json_has_the_same_fields_and_types_as_the_sample_document() -> None:
     document = document_of(make())
     assert not differences(SAMPLE, document)
     assert len(document["nodes"]) == 3
 
 
-def test_the_document_of_a_healthy_cluster_has_no_problems() -> None:
+def test_status_json_of_a_healthy_cluster_has_no_problems() -> None:
     document = document_of(make())
     assert document["status"] == "ok"
     assert document["problems"] == []
@@ -69,7 +69,7 @@ def test_values_that_peers_have_not_reported_are_unknown() -> None:
     assert other["history"]["requests_per_second"] == [None] * 60
 
 
-def test_a_node_down_at_a_quorum_leaves_nothing_to_spare() -> None:
+def test_status_json_shows_no_spare_replica_with_one_node_down_at_quorum() -> None:
     subject = make()
     subject.server.set_levels(Level.DC_QUORUM, Level.DC_QUORUM)
     subject.down("n2")
@@ -82,7 +82,7 @@ def test_a_node_down_at_a_quorum_leaves_nothing_to_spare() -> None:
     assert "n2" not in {part["leader"] for part in datacenter["ranges"]}
 
 
-def test_two_nodes_down_at_a_quorum_are_critical() -> None:
+def test_status_json_is_critical_with_two_nodes_down_at_quorum() -> None:
     subject = make()
     subject.server.set_levels(Level.DC_QUORUM, Level.DC_QUORUM)
     subject.down("n2", "n3")

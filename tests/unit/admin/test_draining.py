@@ -28,7 +28,7 @@ def drop_writes(cluster, node, keys):
 
 
 @pytest.mark.parametrize(("nodes", "behind"), [("a1", ["a2"]), ("a1 b1 c1", [])])
-def test_the_new_owner_of_slots_is_left_behind_only_if_no_other_node_has_them(nodes, behind):
+def test_drain_waits_for_a_new_owner_only_if_no_other_node_has_its_slots(nodes, behind):
     tokens = {f"nodes.{node}.tokens": (63,) for node in nodes.split()}
     cluster, engine = with_keys(nodes, seeds="a1", settings=tokens)
     cluster.add("a2", settings={"nodes.a2.tokens": (62,)})

@@ -24,7 +24,7 @@ def test_percentiles_come_from_the_buckets() -> None:
     assert within_s([0] * BUCKETS, 0.5) is None
 
 
-def test_turns_that_answered_one_request_are_counted_later() -> None:
+def test_durations_of_single_requests_enter_the_histogram_at_catch_up() -> None:
     durations = Durations()
     for seconds in (0.0001, 0.5, 0.00011, 60.0):
         durations.answered = 1

@@ -40,7 +40,7 @@ def test_repeated_event_is_listed_again_newest_first() -> None:
     ]
 
 
-def test_counts_of_one_are_singular() -> None:
+def test_event_texts_use_the_singular_for_a_count_of_one() -> None:
     records = [
         Record(1.0, "info", "ring.adopted", {"members": 1}),
         Record(2.0, "info", "ring.shed", {"records": 1}),
@@ -51,11 +51,11 @@ def test_counts_of_one_are_singular() -> None:
     ]
 
 
-def test_text_from_clients_stays_in_the_log() -> None:
+def test_debug_log_messages_of_clients_are_not_listed_as_events() -> None:
     assert not events_of("n1", [Record(1.0, "info", "debug.log", {"message": "secret"})])
 
 
-def test_events_are_kept_though_only_warnings_are_written() -> None:
+def test_info_events_are_listed_although_the_log_level_is_warning() -> None:
     stream = io.StringIO()
     try:
         logs.configure("n1", "warning", stream)

@@ -21,7 +21,7 @@ def samples(subject: Subject) -> dict[str, dict[tuple[tuple[str, str], ...], flo
     return found
 
 
-def test_numbers_of_the_node_have_the_names_of_the_document() -> None:
+def test_metrics_have_the_names_and_values_of_the_status_json() -> None:
     subject = make()
     found = samples(subject)
     (own, *_) = trio.run(observer_of(subject).document)["nodes"]
@@ -32,7 +32,7 @@ def test_numbers_of_the_node_have_the_names_of_the_document() -> None:
     assert not [name for name in found if name.endswith("_created")]
 
 
-def test_requests_are_counted_by_how_long_they_took() -> None:
+def test_request_durations_are_exported_as_a_histogram() -> None:
     subject = make()
     client = subject.client()
     client("GET", "a")
@@ -74,6 +74,6 @@ def test_a_node_down_is_a_problem_and_hints_are_reported_by_peer() -> None:
     assert found["trio_dynomite_peer_hints"] == {(("peer", "n2"),): 1, (("peer", "n3"),): 0}
 
 
-def test_the_registry_of_the_process_stays_as_it_was() -> None:
+def test_metrics_are_not_added_to_the_global_prometheus_registry() -> None:
     samples(make())
     assert not [family.name for family in REGISTRY.collect() if family.name.startswith("trio_dynomite")]

@@ -138,7 +138,7 @@ def test_snapshots_that_fail_are_late_or_were_damaged_are_problems(tmp_path: Pat
     assert problems(simulation) == {"snapshot_fails": f"{B} cannot write its snapshot"}
 
 
-def test_a_version_without_reports_counts_as_another_one() -> None:
+def test_node_that_sends_no_reports_is_listed_as_an_older_version() -> None:
     simulation = started()
     simulation.nodes[B].engine.broadcasts.listen(AskReport, lambda *_: None)
 
@@ -223,7 +223,7 @@ def test_metrics_show_that_users_differ() -> None:
     assert warning() == [A, C]
 
 
-def test_an_outage_without_a_missing_node_is_as_old_as_its_cause() -> None:
+def test_keys_unavailable_dates_from_its_cause_if_no_node_is_down() -> None:
     told = document(started())
     told["datacenters"][0]["ranges"][0]["is_writable"] = False
     troubles = {B: [Trouble("data_missing", told["time"] - 60)]}

@@ -33,7 +33,9 @@ def test_unknown_host_names_are_refused(host: str, is_known: bool) -> None:
         ("GET", {"host": "h:1", "user-agent": "Mozilla/5.0 (X11)"}, True),
     ],
 )
-def test_pages_of_other_sites_change_nothing(method: str, headers: dict[str, str], is_foreign: bool) -> None:
+def test_cross_site_requests_that_change_state_are_recognised_as_foreign(
+    method: str, headers: dict[str, str], is_foreign: bool
+) -> None:
     assert bool(why_foreign(method, headers)) is is_foreign
 
 

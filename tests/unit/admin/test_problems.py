@@ -59,7 +59,7 @@ def test_a_healthy_cluster_has_no_problems() -> None:
     assert status_of([]) == "ok"
 
 
-def test_keys_out_of_reach_come_first_and_say_what_fails() -> None:
+def test_keys_unavailable_is_the_first_problem_and_says_which_requests_fail() -> None:
     nodes = [node("a1", "a", failed_per_second=4009), down("b1", "b"), down("c1", "c", since=NOW - 48)]
     found = find_problems(document(nodes, is_readable=False, is_writable=False), {}, SETTINGS)
     assert [problem["kind"] for problem in found] == ["keys_unavailable", "node_down", "node_down"]
@@ -98,19 +98,21 @@ def test_no_lower_level_is_advised_if_no_replica_serves() -> None:
     ("other", "advice"),
     [(down("c1", "c"), "Start c1."), (node("c1", "c", state="JOINING"), "Solve the problem of b1 or c1.")],
 )
-def test_nodes_that_run_are_not_to_be_started(other: dict[str, Any], advice: str) -> None:
+def test_keys_unavailable_does_not_advise_to_start_running_nodes(other: dict[str, Any], advice: str) -> None:
     told = document([node("a1", "a"), node("b1", "b", state="STANDBY"), other], is_readable=False)
     assert only(find_problems(told, {}, SETTINGS), "keys_unavailable")["advice"].startswith(advice)
 
 
-def test_writes_that_wait_for_a_new_primary_do_not_fail() -> None:
+def test_writes_during_a_failover_are_reported_as_waiting() -> None:
     nodes = [node("a1", "a"), node("b1", "b"), node("c1", "c", liveness="limbo", since=NOW - 1)]
     problem = only(find_problems(document(nodes, is_writable=False), {}, SETTINGS), "keys_unavailable")
     assert problem["text"] == "Some writes wait"
 
 
 @pytest.mark.parametrize(("last", "unreached"), [(down("c1", "c"), []), (node("c1", "c"), ["c1"])])
-def test_writes_that_fail_for_long_are_no_takeover(last: dict[str, Any], unreached: list[str]) -> None:
+def test_writes_that_fail_beyond_a_failover_are_reported_as_noreplicas(
+    last: dict[str, Any], unreached: list[str]
+) -> None:
     told = document([node("a1", "a"), node("b1", "b"), last], is_writable=False)
     troubles = {"b1": [Trouble("link_down", nodes=unreached)]}
     assert (
@@ -135,7 +137,7 @@ def test_advice_for_a_joined_node_names_its_own_file() -> None:
     assert problem["advice"].endswith("or the file that join or replace wrote:")
 
 
-def test_a_node_that_is_down_may_have_lost_its_storage_server() -> None:
+def test_node_down_advice_mentions_the_storage_server() -> None:
     told = document([node("a1", "a"), down("b1", "b")])
     problem = only(find_problems(told, {}, Settings(has_storage_servers=True)), "node_down")
     assert "waiting for its storage server: see its log. Otherwise, start it" in problem["advice"]
@@ -148,13 +150,13 @@ def test_a_node_that_waits_for_its_storage_does_not_blame_its_peers() -> None:
     assert problem["advice"].endswith("Ask them.")
 
 
-def test_a_whole_rack_is_one_problem() -> None:
+def test_down_rack_is_reported_as_one_problem() -> None:
     nodes = [node("a1", "a"), down("b1", "b"), down("b2", "b")]
     problem = only(find_problems(document(nodes), {}, SETTINGS), "node_down")
     assert (problem["text"], problem["nodes"]) == ("Rack b in east is down", ["b1", "b2"])
 
 
-def test_a_silent_node_is_reported_with_its_silence() -> None:
+def test_node_silent_problem_says_how_long_the_node_was_silent() -> None:
     nodes = [node("a1", "a"), node("b1", "b", liveness="limbo", reason="silent for 2.1 s")]
     problem = only(find_problems(document(nodes), {}, SETTINGS), "node_silent")
     assert (problem["text"], problem["detail"]) == ("b1 does not answer", "Silent for 2.1 s.")
@@ -182,7 +184,7 @@ def test_node_that_joins_for_minutes_is_a_warning() -> None:
 
 
 @pytest.mark.parametrize("kind", ADVICE)
-def test_every_trouble_has_whole_sentences(kind: str) -> None:
+def test_every_problem_kind_has_its_detail_and_advice_in_whole_sentences(kind: str) -> None:
     trouble = Trouble(kind, NOW - 90_000, ["b1"], "it broke", 2.0)
     (problem,) = find_problems(document(), {"a1": [trouble]}, SETTINGS)
     assert "a1" in problem["text"]
@@ -219,7 +221,7 @@ def test_a_node_reports_its_own_problems(trouble: Trouble, severity: str, text: 
     assert problem["advice"]
 
 
-def test_nodes_that_refuse_this_one_need_no_start() -> None:
+def test_keys_unavailable_does_not_advise_to_start_nodes_that_refuse_this_one() -> None:
     nodes = [node("a1", "a"), down("b1", "b"), down("c1", "c")]
     troubles = {"a1": [Trouble("nodes_refuse", NOW - 60, ["b1", "c1"], "b1 says: they are two")]}
     found = find_problems(document(nodes, is_readable=False, is_writable=False), troubles, SETTINGS)
@@ -228,7 +230,7 @@ def test_nodes_that_refuse_this_one_need_no_start() -> None:
     assert found[1]["detail"] == "b1 says: they are two."
 
 
-def test_new_trouble_is_shown_despite_rounded_time() -> None:
+def test_problem_is_reported_although_its_time_is_slightly_ahead_of_the_status() -> None:
     assert find_problems(document(), {"a1": [Trouble("disk_full", NOW + 0.04)]}, SETTINGS)
 
 
@@ -237,7 +239,7 @@ def test_brief_problems_are_not_reported() -> None:
     assert find_problems(document(), {"a1": troubles}, SETTINGS) == []
 
 
-def test_both_sides_of_a_difference_are_one_problem() -> None:
+def test_rings_differ_from_both_nodes_is_one_problem() -> None:
     troubles = {
         "a1": [Trouble("rings_differ", NOW - 60, ["b1"])],
         "b1": [Trouble("rings_differ", NOW - 59, ["a1"])],

@@ -56,7 +56,7 @@ def nothing() -> None:
     pass
 
 
-def test_reports_of_peers_are_in_the_document() -> None:
+def test_status_json_includes_the_reports_of_peers() -> None:
     subject = make()
     told = report_of(subject.server)
     told.keys = 4711
@@ -69,7 +69,7 @@ def test_reports_of_peers_are_in_the_document() -> None:
     assert [node["keys"] for node in document["nodes"]] == [0, 4711, 4711]
 
 
-def test_an_older_node_answers_with_nothing_and_stays_unknown() -> None:
+def test_missing_or_unreadable_peer_report_leaves_its_values_unknown() -> None:
     subject = make()
 
     def answer_nothing() -> None:
@@ -81,7 +81,7 @@ def test_an_older_node_answers_with_nothing_and_stays_unknown() -> None:
     assert document["status"] == "ok"
 
 
-def test_silent_node_is_awaited_once() -> None:
+def test_status_waits_only_once_for_the_report_of_a_silent_node() -> None:
     subject = make()
     times: list[float] = []
 
@@ -106,7 +106,7 @@ def test_concurrent_viewers_cause_one_request_to_each_peer() -> None:
     assert len(questions(subject, "n2")) == 1
 
 
-def test_a_document_is_made_although_links_end_meanwhile() -> None:
+def test_status_json_is_returned_although_peer_links_close_meanwhile() -> None:
     subject = make()
 
     def lose() -> None:

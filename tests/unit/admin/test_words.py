@@ -44,7 +44,7 @@ def test_a_moment_has_its_date_when_it_is_long_ago() -> None:
     assert words.clock(1_797_359_916.2, 1_797_560_764.2) == "12-15 18:38"
 
 
-def test_foreign_text_cannot_control_the_terminal() -> None:
+def test_clean_escapes_terminal_control_characters() -> None:
     assert words.clean("a\x1b[2Jb\nc\tä") == "a\\x1b[2Jb\\nc\\tä"
 
 

@@ -17,7 +17,7 @@ NODES = node("n0"), node("n1", rack="b", engine=None), down("n2", rack="c")
 """The report of n1 has not arrived yet."""
 
 
-def test_each_node_says_where_its_backup_is(
+def test_backup_prints_the_location_of_each_nodes_backup(
     typed: Typed, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     logins = set()
@@ -48,7 +48,7 @@ def test_each_node_says_where_its_backup_is(
     assert logins == {Login(None, "secret"), Login("me", None)}
 
 
-def test_a_refused_login_names_the_options(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_backup_suggests_password_file_after_a_refused_login(monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(*_: object, **__: object) -> None:
         raise AuthenticationError("NOAUTH")
 
@@ -74,7 +74,7 @@ def test_a_backup_is_over_when_info_shows_a_new_save_or_failure() -> None:
     assert _saving.is_over(failed, failed, 9)
 
 
-def test_the_password_goes_to_the_tls_port(
+def test_backup_logs_in_at_the_tls_port(
     typed: Typed, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     used = []

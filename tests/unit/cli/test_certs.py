@@ -52,7 +52,7 @@ def shaken(server: ssl.SSLContext, client: ssl.SSLContext, host: str) -> bytes |
     return shown
 
 
-def test_nodes_can_use_what_was_made_for_them(typed: Typed) -> None:
+def test_certs_node_makes_certificates_that_pass_the_peer_handshake(typed: Typed) -> None:
     configured()
     assert typed("certs", "init")[0] == 0
     code, told, _ = typed("certs", "node")
@@ -68,7 +68,7 @@ def test_nodes_can_use_what_was_made_for_them(typed: Typed) -> None:
     assert why_not(shown, ["n0", "127.0.0.2"]) is not None
 
 
-def test_a_client_can_check_a_node_and_show_who_it_is(typed: Typed) -> None:
+def test_certs_client_makes_a_certificate_for_mutual_tls(typed: Typed) -> None:
     settings = configured("[tls]\nclient_certificates = 'required'")
     for words in (["init"], ["node"], ["client", "shop"]):
         assert typed("certs", *words)[0] == 0
@@ -81,7 +81,7 @@ def test_a_client_can_check_a_node_and_show_who_it_is(typed: Typed) -> None:
         shaken(server, client, host)
 
 
-def test_only_the_owner_reads_keys(typed: Typed) -> None:
+def test_certs_writes_private_keys_with_mode_600(typed: Typed) -> None:
     configured()
     typed("certs", "init")
     typed("certs", "node")
@@ -115,7 +115,7 @@ def test_nodes_trust_each_other_while_the_authority_is_replaced(typed: Typed) ->
     assert shaken(old.peers, new.calls, "n1")
 
 
-def test_the_list_says_when_each_expires(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_certs_lists_when_each_certificate_expires(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
     assert typed("certs")[0] == 0  # there are none
     typed("certs", "init", "--days", "40")
     typed("certs", "node", "a", "--host", "db.example.com", "--days", "2")
@@ -158,7 +158,7 @@ def test_impossible_certs_command_is_refused(typed: Typed, words: list[str], cod
     assert why in " ".join(answer[2].split())
 
 
-def test_paths_are_those_of_the_configuration(typed: Typed, tmp_path: Path) -> None:
+def test_certs_writes_to_the_paths_of_the_configuration(typed: Typed, tmp_path: Path) -> None:
     (tmp_path / "etc").mkdir()
     configured("[tls]\nca = 'pki/root.pem'\ncert = 'pki/{node}/cert.pem'\nkey = 'pki/{node}/key.pem'")
     Path("cluster.toml").rename("etc/cluster.toml")
@@ -169,7 +169,7 @@ def test_paths_are_those_of_the_configuration(typed: Typed, tmp_path: Path) -> N
     assert len(json.loads(typed("certs", "--file", "etc/cluster.toml", "--json")[1])["certificates"]) == 3
 
 
-def test_the_advice_gives_a_valid_configuration(typed: Typed) -> None:
+def test_settings_that_certs_node_suggests_are_a_valid_configuration(typed: Typed) -> None:
     configured()
     typed("certs", "init")
     command, *lines = [line for line in typed("certs", "node")[1].splitlines() if line.startswith(" ")]
@@ -178,21 +178,23 @@ def test_the_advice_gives_a_valid_configuration(typed: Typed) -> None:
 
 
 @pytest.mark.parametrize("paths", ["key = 'node.key'", "cert = '{node}.pem'\nkey = '{node}.pem'"])
-def test_files_do_not_overwrite_each_other(typed: Typed, paths: str) -> None:
+def test_certs_refuses_paths_that_would_be_written_twice(typed: Typed, paths: str) -> None:
     configured(f"[tls]\n{paths}")
     typed("certs", "init")
     code, _, errors = typed("certs", "node")
     assert (code, "would be written twice" in errors) == (2, True)
 
 
-def test_the_list_skips_keys(typed: Typed) -> None:
+def test_certs_does_not_list_private_key_files(typed: Typed) -> None:
     configured("[tls]\nkey = 'certs/{node}-key.pem'")
     typed("certs", "init")
     typed("certs", "node")
     assert len(json.loads(typed("certs", "--json")[1])["certificates"]) == 3
 
 
-def test_an_expired_authority_signs_nothing(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_certs_refuses_to_sign_with_an_expired_authority(
+    typed: Typed, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with monkeypatch.context() as past:
         past.setattr(_authority, "_EARLIER", timedelta(days=9))
         _authority.write(_authority.new_authority("old", -1), Path("certs/ca.pem"), Path("certs/ca.key"))

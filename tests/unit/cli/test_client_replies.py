@@ -40,7 +40,7 @@ def test_replies_look_as_in_redis_cli(data: bytes, people: str, programs: bytes)
     assert raw(parse(data)) == programs
 
 
-def test_numbers_of_long_lists_stand_below_each_other() -> None:
+def test_indexes_of_long_array_replies_are_right_aligned() -> None:
     lines = for_people(parse(TEN)).splitlines()
     assert (lines[0], lines[9]) == (" 1) (integer) 0", "10) (integer) 9")
 

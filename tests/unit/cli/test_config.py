@@ -45,7 +45,7 @@ def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
     return "cluster.toml"
 
 
-def test_each_setting_has_its_origin(typed: Typed, file: str) -> None:
+def test_config_shows_the_origin_of_each_setting(typed: Typed, file: str) -> None:
     code, output, _ = typed("config", "--set", "limits.clients=7", "--set", "nodes.node1.host=::1")
     assert code == 0
     origins = {
@@ -80,7 +80,7 @@ def test_config_names_the_base_port_as_the_origin_of_ports(typed: Typed, file: s
     assert origins["nodes.node1.rack"] == ["a", file]
 
 
-def test_no_secret_is_shown(typed: Typed, file: str) -> None:
+def test_config_hides_secrets(typed: Typed, file: str) -> None:
     for form in ("--plain", "--json"):
         code, output, _ = typed("config", form, "--set", "redis.password=hush7")
         assert code == 0

@@ -81,7 +81,7 @@ def test_a_drain_waits_for_replicas_that_are_catching_up(typed: Typed) -> None:
     assert not counted
 
 
-def test_a_node_that_is_needed_is_not_safe_to_stop(typed: Typed) -> None:
+def test_drain_refuses_a_node_without_which_keys_would_be_unavailable(typed: Typed) -> None:
     with serving({}) as admin:
         admin.answers |= answers(admin.port, node("n2", rack="b"), down("n3", rack="c"))
         code, _, errors = typed("drain", "n1", "--at", admin.at)

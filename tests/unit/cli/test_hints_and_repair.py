@@ -91,7 +91,7 @@ def test_repair_now_ends_when_all_replicas_have_agreed_since_its_start(
     ]
 
 
-def test_repair_now_names_who_was_left_out_and_who_stays_unequal(
+def test_repair_now_names_skipped_nodes_and_replicas_that_still_differ(
     typed: Typed, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(repair, "_POLL_S", 0.0)
@@ -108,7 +108,9 @@ def test_repair_now_names_who_was_left_out_and_who_stays_unequal(
     ]
 
 
-def test_repair_now_names_a_doubt_that_holds_it_up(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_repair_now_names_the_unknown_writes_that_delay_it(
+    typed: Typed, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(repair, "_POLL_S", 0.0)
     monkeypatch.setattr(repair, "_QUIET_S", 0.0)
     told = document(node("n1", replicas=[{"peer": "n3", "agreed_seconds": None}]), node("n3", replicas=[]))
@@ -144,7 +146,7 @@ def test_repair_now_ends_although_comparisons_go_on(typed: Typed, monkeypatch: p
     assert (code, errors.splitlines()[-1]) == (1, "not found equal in 3 rounds: n1 with n2")
 
 
-def test_refusal_of_the_node_is_printed(typed: Typed) -> None:
+def test_repair_now_prints_the_error_of_a_refused_token(typed: Typed) -> None:
     answers = {"/api/cluster": document(), "/api/repair": (401, {"error": "that is not the token"})}
     with serving(answers) as admin:
         code, _, errors = typed("repair", "now", "--at", admin.at)

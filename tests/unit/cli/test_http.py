@@ -13,7 +13,7 @@ from trio_dynomite.cli import _http, _parsers
 @pytest.mark.parametrize(
     ("states", "chosen"), [({"a": "INIT", "b": "NORMAL"}, "b"), ({"a": "INIT"}, "a"), ({"a": "JOINING"}, "a")]
 )
-def test_node_that_waits_for_its_storage_is_the_last_resort(
+def test_cli_prefers_the_status_of_a_node_that_does_not_wait_for_its_storage(
     monkeypatch: pytest.MonkeyPatch, states: dict[str, str], chosen: str
 ) -> None:
     def document(name: str, path: str) -> dict[str, object]:
@@ -39,7 +39,7 @@ def advised(monkeypatch: pytest.MonkeyPatch, problem: dict[str, object], **optio
         ({"command": "trio-dynomite backup"}, "trio-dynomite backup"),
     ],
 )
-def test_advice_names_the_file_that_was_used(
+def test_suggested_command_names_the_config_file_that_was_used(
     monkeypatch: pytest.MonkeyPatch, problem: dict[str, object], expected: str
 ) -> None:
     assert advised(monkeypatch, problem, file="../my.toml", port=7100) == expected

@@ -25,7 +25,9 @@ def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("full", [[], ["--full"]])
-def test_a_new_cluster_has_a_secret_and_tls_if_wanted(typed: Typed, tmp_path: Path, full: list[str]) -> None:
+def test_init_writes_a_secret_and_enables_tls_on_request(
+    typed: Typed, tmp_path: Path, full: list[str]
+) -> None:
     (tmp_path / "etc").mkdir()
     told = typed("init", "etc/shop.toml", "--tls", *full)[1]
 
@@ -42,7 +44,7 @@ def test_a_new_cluster_has_a_secret_and_tls_if_wanted(typed: Typed, tmp_path: Pa
     assert secret.read_text().strip() not in told
 
 
-def test_a_secret_that_exists_stays(typed: Typed, tmp_path: Path) -> None:
+def test_init_keeps_an_existing_secret(typed: Typed, tmp_path: Path) -> None:
     secret = tmp_path / "cluster.secret"
     secret.write_text("of another machine")
     assert "was there before" in typed("init")[1]
@@ -51,7 +53,7 @@ def test_a_secret_that_exists_stays(typed: Typed, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("full", [[], ["--full"]])
 @pytest.mark.parametrize(("count", "racks"), [(1, 1), (3, 3), (4, 3)])
-def test_a_new_file_is_a_right_configuration(typed: Typed, full: list[str], count: int, racks: int) -> None:
+def test_init_writes_a_valid_configuration(typed: Typed, full: list[str], count: int, racks: int) -> None:
     code, told, _ = typed("init", "--port", "7300", "--nodes", str(count), *full)
 
     settings = load("cluster.toml", {})
@@ -63,7 +65,7 @@ def test_a_new_file_is_a_right_configuration(typed: Typed, full: list[str], coun
     assert all(node.admin_port for node in settings.nodes)
 
 
-def test_ports_that_are_in_use_are_passed_over(
+def test_init_skips_ports_that_are_in_use(
     typed: Typed, hold_ports: HoldPorts, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     first = hold_ports(20)[0]
@@ -74,7 +76,7 @@ def test_ports_that_are_in_use_are_passed_over(
     assert load("cluster.toml", {}).nodes[0].client_port == first + 10
 
 
-def test_a_file_that_exists_stays(typed: Typed, tmp_path: Path) -> None:
+def test_init_does_not_overwrite_an_existing_file(typed: Typed, tmp_path: Path) -> None:
     (tmp_path / "mine.toml").write_text("mine")
 
     code, _, told = typed("init", "mine.toml")
@@ -101,7 +103,9 @@ def test_init_writes_no_file_that_cannot_start(typed: Typed, tmp_path: Path, arg
         (["restore", "--from", "o"], {"other.toml"}),
     ],
 )
-def test_bash_completes(typed: Typed, tmp_path: Path, words: list[str], offered: set[str]) -> None:
+def test_bash_completion_offers_the_expected_words(
+    typed: Typed, tmp_path: Path, words: list[str], offered: set[str]
+) -> None:
     (tmp_path / "other.toml").touch()
     script = typed("completion", "bash")[1]
     typed_words = " ".join([f"'{word}'" for word in ("trio-dynomite", *words)])
@@ -114,7 +118,7 @@ def test_bash_completes(typed: Typed, tmp_path: Path, words: list[str], offered:
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
-def test_every_shell_knows_every_command(typed: Typed, shell: str) -> None:
+def test_completion_script_of_every_shell_has_every_command(typed: Typed, shell: str) -> None:
     code, script, _ = typed("completion", shell)
 
     assert code == 0
@@ -123,7 +127,7 @@ def test_every_shell_knows_every_command(typed: Typed, shell: str) -> None:
         subprocess.run([shell, "-n"], input=script, text=True, check=True)
 
 
-def test_programs_get_json(typed: Typed) -> None:
+def test_init_and_completion_print_json_on_request(typed: Typed) -> None:
     written = json.loads(typed("init", "--port", "7300", "--json")[1])
     assert (written["file"], written["nodes"], written["port"]) == ("cluster.toml", 3, 7300)
     known = json.loads(typed("completion", "--json")[1])
@@ -138,11 +142,11 @@ def test_the_help_lists_all_commands(typed: Typed) -> None:
         assert f"\n  {name} " in told
 
 
-def test_a_command_with_a_wrong_letter_is_no_file(typed: Typed) -> None:
+def test_mistyped_command_gets_a_did_you_mean_suggestion(typed: Typed) -> None:
     assert "no command 'statsu', and no such file; did you mean 'status'?" in typed("statsu")[2]
 
 
-def test_init_says_that_a_single_node_is_alone(typed: Typed) -> None:
+def test_init_of_a_single_node_stores_a_member_list_without_peers(typed: Typed) -> None:
     assert typed("init", "--nodes", "1", "--port", "7100")[0] == 0
     settings = load("cluster.toml", {})
 

@@ -19,7 +19,9 @@ from trio_dynomite.cli._nodes import settings
         ("n0 n1", ["join", "127.0.0.1:101", "--rack", "new"], "rocksdb"),
     ],
 )
-def test_new_node_gets_the_engine(typed: Typed, monkeypatch, tmp_path: Path, on_disks, words, engine) -> None:
+def test_join_and_replace_give_the_new_node_the_storage_engine_of_its_rack(
+    typed: Typed, monkeypatch, tmp_path: Path, on_disks, words, engine
+) -> None:
     is_mixed = on_disks == "n1"  # then the file may have settings for each engine
     text = (
         'storage.snapshot_every = "1m"\nlimits.max_memory = "1GB"\nrocksdb.backup_every = "1h"\n' * is_mixed

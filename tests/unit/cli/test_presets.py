@@ -28,7 +28,7 @@ def init(typed: Typed, *words: str) -> str:
 
 
 @pytest.mark.parametrize("purpose", ["queue", "database"])
-def test_a_queue_and_a_database_keep_acknowledged_writes(typed: Typed, purpose: str) -> None:
+def test_init_for_queue_and_database_configures_durable_writes(typed: Typed, purpose: str) -> None:
     said = init(typed, "--for", purpose, "--port", "7300")
 
     settings = load("cluster.toml", {})
@@ -43,7 +43,7 @@ def test_a_queue_and_a_database_keep_acknowledged_writes(typed: Typed, purpose: 
     assert "if this machine or its disk is lost" in said
 
 
-def test_a_cache_evicts_and_says_so(typed: Typed) -> None:
+def test_init_for_cache_configures_eviction_and_warns_of_data_loss(typed: Typed) -> None:
     said = init(typed, "--for", "cache", "--hosts", THREE)
 
     settings = load("cluster.toml", {})
@@ -53,7 +53,7 @@ def test_a_cache_evicts_and_says_so(typed: Typed) -> None:
     assert "rocksdb" not in said
 
 
-def test_several_machines_get_secrets_and_steps(typed: Typed) -> None:
+def test_init_with_hosts_writes_secrets_and_prints_the_next_steps(typed: Typed) -> None:
     said = init(typed, "--for", "database", "--hosts", THREE)
 
     settings = load("cluster.toml", {})
@@ -73,7 +73,9 @@ def test_several_machines_get_secrets_and_steps(typed: Typed) -> None:
     ("racks", "caution"),
     [("1", "no replica"), ("12", "needs both"), ("123", ""), ("1231", "differ in size"), ("123123", "")],
 )
-def test_any_number_of_hosts_makes_up_to_three_racks(typed: Typed, racks: str, caution: str) -> None:
+def test_init_spreads_any_number_of_hosts_over_up_to_three_racks(
+    typed: Typed, racks: str, caution: str
+) -> None:
     hosts = ",".join([f"db{at}" for at in range(len(racks))])
 
     cautions = json.loads(init(typed, "--for", "queue", "--hosts", hosts, "--json"))["cautions"]
@@ -85,7 +87,7 @@ def test_any_number_of_hosts_makes_up_to_three_racks(typed: Typed, racks: str, c
     assert (settings.cluster.seeds is None) == (len(racks) == 1)
 
 
-def test_hosts_are_names_or_addresses_of_either_kind(typed: Typed) -> None:
+def test_init_hosts_accepts_names_and_ipv6_addresses(typed: Typed) -> None:
     said = init(typed, "--for", "cache", "--tls", "--hosts", "DB1.example.com, [fd00::0:1],fd00::2")
 
     settings = load("cluster.toml", {})
@@ -110,7 +112,7 @@ def test_hosts_are_names_or_addresses_of_either_kind(typed: Typed) -> None:
         ("--for cache --hosts localhost,b,c", "cannot reach localhost"),
     ],
 )
-def test_wrong_usage_writes_nothing(typed: Typed, tmp_path: Path, words: str, why: str) -> None:
+def test_init_with_invalid_options_writes_no_file(typed: Typed, tmp_path: Path, words: str, why: str) -> None:
     code, _, errors = typed("init", *words.split())
 
     assert code == 2
@@ -118,7 +120,7 @@ def test_wrong_usage_writes_nothing(typed: Typed, tmp_path: Path, words: str, wh
     assert not [*tmp_path.iterdir()]
 
 
-def test_a_second_setup_keeps_the_files_and_the_data_of_the_first_apart(typed: Typed) -> None:
+def test_second_init_keeps_the_files_and_data_of_the_first(typed: Typed) -> None:
     assert "--for cache|queue|database" in init(typed)
     Path("data").mkdir()
     Path("cluster.token").chmod(0o644)
@@ -134,7 +136,9 @@ def test_a_second_setup_keeps_the_files_and_the_data_of_the_first_apart(typed: T
     assert "The directory data was there before" in init(typed, "--for", "queue")
 
 
-def test_a_missing_rocksdb_gets_its_install_command(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_init_prints_the_install_command_if_rocksdb_is_missing(
+    typed: Typed, monkeypatch: pytest.MonkeyPatch
+) -> None:
     assert "pip install" not in init(typed, "--for", "queue", "first.toml")
     monkeypatch.setattr(_next_steps, "find_spec", lambda name: None)
     assert f"{sys.executable} -m pip install rocksdict" in init(typed, "--for", "queue")

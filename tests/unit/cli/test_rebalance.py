@@ -10,7 +10,9 @@ from tests.unit.cli.running import Typed
 from trio_dynomite.cli import _http
 
 
-def test_waiting_outlasts_a_slow_first_answer(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_rebalance_wait_succeeds_after_a_slow_first_answer(
+    typed: Typed, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(_http, "_TIMEOUT_S", 0.5)
     asked, asked_again = list[Any](), threading.Event()
 

@@ -25,7 +25,7 @@ def test_remove_waits_for_all_nodes(typed: Typed, monkeypatch: pytest.MonkeyPatc
     assert (admin.posted[0][1]["remove"], plans) == ("a,b", [])
 
 
-def test_an_empty_name_is_refused(typed: Typed) -> None:
+def test_remove_refuses_an_empty_node_name(typed: Typed) -> None:
     with serving({}) as admin:
         code, _, errors = typed("remove", "", "--at", admin.at)
 

@@ -65,7 +65,7 @@ def test_login_and_database_are_restored_after_a_lost_connection(nodes: list[Nod
     assert [heard.split(b"\r\n")[2] for heard in nodes[0].heard[-3:]] == [b"AUTH", b"SELECT", b"GET"]
 
 
-def test_a_node_that_is_down_is_passed_over(nodes: list[Node]) -> None:
+def test_cli_session_skips_a_node_that_is_down(nodes: list[Node]) -> None:
     nodes.append(Node(b"+PONG\r\n"))
     with socket.create_server(("127.0.0.1", 0)) as closed:
         down = closed.getsockname()

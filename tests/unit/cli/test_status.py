@@ -47,7 +47,7 @@ Any one node may fail, and every key stays available.
     )
 
 
-def test_a_node_without_storage_speaks_only_of_itself() -> None:
+def test_status_of_a_node_without_storage_reports_the_outage_only_for_that_node() -> None:
     told = document()
     told["nodes"][0]["state"] = "INIT"
     told["datacenters"][0] |= {"readable_ratio": 0.0, "writable_ratio": 0.0}
@@ -55,7 +55,7 @@ def test_a_node_without_storage_speaks_only_of_itself() -> None:
     assert shown(told).startswith("shop: no key can be read or written through node1.\n")
 
 
-def test_reads_and_writes_are_told_apart_if_they_fail_for_other_keys() -> None:
+def test_status_reports_unreadable_and_unwritable_shares_separately() -> None:
     told = document()
     told["datacenters"][0] |= {"readable_ratio": 0.75, "writable_ratio": 0.0}
 
@@ -104,7 +104,7 @@ def test_status_names_the_available_and_the_unavailable_datacenter() -> None:
     ]
 
 
-def test_of_many_nodes_only_those_in_trouble_are_listed() -> None:
+def test_status_of_a_large_cluster_lists_only_nodes_with_problems() -> None:
     nodes = [node(f"n{at}", rack="abc"[at % 3]) for at in range(60)]
     assert shown(document(*nodes)).endswith("\n\nAll 60 nodes are serving: --all lists them.")
     nodes[7] = down("n7", rack="b")
@@ -127,7 +127,7 @@ def test_status_uses_ascii_signs_without_unicode() -> None:
     assert "x n2        dc1 b       down 14 min" in in_ascii("\n".join(lines))
 
 
-def test_a_pipe_gets_fields_and_the_exit_code_is_that_of_a_check(typed: Typed) -> None:
+def test_piped_status_prints_tab_separated_fields_and_exits_with_0_1_or_2(typed: Typed) -> None:
     with serving({"/api/cluster": document(node("n1"), down("n2", rack="b"), node("n3", rack="c"))}) as admin:
         code, output, _ = typed("status", "--at", admin.at)
         assert code == 1
@@ -194,7 +194,7 @@ sys.exit(f"imported {{sorted({heavy} & set(sys.modules))}}, ended with {{code}}"
     assert ran.stderr == "imported [], ended with 0\n"
 
 
-def test_the_next_node_of_the_file_is_asked(typed: Typed, tmp_path: Path) -> None:
+def test_status_asks_the_next_configured_node_if_the_first_fails(typed: Typed, tmp_path: Path) -> None:
     file = tmp_path / "cluster.toml"
     with serving({"/api/cluster": document()}) as admin, serving({}) as other:
         file.write_text(toml(other.port, admin.port), encoding="utf-8-sig")

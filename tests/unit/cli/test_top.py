@@ -78,7 +78,7 @@ def test_top_fits_the_terminal(width: int, height: int) -> None:
         assert "✕ a-name" in seen, "what is down stays"
 
 
-def test_a_single_node_shows_what_is_known() -> None:
+def test_top_node_view_leaves_out_unknown_values() -> None:
     gone = down("n2", rack="b", version=None, keys=None, clients=None)
     seen = "\n".join(screen(document(node("n1"), gone), View(marked="n2", is_open=True), 80, 24, PLAIN))
     assert "trio-dynomite cluster.toml --node n2" in seen

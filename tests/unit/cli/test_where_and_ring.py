@@ -27,7 +27,7 @@ def test_where_lists_the_replicas_of_a_key() -> None:
     ]
 
 
-def test_a_key_cannot_steer_the_terminal() -> None:
+def test_where_escapes_control_characters_in_a_key() -> None:
     told = document()
     told["cluster"]["partitioner"] = "murmur"
     assert (
@@ -65,7 +65,7 @@ def test_ring_draws_a_bar_for_each_rack() -> None:
 
 @pytest.mark.parametrize("width", [40, 80])
 @pytest.mark.parametrize("parts", [1, 20, 600])
-def test_large_rings_fit(width: int, parts: int) -> None:
+def test_ring_and_where_fit_the_terminal_for_large_clusters(width: int, parts: int) -> None:
     nodes = [node(f"{LONG}-{at}", LONG[: at % 2 + 4], "abc"[at % 3]) for at in range(60)]
     nodes[7] = down(nodes[7]["name"], nodes[7]["datacenter"], nodes[7]["rack"])
     told = document(*nodes, parts=parts)

@@ -81,7 +81,7 @@ def test_a_push_of_several_elements_serves_several_clients(cluster: Simulation) 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", NODES)
-def test_a_wait_ends_at_its_timeout(cluster: Simulation, name: str) -> None:
+def test_blocking_command_returns_null_at_its_timeout(cluster: Simulation, name: str) -> None:
     replies = wait(cluster, name, b"BLPOP", b"k", b"0.5")
     moved = wait(cluster, name, b"BLMOVE", b"k", b"k", b"LEFT", b"LEFT", b"0.5")
     cluster.run_for(0.3)
@@ -93,7 +93,7 @@ def test_a_wait_ends_at_its_timeout(cluster: Simulation, name: str) -> None:
 
 
 @pytest.mark.parametrize("name", NODES)
-def test_a_client_that_has_gone_takes_nothing(cluster: Simulation, name: str) -> None:
+def test_disconnected_blocked_client_takes_no_element(cluster: Simulation, name: str) -> None:
     node = cluster.nodes[name]
     wait(cluster, name, b"BLPOP", b"k", b"0")
     second = wait(cluster, NODES[0], b"BLPOP", b"k", b"0")
@@ -151,7 +151,9 @@ def test_pops_keep_the_order_of_their_keys(cluster: Simulation, push: bytes, pop
 
 
 @pytest.mark.parametrize("name", NODES[1:])
-def test_a_call_for_a_later_key_does_not_overtake_an_earlier_key(cluster: Simulation, name: str) -> None:
+def test_blpop_serves_its_first_key_although_the_wakeup_for_a_later_key_arrives_first(
+    cluster: Simulation, name: str
+) -> None:
     high, low = by_turns(cluster, 2)
     first, second = [wait(cluster, name, b"BLPOP", high, low, b"0") for _ in range(2)]
     cluster.network.distances[NODES[0], name] = 0.2
@@ -161,7 +163,9 @@ def test_a_call_for_a_later_key_does_not_overtake_an_earlier_key(cluster: Simula
     assert [parsed(replies[0])[0] for replies in (first, second)] == [high, low]
 
 
-def test_later_keys_wait_for_the_failover_of_an_earlier_one(cluster: Simulation) -> None:
+def test_blpop_waits_for_the_failover_of_its_first_key_before_it_tries_later_keys(
+    cluster: Simulation,
+) -> None:
     keys = by_turns(cluster, 2)
     for key in keys:
         cluster.ask(NODES[1], QUORUM, b"RPUSH", key, b"x")
@@ -209,7 +213,7 @@ def test_any_of_several_streams_wakes_a_reader(cluster: Simulation, command: byt
         assert parsed(replies[0]) == [[key, [[b"1-1", [b"f", b"v"]]]]]
 
 
-def test_a_group_delivers_nothing_if_a_later_stream_is_refused(cluster: Simulation) -> None:
+def test_xreadgroup_delivers_nothing_if_a_later_stream_is_refused(cluster: Simulation) -> None:
     full, other = by_turns(cluster, 2)
     cluster.ask(NODES[0], QUORUM, b"XGROUP", b"CREATE", full, b"g", b"$", b"MKSTREAM")
     cluster.ask(NODES[0], QUORUM, b"XADD", full, b"1-1", b"f", b"v")
@@ -224,7 +228,7 @@ def test_a_group_delivers_nothing_if_a_later_stream_is_refused(cluster: Simulati
     assert cluster.ask(NODES[2], QUORUM, *read, b">") == b"*-1\r\n"
 
 
-def test_other_types_and_commands_block_too(cluster: Simulation) -> None:
+def test_bzpopmin_blmpop_and_xread_block_until_a_write(cluster: Simulation) -> None:
     lowest = wait(cluster, NODES[0], b"BZPOPMIN", b"z", b"0")
     several = wait(cluster, NODES[1], b"BLMPOP", b"0", b"1", b"l", b"LEFT", b"COUNT", b"2")
     read = wait(cluster, NODES[2], b"XREAD", b"BLOCK", b"0", b"STREAMS", b"s", b"$")
@@ -307,7 +311,7 @@ def test_a_change_of_type_ends_only_the_waits_of_group_readers(cluster: Simulati
         (b"XREAD BLOCK 0 STREAMS {k}a {k}b $ $", b"XADD {k}b * f v"),
     ],
 )
-def test_another_type_ends_a_wait_only_when_another_key_has_something(
+def test_blocked_command_gets_wrongtype_only_when_another_of_its_keys_has_data(
     cluster: Simulation, command: bytes, push: bytes
 ) -> None:
     if push.startswith(b"XADD"):
@@ -321,7 +325,7 @@ def test_another_type_ends_a_wait_only_when_another_key_has_something(
     assert [reply[:10] for replies in waiting for reply in replies] == [b"-WRONGTYPE"] * 3
 
 
-def test_a_move_hears_that_its_destination_is_of_another_type(cluster: Simulation) -> None:
+def test_blocked_blmove_gets_wrongtype_for_its_destination_and_takes_nothing(cluster: Simulation) -> None:
     cluster.ask(NODES[0], QUORUM, b"SET", b"{k}to", b"v")
     moves = [wait(cluster, name, b"BLMOVE", b"{k}", b"{k}to", b"LEFT", b"LEFT", b"0") for name in NODES]
     assert moves == [[], [], []]
@@ -331,7 +335,7 @@ def test_a_move_hears_that_its_destination_is_of_another_type(cluster: Simulatio
     assert cluster.ask(NODES[0], QUORUM, b"LLEN", b"{k}") == b":1\r\n"
 
 
-def test_a_wait_moves_on_when_the_primary_dies(cluster: Simulation) -> None:
+def test_blocked_clients_are_served_after_a_failover(cluster: Simulation) -> None:
     leader = primary_of(cluster, b"k")
     others = [name for name in NODES if name != leader]
     waiting = [wait(cluster, name, b"BLPOP", b"k", b"0") for name in others]
@@ -345,7 +349,7 @@ def test_a_wait_moves_on_when_the_primary_dies(cluster: Simulation) -> None:
     cluster.run_for(3)
 
 
-def test_a_waiter_whose_node_dies_is_passed_over(cluster: Simulation) -> None:
+def test_blocked_client_whose_node_dies_is_skipped(cluster: Simulation) -> None:
     leader = primary_of(cluster, b"k")
     victim, other = [name for name in NODES if name != leader]
     wait(cluster, victim, b"BLPOP", b"k", b"0")
@@ -368,7 +372,7 @@ def test_a_push_in_another_datacenter_wakes_a_blocked_client() -> None:
     assert len(replies) == 1
 
 
-def test_a_reader_is_shown_only_what_a_quorum_has(cluster: Simulation) -> None:
+def test_blocked_xread_returns_only_entries_that_a_quorum_has(cluster: Simulation) -> None:
     leader = primary_of(cluster, b"k")
     replies = wait(cluster, leader, b"XREAD", b"BLOCK", b"0", b"STREAMS", b"k", b"$")
     for name in NODES:
@@ -380,7 +384,7 @@ def test_a_reader_is_shown_only_what_a_quorum_has(cluster: Simulation) -> None:
     assert b"1-1" in replies[0]
 
 
-def test_a_transaction_does_not_block_and_wakes_when_it_is_over(cluster: Simulation) -> None:
+def test_transaction_never_blocks_and_wakes_blocked_clients_only_at_its_end(cluster: Simulation) -> None:
     from trio_dynomite.commands.table import lookup
 
     replies = wait(cluster, NODES[2], b"BLPOP", b"k", b"0")

@@ -48,7 +48,7 @@ def with_jobs(*racks: list[int]) -> tuple[Cluster, Client]:
 
 
 @pytest.mark.parametrize("racks", [[2, 2, 2], [1] * 5])
-def test_script_borrows_for_longer_than_any_timeout_while_others_are_served(
+def test_script_locks_keys_for_longer_than_any_timeout_while_others_are_served(
     racks: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster, client = with_jobs(racks)
@@ -139,7 +139,7 @@ def test_forwarded_request_never_starts_after_its_error() -> None:
     assert cluster.client(first, QUORUM)("EXISTS $c") == 0
 
 
-def test_former_borrower_returns_request_with_extended_deadline() -> None:
+def test_former_transaction_coordinator_returns_a_request_with_an_extended_deadline() -> None:
     cluster = started()
     simulation = cluster.simulation
     first, second, third = simulation.nodes[cluster.borrower].engine.borrower._route.local_names
@@ -159,7 +159,7 @@ def test_former_borrower_returns_request_with_extended_deadline() -> None:
 
 
 @pytest.mark.parametrize(("left_s", "runs"), [(2.9, 0), (4.0, 1)])
-def test_busy_borrower_keeps_the_deadline_of_the_client(left_s: float, runs: int) -> None:
+def test_busy_transaction_coordinator_obeys_the_deadline_of_the_client(left_s: float, runs: int) -> None:
     cluster = started()
     client, release = cluster.client(level=QUORUM), holding_loans(cluster, cluster.borrower)
     client(f"DYNO_CONFIG:CONN_DEADLINE {client('DYNO_CONFIG:CONN_DEADLINE') + 1000 * left_s:.0f}")
@@ -181,7 +181,7 @@ def test_request_on_too_many_keys_is_refused_before_it_exceeds_the_limit(
     assert client.all(EXISTS, "DBSIZE") == [JOBS + 1] * 2
 
 
-def test_borrowing_has_a_limit_of_time(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_script_whose_locks_take_too_long_fails_and_writes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(borrower, "_ROUNDS_MAX", 0.5)
     cluster, client = with_jobs([1, 1, 1])
     network = cluster.simulation.network
@@ -201,7 +201,9 @@ def test_undoing_many_writes_reads_the_clock_that_sends_heartbeats(monkeypatch: 
     assert len(looks) == 5
 
 
-def test_a_long_script_whose_keys_cannot_be_borrowed_in_time_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_long_script_whose_keys_cannot_be_locked_in_time_gets_noreplicas(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     cluster = started()
     simulation, node = cluster.simulation, cluster.simulation.nodes[cluster.borrower]
 

@@ -27,7 +27,7 @@ def filled(partitioner: str) -> tuple[Lone, RocksStore]:
 
 
 @pytest.mark.parametrize("partitioner", PARTITIONERS)
-def test_few_records_are_read_with_any_partitioner(partitioner: str) -> None:
+def test_dbsize_reads_few_records_with_any_partitioner(partitioner: str) -> None:
     lone, store = filled(partitioner)
     before = counted(store)
     assert lone.ask(b"DBSIZE") == KEYS

@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 
 @pytest.mark.parametrize("is_overruled", [False, True])
-def test_a_doubt_ends_although_the_cache_soon_drops_its_records(
+def test_unknown_write_is_resolved_although_the_cache_soon_drops_its_records(
     is_overruled: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(slow_disk, "_AT_HAND", 0)
@@ -43,7 +43,7 @@ def test_a_doubt_ends_although_the_cache_soon_drops_its_records(
         node.disk.close()
 
 
-def test_an_unsettled_batch_is_stored_once(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unacknowledged_batch_is_stored_only_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """With Redis as storage, each commit is followed by another end of the turn."""
     cluster = started()
     first = cluster.names[0]
@@ -59,7 +59,7 @@ def test_an_unsettled_batch_is_stored_once(monkeypatch: pytest.MonkeyPatch) -> N
     assert len(stored) == 1
 
 
-def test_the_verdict_of_a_replica_that_has_restarted_since_does_not_count(monkeypatch) -> None:
+def test_vote_on_an_unknown_write_is_ignored_if_its_replica_has_restarted_since(monkeypatch) -> None:
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
     cluster.lose(first, TRANSFER)
@@ -80,7 +80,9 @@ def test_the_verdict_of_a_replica_that_has_restarted_since_does_not_count(monkey
     assert [peer.name for peer in judged[0]] == [third]
 
 
-def test_a_stored_doubt_ends_only_with_the_withdrawal_of_its_writes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unknown_write_is_still_rolled_back_after_a_crash_during_its_rollback(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     cluster = started(prepare=Simulation.give_servers)
     simulation, first = cluster.simulation, cluster.names[0]
     overruled(cluster)
@@ -101,9 +103,7 @@ def test_a_stored_doubt_ends_only_with_the_withdrawal_of_its_writes(monkeypatch:
 
 
 @pytest.mark.parametrize(("overruling", "full"), [(3, 0), (2, 2)])
-def test_a_doubt_ends_if_too_few_replicas_can_keep_it_and_none_has_a_later_write(
-    overruling: int, full: int
-) -> None:
+def test_unknown_write_is_rolled_back_if_too_few_replicas_can_store_it(overruling: int, full: int) -> None:
     cluster = started([1] * 5)
     simulation, (first, *others) = cluster.simulation, cluster.names
     engines = [simulation.nodes[name].engine for name in others]
@@ -126,7 +126,7 @@ def test_a_doubt_ends_if_too_few_replicas_can_keep_it_and_none_has_a_later_write
     assert cluster.held() == WITHDRAWN
 
 
-def test_the_doubts_of_two_primaries_end_although_only_full_replicas_would_keep_the_older() -> None:
+def test_unknown_writes_of_two_primaries_are_resolved_although_two_replicas_are_full() -> None:
     cluster = started([1] * 5)
     simulation, doubting = cluster.simulation, cluster.names[:2]
     engines = [simulation.nodes[name].engine for name in cluster.names]
@@ -184,7 +184,9 @@ def test_a_replica_that_agrees_late_counts_for_the_earlier_writes() -> None:
 
 
 @pytest.mark.parametrize(("attempts", "kept"), [(0, b"3"), (5, b"1")])
-def test_two_primaries_in_doubt_do_not_wait_for_each_other(attempts: int, kept: bytes, monkeypatch) -> None:
+def test_two_primaries_with_unknown_writes_do_not_wait_for_each_other(
+    attempts: int, kept: bytes, monkeypatch
+) -> None:
     """The first crashes while its write is kept, which then overrules that of the second."""
     monkeypatch.setattr(f"{Doubts.__module__}._ATTEMPTS_TO_CONNECT", attempts)
     cluster = started([1, 1, 1], prepare=Simulation.give_disks)
@@ -213,7 +215,7 @@ def test_two_primaries_in_doubt_do_not_wait_for_each_other(attempts: int, kept: 
     assert cluster.ask(first, "GET {t}b") == b"$1\r\n2\r\n"
 
 
-def test_older_nodes_get_no_guarded_frames() -> None:
+def test_unknown_write_reaches_replicas_without_a_vote_if_one_runs_an_older_version() -> None:
     cluster = started()
     cluster.simulation.nodes[cluster.names[2]].engine.own.abilities = 0
     cluster.simulation.reset_connections(cluster.names[0], cluster.names[2])
@@ -241,7 +243,7 @@ def test_the_first_write_of_a_run_is_not_taken_for_one_of_an_earlier_run() -> No
     assert author.terms.has_own_writes(doubt.since)
 
 
-def test_a_write_that_only_a_minority_has_accepted_late_is_withdrawn(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_write_that_only_a_minority_has_accepted_late_is_rolled_back(monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = started([1] * 5)
     simulation, (first, second, third, *_) = cluster.simulation, cluster.names
     cluster.lose(first, "SET {t}a 0")

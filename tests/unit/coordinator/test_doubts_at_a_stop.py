@@ -8,7 +8,7 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 pytestmark = pytest.mark.usefixtures("few_slots")
 
 
-def test_a_primary_that_stops_right_after_a_write_does_not_doubt_it():
+def test_primary_that_stops_right_after_a_write_restarts_without_unknown_writes():
     cluster = SimCluster.started(storage="disk")
     node = cluster._node(cluster.replicas("a1", "key")[0])
     assert cluster.ask("a1", "RPUSH key x") == 1

@@ -46,7 +46,7 @@ def ask(made: Simulation, name: str, request: str, level: Level = QUORUM) -> byt
 @pytest.mark.parametrize(
     ("owner", "step", "count"), [(EarlyCollection, "_step", 300), (TombstoneCollection, "_go_on", 1100)]
 )
-def test_a_partial_cutoff_keeps_the_counts_of_a_key_that_is_lent_meanwhile(
+def test_early_tombstone_collection_keeps_increments_of_a_key_that_is_locked_meanwhile(
     owner: type, step: str, count: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = Cluster(made := cache(3, "allkeys-lru"))
@@ -71,7 +71,7 @@ def test_a_partial_cutoff_keeps_the_counts_of_a_key_that_is_lent_meanwhile(
 
 
 @pytest.mark.parametrize("has_core", [True, False])
-def test_a_replica_that_is_first_to_collect_keeps_new_counts(
+def test_replica_that_collects_tombstones_first_keeps_new_increments(
     has_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(Store, "is_huge", lambda self, slot: True)
@@ -98,7 +98,7 @@ def test_a_replica_that_is_first_to_collect_keeps_new_counts(
 
 
 @pytest.mark.parametrize("has_core", [True, False])
-def test_a_partial_cutoff_of_another_datacenter_deletes_no_new_count(
+def test_early_tombstone_collection_in_another_datacenter_deletes_no_new_increment(
     has_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     limits = Limits(max_memory=LIMIT, max_memory_policy="allkeys-lru")
@@ -129,7 +129,7 @@ def test_a_partial_cutoff_of_another_datacenter_deletes_no_new_count(
     assert far.all("HINCRBY {t} new 1", "INCR {t}new") == [2, 2]
 
 
-def test_the_changes_of_large_values_after_their_loans_take_little_memory(
+def test_changes_kept_for_large_values_after_transactions_take_bounded_memory(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(trails, "_NODE_BYTES", 100_000)
@@ -146,7 +146,7 @@ def test_the_changes_of_large_values_after_their_loans_take_little_memory(
 
 
 @pytest.mark.parametrize("successor", ["native", "python", "on a server", "lending"])
-def test_the_cutoff_of_an_isolated_primary_deletes_no_new_counter(
+def test_tombstone_collection_by_an_isolated_primary_deletes_no_new_counter(
     successor: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     made = cache(3, "volatile-lru", has_core=successor != "python")

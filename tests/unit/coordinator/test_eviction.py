@@ -51,7 +51,7 @@ def fill(made: Simulation, count: int, *options: bytes, prefix: bytes = b"k") ->
 
 
 @pytest.mark.parametrize("policy", ["allkeys-lru", "allkeys-lfu", "allkeys-random"])
-def test_replicas_stay_equal_and_within_the_limit(policy: str) -> None:
+def test_eviction_keeps_replicas_equal_and_within_maxmemory(policy: str) -> None:
     made = cluster(policy)
     assert len(fill(made, 500)) == 500
     made.run_for(1.0)
@@ -108,7 +108,7 @@ def test_lru_keeps_new_and_recently_read_keys() -> None:
 
 
 @pytest.mark.parametrize("policy", ["allkeys-lru", "allkeys-lfu"])
-def test_reads_at_other_replicas_count(policy: str) -> None:
+def test_lru_counts_reads_at_other_replicas(policy: str) -> None:
     made = cluster(policy)
     other = next(node.name for node in made.nodes.values() if not node.engine.table.of_key(b"k0").is_primary)
     for part in range(25):
@@ -145,7 +145,7 @@ def test_volatile_ttl_evicts_the_keys_that_expire_first() -> None:
     assert gone[0] > max(50, 5 * gone[1]), gone
 
 
-def test_without_a_victim_writes_that_need_memory_are_refused() -> None:
+def test_writes_that_need_memory_are_refused_if_no_key_can_be_evicted() -> None:
     for policy in ("noeviction", "volatile-lru"):
         made = cluster(policy)
         written = fill(made, 300)
@@ -159,7 +159,7 @@ def test_without_a_victim_writes_that_need_memory_are_refused() -> None:
         assert made.ask("d1r1n1", QUORUM, b"SET", written[0], VALUE) == b"+OK\r\n"
 
 
-def test_ticks_evict_to_a_lowered_limit_without_overshoot() -> None:
+def test_background_eviction_reaches_a_lowered_maxmemory_without_overshoot() -> None:
     made = cluster("allkeys-random")
     for node in made.nodes.values():
         node.engine.eviction.configure(limit=10 * LIMIT)
@@ -172,7 +172,7 @@ def test_ticks_evict_to_a_lowered_limit_without_overshoot() -> None:
         assert node.engine.eviction.evicted > 30
 
 
-def test_keys_from_before_the_limit_are_counted() -> None:
+def test_used_memory_includes_keys_written_before_maxmemory_was_set() -> None:
     lone = lone_node()
     for number in range(300):
         lone.ask(b"SET", b"%d" % number, VALUE)
@@ -203,7 +203,7 @@ def test_transactions_and_scripts_that_need_memory_are_refused() -> None:
     assert replies[1] == b"*1\r\n:1\r\n"
 
 
-def test_a_key_that_does_not_expire_any_more_is_left_alone() -> None:
+def test_volatile_policy_does_not_evict_a_key_whose_expiry_was_removed() -> None:
     lone = lone_node()
     lone.engine.eviction.configure(limit=LIMIT, policy="volatile-ttl")
     for number in range(30):
@@ -241,7 +241,7 @@ def test_expired_keys_make_room_before_anything_is_refused() -> None:
     assert lone.ask(b"SET", b"third", VALUE).args[0] == OOM
 
 
-def test_frequency_is_reported_while_a_policy_goes_by_it() -> None:
+def test_object_freq_works_only_under_an_lfu_policy() -> None:
     lone = lone_node()
     lone.ask(b"SET", b"key", VALUE)
     assert (

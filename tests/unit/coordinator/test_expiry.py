@@ -41,7 +41,7 @@ def stored(lone: Lone, *keys: str) -> int:
 
 @ENGINES
 @pytest.mark.parametrize("count", [1, 8])
-def test_a_turn_removes_only_some_fields(make: MakeStore, count: int) -> None:
+def test_one_loop_iteration_removes_only_some_expired_fields(make: MakeStore, count: int) -> None:
     lone, keys = lone_node(make_store=make), [f"h{number}" for number in range(count)]
     for key in keys:
         fill(lone, key, MANY // count)
@@ -54,7 +54,7 @@ def test_a_turn_removes_only_some_fields(make: MakeStore, count: int) -> None:
 
 
 @ENGINES
-def test_a_hash_with_more_expired_fields_stays_in_the_calendar(make: MakeStore) -> None:
+def test_hash_stays_scheduled_until_all_its_expired_fields_are_removed(make: MakeStore) -> None:
     lone = lone_node(make_store=make)
     fill(lone, "h", MANY)
     for _ in range(3):
@@ -63,7 +63,7 @@ def test_a_hash_with_more_expired_fields_stays_in_the_calendar(make: MakeStore) 
     assert stored(lone, "h") == 0
 
 
-def test_the_removal_keeps_up_with_a_writer() -> None:
+def test_removal_of_expired_fields_keeps_up_with_a_writer() -> None:
     lone = lone_node()
     for turn in range(8):
         fill(lone, "h", MANY, first=turn * MANY)
@@ -108,7 +108,9 @@ CONVERSATIONS = {
 
 @ENGINES
 @pytest.mark.parametrize("has_survivor", [False, True])
-def test_commands_reply_as_if_all_were_removed(make: MakeStore, has_survivor: bool) -> None:
+def test_hash_commands_ignore_expired_fields_that_are_not_removed_yet(
+    make: MakeStore, has_survivor: bool
+) -> None:
     lone = lone_node(make_store=make)
     for name in CONVERSATIONS:
         for key, count in ((name, expiry.FIELDS_A_SLICE + 200), (f"few-{name}", 10)):
@@ -159,7 +161,7 @@ def test_a_dump_has_no_expiry_times_if_only_expired_fields_had_one(make: MakeSto
 
 
 @ENGINES
-def test_random_fields_are_drawn_among_expired_ones(make: MakeStore) -> None:
+def test_hrandfield_returns_only_live_fields_among_many_expired_ones(make: MakeStore) -> None:
     lone = lone_node(make_store=make)
     fill(lone, "h", MANY, first=400)
     fill(lone, "h", 400, life_ms=9000)

@@ -113,7 +113,7 @@ def test_a_full_replica_is_not_compared_while_another_can_take_a_repair(full: st
 
 @pytest.mark.parametrize("racks", [1, 2])
 @pytest.mark.parametrize("has_servers", [False, True])
-def test_no_part_of_a_transaction_leaves_while_its_only_journal_is_not_stored(
+def test_no_part_of_a_transaction_is_sent_while_its_only_transaction_log_is_not_stored(
     has_servers: bool, racks: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     simulation, other, *keys = rack_of_two(has_servers=has_servers, racks=racks)
@@ -141,7 +141,9 @@ def test_no_part_of_a_transaction_leaves_while_its_only_journal_is_not_stored(
     assert record_on(lender.engine)(key)[VALUE] is None
 
 
-def test_the_only_journal_keeps_the_part_that_its_own_server_refuses(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_transaction_log_keeps_the_part_that_its_own_storage_server_refuses(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """A server that is nearly full refuses a large write, and takes the next small one."""
     simulation, other, *keys = rack_of_two(has_servers=True)
     is_first = simulation.nodes[A].engine.table.of_key(journal_of("d1")).is_primary

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 FUTURE = (EPOCH_MS + 10 * 365 * 86_400_000) << (COUNTER_BITS + NODE_BITS)
 
 
-def test_a_clock_that_leaps_ahead_makes_no_cutoff_of_that_time() -> None:
+def test_clock_that_leaps_ahead_makes_no_tombstone_cutoff_in_the_future() -> None:
     """Of two nodes neither knows who is wrong; what nobody has heard of yet must not be taken for old."""
     simulation = Simulation(layout([1, 1], repair=Repair(interval=0.1, tombstone_grace=0.5)), seed=3)
     simulation.start()
@@ -31,7 +31,7 @@ def test_a_clock_that_leaps_ahead_makes_no_cutoff_of_that_time() -> None:
 
 
 @pytest.mark.slow
-def test_a_cutoff_from_a_peer_is_older_than_all_later_writes() -> None:
+def test_tombstone_cutoff_in_the_future_deletes_no_later_write() -> None:
     simulation = Simulation(layout([1, 1, 1], [1, 1], drift_s=1.0), seed=5)
     simulation.give_disks()
     simulation.start()

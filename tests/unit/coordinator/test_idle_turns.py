@@ -20,7 +20,7 @@ def idle(nodes="a1 b1 c1"):
     return cluster
 
 
-def test_a_node_alone_has_a_turn_every_two_seconds():
+def test_idle_single_node_wakes_only_every_two_seconds():
     cluster = idle("a1")
     timeline = cluster._simulation.timeline
     before = timeline.steps
@@ -48,7 +48,7 @@ def test_idle_nodes_send_their_heartbeats_in_time_and_together(monkeypatch):
     assert moments <= 20 / HEARTBEAT_S * 1.1
 
 
-def test_an_idle_primary_that_is_cut_off_stops_in_time():
+def test_idle_primary_that_is_cut_off_stops_serving_before_down_after():
     cluster = idle()
     table = cluster._node("a1").engine.table
     assert any([route.is_ready for route in table.routes])

@@ -31,7 +31,7 @@ def test_level_waits_for_the_right_number_of_replicas(
 
 
 @pytest.mark.parametrize("level", list(Level))
-def test_with_everybody_alive_every_level_is_reached(level: Level) -> None:
+def test_every_level_is_reachable_with_all_replicas_alive(level: Level) -> None:
     assert shortfall(level, RACKS, "east", RACKS) is None
 
 
@@ -44,10 +44,12 @@ def test_with_everybody_alive_every_level_is_reached(level: Level) -> None:
         (Level.DC_EACH_SAFE_QUORUM, {"east": 3}, "DC_EACH_SAFE_QUORUM needs 3 replicas in west, 0 alive"),
     ],
 )
-def test_a_shortfall_says_where_and_how_many(level: Level, alive: dict[str, int], reason: str) -> None:
+def test_shortfall_names_the_datacenter_and_the_number_of_replicas(
+    level: Level, alive: dict[str, int], reason: str
+) -> None:
     assert shortfall(level, RACKS, "east", alive) == reason
 
 
 @pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM, Level.DC_SAFE_QUORUM])
-def test_down_datacenter_matters_to_one_level_only(level: Level) -> None:
+def test_down_remote_datacenter_fails_only_dc_each_safe_quorum(level: Level) -> None:
     assert shortfall(level, RACKS, "east", {"east": 2}) is None

@@ -14,7 +14,7 @@ BOTH = ("MULTI", "INCR $a", "INCR $b", "EXEC")
 TRANSFER = ["EVAL", "redis.call('DECR', KEYS[1]) return redis.call('INCR', ARGV[1])", "1", "$a", "$b"]
 
 
-def test_requests_are_refused_until_all_members_know_loans() -> None:
+def test_cross_shard_requests_are_refused_until_all_members_support_them() -> None:
     cluster = started()
     old, client = cluster.simulation.nodes[cluster.borrower].engine.own, cluster.client()
     old.abilities &= ~Ability.LOANS
@@ -29,7 +29,7 @@ def test_requests_are_refused_until_all_members_know_loans() -> None:
     assert client(*BOTH) == [1, 1]
 
 
-def test_node_without_loans_is_accepted_when_the_last_has_ended() -> None:
+def test_node_without_cross_shard_support_is_accepted_once_no_key_is_locked() -> None:
     cluster, replies = started(), list[Any]()
     simulation, name = cluster.simulation, cluster.borrower
     others = [node.engine for node in simulation.nodes.values() if node is not simulation.nodes[name]]
@@ -49,7 +49,7 @@ def test_node_without_loans_is_accepted_when_the_last_has_ended() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_known", [True, False])
-def test_node_without_loans_waits_while_a_commit_has_no_majority(is_known: bool) -> None:
+def test_node_without_cross_shard_support_waits_while_a_commit_has_no_majority(is_known: bool) -> None:
     cluster = started()
     simulation, old = cluster.simulation, cluster.borrower
     lender = cluster.primary(cluster.keys["$a"])

@@ -39,7 +39,7 @@ def call(cluster: Cluster, message: Borrow | GiveBack) -> Any:
     return answers[0]
 
 
-def test_replica_that_has_missed_the_loan_returns_no_old_value_at_a_quorum() -> None:
+def test_replica_that_has_missed_a_lock_returns_no_old_value_at_a_quorum() -> None:
     cluster = without_waves(started())
     lender = cluster.primary(cluster.keys["$a"])
     (reader,) = set(cluster.names) - {lender, cluster.borrower}
@@ -54,7 +54,7 @@ def test_replica_that_has_missed_the_loan_returns_no_old_value_at_a_quorum() -> 
 
 
 @pytest.mark.slow
-def test_borrower_without_a_majority_neither_answers_nor_sends_effects() -> None:
+def test_transaction_coordinator_without_a_majority_neither_answers_nor_replicates() -> None:
     cluster = without_waves(started([2, 2, 2]))
     simulation, borrower = cluster.simulation, cluster.borrower
     replicas = simulation.nodes[borrower].engine.table.of_key(JOURNAL).local_names
@@ -72,7 +72,7 @@ def test_borrower_without_a_majority_neither_answers_nor_sends_effects() -> None
     assert contents(record(cluster, cluster.primary(key), key), 0) is None
 
 
-def test_key_is_lent_until_a_majority_has_its_effects() -> None:
+def test_key_stays_locked_until_a_majority_has_its_writes() -> None:
     cluster = without_waves(started())
     key, client = cluster.keys["$a"], cluster.client(level=QUORUM)
     client(*BOTH)
@@ -87,7 +87,7 @@ def test_key_is_lent_until_a_majority_has_its_effects() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("cut_off", ["borrower", "lender"])
-def test_journal_and_loan_stay_while_effects_have_no_majority(cut_off: str) -> None:
+def test_transaction_log_and_lock_stay_while_the_writes_have_no_majority(cut_off: str) -> None:
     cluster = started([2, 2, 2])
     simulation, borrower = cluster.simulation, cluster.borrower
     engine = simulation.nodes[borrower].engine
@@ -107,7 +107,7 @@ def test_journal_and_loan_stay_while_effects_have_no_majority(cut_off: str) -> N
 
 
 @pytest.mark.slow
-def test_write_waiting_for_a_lent_key_never_starts_after_unknown() -> None:
+def test_write_waiting_for_a_locked_key_never_starts_after_unknown() -> None:
     cluster = without_waves(started([2, 2, 2]))
     simulation, key = cluster.simulation, cluster.keys["$a"]
     lender = simulation.nodes[cluster.primary(key)]
@@ -129,7 +129,7 @@ def test_write_waiting_for_a_lent_key_never_starts_after_unknown() -> None:
     assert client("GET $a") == b"1"
 
 
-def test_replica_confirms_a_returned_key_only_to_its_primary() -> None:
+def test_replica_confirms_an_unlocked_key_only_to_its_primary() -> None:
     cluster = started()
     key = cluster.keys["$a"]
     cluster.client()(*BOTH)
@@ -140,7 +140,7 @@ def test_replica_confirms_a_returned_key_only_to_its_primary() -> None:
         assert replica.lent_among(peer, [key]) == ([] if name == cluster.primary(key) else [0])
 
 
-def test_lent_version_is_on_a_majority() -> None:
+def test_locking_a_key_first_copies_its_value_to_a_majority() -> None:
     cluster = started()
     key = cluster.keys["$a"]
     cluster.client(level=QUORUM)("SET $a old")
@@ -152,7 +152,7 @@ def test_lent_version_is_on_a_majority() -> None:
     assert [contents(record(cluster, name, key), 0) for name in cluster.names].count(b"only here") >= 2
 
 
-def test_ledger_ends_with_the_term_of_the_journal() -> None:
+def test_coordinator_drops_its_lock_table_when_the_term_of_the_transaction_log_ends() -> None:
     cluster = without_waves(started())
     engine = cluster.simulation.nodes[cluster.borrower].engine
     ledger = engine.borrower.ledger
@@ -163,7 +163,9 @@ def test_ledger_ends_with_the_term_of_the_journal() -> None:
 
 
 @pytest.mark.parametrize(("pause_s", "is_kept"), [(0.7, True), (2.0, False)])
-def test_ledger_outlasts_its_leases_unless_another_node_was_accepted(pause_s: float, is_kept: bool) -> None:
+def test_lock_table_survives_lapsed_leases_unless_another_coordinator_was_accepted(
+    pause_s: float, is_kept: bool
+) -> None:
     cluster = without_waves(started())
     node = cluster.simulation.nodes[cluster.borrower]
     ledger, route = node.engine.borrower.ledger, node.engine.table.of_key(JOURNAL)
@@ -177,7 +179,7 @@ def test_ledger_outlasts_its_leases_unless_another_node_was_accepted(pause_s: fl
     assert (node.engine.borrower.ledger is ledger) is is_kept
 
 
-def test_new_borrower_writes_the_journal_before_it_returns_a_key() -> None:
+def test_new_coordinator_writes_the_transaction_log_before_it_unlocks_a_key() -> None:
     cluster = started()
     lender = cluster.primary(cluster.keys["$a"])
     call(cluster, Borrow(b"\0", [cluster.keys["$a"]], [0]))
@@ -186,7 +188,7 @@ def test_new_borrower_writes_the_journal_before_it_returns_a_key() -> None:
     assert record(cluster, lender, JOURNAL)[STAMP] > 0
 
 
-def test_lender_ignores_lower_tickets_and_writes_each_loan_again() -> None:
+def test_primary_ignores_lock_requests_with_lower_tickets_and_rewrites_repeated_ones() -> None:
     cluster = started()
     keys = [cluster.keys["$a"]]
 
@@ -201,13 +203,13 @@ def test_lender_ignores_lower_tickets_and_writes_each_loan_again() -> None:
     assert loan()[STAMP] > first[STAMP]
 
 
-def test_loan_that_no_borrower_knows_is_recalled() -> None:
+def test_lock_that_no_transaction_coordinator_knows_is_released() -> None:
     cluster = started()
     call(cluster, Borrow(b"\0", [cluster.keys["$a"]], [0]))
     cluster.run_until(lambda: not cluster.has_loans)
 
 
-def test_commit_outlives_a_late_write_of_a_former_lender() -> None:
+def test_committed_transaction_wins_over_a_late_write_of_a_former_primary() -> None:
     cluster = started()
     simulation, key = cluster.simulation, cluster.keys["$a"]
     lender, other = cluster.primary(key), cluster.primary(cluster.keys["$b"])
@@ -230,7 +232,7 @@ def test_commit_outlives_a_late_write_of_a_former_lender() -> None:
     assert cluster.client(level=QUORUM)("LRANGE $a 0 -1") == [b"first", b"committed"]
 
 
-def test_eviction_leaves_lent_keys_and_hidden_records() -> None:
+def test_eviction_spares_locked_keys_and_internal_records() -> None:
     cluster = started()
     client, lender = cluster.client(), cluster.simulation.nodes[cluster.primary(cluster.keys["$a"])]
     client(*BOTH, "CONFIG SET maxmemory-policy allkeys-random maxmemory 1")
@@ -239,7 +241,7 @@ def test_eviction_leaves_lent_keys_and_hidden_records() -> None:
     assert lender.engine.eviction.evicted == 0
 
 
-def test_the_journal_and_the_records_of_loans_end_with_the_last_loan() -> None:
+def test_transaction_log_and_lock_records_are_deleted_with_the_last_lock() -> None:
     cluster = started()
     cluster.client()(*BOTH)
     assert cluster.has_loans

@@ -14,7 +14,7 @@ def far_client(cluster: Cluster) -> Client:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("first", [1200, 2300, 3100])
-def test_search_for_the_first_existing_key_fails_only_beyond_the_limit(
+def test_script_that_searches_for_a_key_fails_only_beyond_the_limit_of_locked_keys(
     first: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for module in (borrower, copies):

@@ -53,7 +53,7 @@ def obstacle(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("has_core", [True, False])
-def test_every_type_replaces_another_and_is_equal_on_all_replicas(has_core: bool) -> None:
+def test_long_restore_replaces_any_type_and_is_equal_on_all_replicas(has_core: bool) -> None:
     simulation = started(has_core=has_core)
     for kind in ("hash", "set", "zset", "list", "stream", "expiring", "hash"):
         source = memory_keyspace()
@@ -123,7 +123,7 @@ def test_restore_keeps_its_place_and_outlasts_the_request_timeout(name: str, obs
     assert [node.engine.load.in_flight for node in simulation.nodes.values()] == [0] * 3
 
 
-def test_a_key_that_was_made_meanwhile_is_busy(obstacle: list[bool]) -> None:
+def test_long_restore_gets_busykey_if_the_key_was_created_meanwhile(obstacle: list[bool]) -> None:
     simulation = started()
     obstacle.append(True)
 
@@ -151,7 +151,7 @@ def test_restore_does_not_run_after_its_deadline(
     assert sent(simulation, "d1r1n1", [b"EXISTS", b"k"]) == [0]
 
 
-def test_a_damaged_value_changes_nothing() -> None:
+def test_long_restore_of_a_damaged_payload_changes_nothing() -> None:
     simulation = started()
     sent(simulation, "d1r1n1", [b"SET", b"k", b"v"])
     body = b"".join(map(string_bytes, FEW))

@@ -30,7 +30,7 @@ def slowly(cluster: Cluster, work: Callable[..., Any]) -> Callable[..., Any]:
 @pytest.mark.slow
 @pytest.mark.parametrize("is_forwarded", [True, False])
 @pytest.mark.parametrize("slow", [["SPOP $c"], ["MULTI", "SPOP $c", "EXEC"]])
-def test_time_goes_on_behind_a_slow_write(
+def test_key_set_after_a_slow_write_gets_its_full_ttl(
     is_forwarded: bool, slow: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = started()
@@ -43,7 +43,9 @@ def test_time_goes_on_behind_a_slow_write(
 
 
 @pytest.mark.parametrize("level", [ONE, QUORUM])
-def test_time_goes_on_behind_a_slow_read(level: Level, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_key_that_expires_during_a_slow_read_is_absent_for_the_next_command(
+    level: Level, monkeypatch: pytest.MonkeyPatch
+) -> None:
     cluster = started([2])
     client, row = cluster.client(level=level), ROWS[b"bitcount"]
     assert row.handler is not None
@@ -53,7 +55,9 @@ def test_time_goes_on_behind_a_slow_read(level: Level, monkeypatch: pytest.Monke
     assert client("BITCOUNT $b", "GET $b") is None
 
 
-def test_time_goes_on_behind_the_large_effects_of_a_peer(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_key_set_after_a_slow_merge_of_replicated_writes_gets_its_full_ttl(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     cluster = started()
     simulation, client = cluster.simulation, cluster.client()
     node, merge = simulation.nodes[cluster.borrower], Replica.merge_effects
@@ -70,7 +74,7 @@ def test_time_goes_on_behind_the_large_effects_of_a_peer(monkeypatch: pytest.Mon
     assert client("GET $c") == b"mine"
 
 
-def test_the_clock_of_scripts_sends_a_heartbeat_at_once_if_the_turn_was_long() -> None:
+def test_script_clock_sends_a_heartbeat_immediately_after_a_long_loop_iteration() -> None:
     node = started().simulation.nodes["d1r1n1"]
     roster = node.engine.roster
     now_s = roster.turn.mono_s + 1.5

@@ -151,14 +151,14 @@ def test_module_write_is_attributed_to_its_client(node: Node) -> None:
     assert set(own[-1]) == {KEY}
 
 
-def test_an_error_changes_nothing(node: Node) -> None:
+def test_failed_module_write_leaves_the_record_unchanged(node: Node) -> None:
     assert node.run(b"SET", KEY, b"v") == b"OK"
     before = node.record()
     assert "WRONGTYPE" in str(node.run(b"X.LPUSH", KEY, b"x"))
     assert node.record() == before
 
 
-def test_a_key_that_the_server_lost_is_put_back_first(node: Node) -> None:
+def test_module_write_first_restores_a_key_that_the_storage_server_lost(node: Node) -> None:
     assert node.run(b"SET", KEY, b"v") == b"OK"
     node.wire.ask("DEL", KEY)
     assert node.run(b"X.APPEND", KEY, b"w") == 2
@@ -194,7 +194,7 @@ def test_write_that_has_waited_for_the_server_does_not_start_late(node: Node, is
     assert node.run(b"GET", KEY) == b"older"
 
 
-def test_former_primary_answers_unknown(node: Node) -> None:
+def test_module_write_gets_unknown_if_the_primary_changed_meanwhile(node: Node) -> None:
     node.run(b"GET", KEY)
     said = node.submit(b"X.SET", KEY, b"v")
     node.engine.table.of_key(KEY).term += 1
@@ -224,7 +224,7 @@ def test_commands_wait_in_order_behind_a_module_write(node: Node) -> None:
     assert node.wire.ask("GET", KEY) == b"z"
 
 
-def test_quorum_read_runs_again_after_a_change(node: Node) -> None:
+def test_module_read_at_quorum_runs_again_if_its_key_changes_meanwhile(node: Node) -> None:
     assert node.run(b"SET", KEY, b"v") == b"OK"
     said = node.submit(b"X.GET", KEY)
     assert node.submit(b"SET", KEY, b"w") == [b"+OK\r\n"]
@@ -240,7 +240,7 @@ def test_a_module_write_gets_no_reply_when_its_server_is_lost(node: Node) -> Non
     assert said == []
 
 
-def test_the_connection_speaks_resp2_again_afterwards(node: Node) -> None:
+def test_storage_connection_returns_to_resp2_after_a_resp3_module_command(node: Node) -> None:
     said = node.submit(b"X.GET", KEY, resp=3, level=Level.DC_ONE)
     more = node.submit(b"X.SET", KEY, b"v", resp=3)
     again = node.submit(b"X.GET", b"other")

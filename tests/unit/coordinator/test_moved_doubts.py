@@ -86,7 +86,7 @@ Change = Callable[[Cluster], None]
 
 
 @pytest.mark.parametrize("change", [divide_the_successors_rack, forget_a_replica])
-def test_a_write_that_only_a_missing_replica_has_acknowledged_is_not_withdrawn(
+def test_write_that_only_a_missing_replica_has_acknowledged_is_not_rolled_back(
     change: Change, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(learning, "why_not_take", lambda *_: "")  # as if it had looked before the faults

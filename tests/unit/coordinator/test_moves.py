@@ -59,7 +59,7 @@ def held(cluster, node):
 # Snapshots
 
 
-def test_a_rack_switches_only_when_the_learner_has_written_a_snapshot():
+def test_rack_switches_only_when_the_joining_node_has_written_a_snapshot():
     cluster, wanted = with_keys("a1"), []
     learner = join(cluster, "a2")
     learner.engine.roster.unsaved.save = wanted.append
@@ -220,7 +220,7 @@ def test_pipelines_keep_their_order_if_their_node_hears_of_new_primaries_only_wh
 
 
 @pytest.mark.parametrize("nodes", ["a1 a2 b1", "a1 a2 b1 c1"])
-def test_the_heir_of_a_forgotten_node_is_no_primary_while_it_copies(nodes, monkeypatch):
+def test_successor_of_a_forgotten_node_is_no_primary_while_it_copies(nodes, monkeypatch):
     cluster = with_keys(nodes)
     cluster.kill("a2")
     cluster.wait(3)
@@ -243,7 +243,7 @@ def test_the_heir_of_a_forgotten_node_is_no_primary_while_it_copies(nodes, monke
     assert set(cluster.ask_each("a1", [f"STRLEN {key}" for key in KEYS[:20]], "DC_ONE")) == {101}
 
 
-def test_the_heir_of_a_forgotten_node_stays_primary_if_quorums_need_it():
+def test_successor_of_a_forgotten_node_stays_primary_if_quorums_need_it():
     cluster = with_keys("a1 a2 b1", {"consistency.write": "DC_QUORUM"})
     cluster.kill("a2")
     cluster.wait(3)
@@ -255,7 +255,7 @@ def test_the_heir_of_a_forgotten_node_stays_primary_if_quorums_need_it():
     assert (heir.engine.own.has_unlearned, heir.engine.own.is_copying) == (True, False)
 
 
-def test_a_learner_is_not_passed_over_at_its_switch(monkeypatch):
+def test_joining_node_never_reports_uncopied_slots_when_it_becomes_their_owner(monkeypatch):
     cluster, seen, report = with_keys(), set(), OwnState.report
     monkeypatch.setattr(
         OwnState, "report", lambda own, turn: seen.add(own.has_unlearned) or report(own, turn)

@@ -22,7 +22,7 @@ def key_led_by(cluster: Simulation, name: str, *others: bytes) -> bytes:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("racks", [[1, 1, 1], [2, 1, 2]], ids=str)
-def test_keys_are_gathered_for_a_command_that_was_parked(racks: list[int]) -> None:
+def test_sunionstore_that_waited_for_a_failover_still_reads_keys_of_other_shards(racks: list[int]) -> None:
     cluster = Simulation(layout(racks), 1)
     cluster.start()
     victim = "d1r2n1"

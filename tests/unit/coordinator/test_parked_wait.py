@@ -10,7 +10,7 @@ from trio_dynomite.testing.simulation import Simulation
 pytestmark = pytest.mark.usefixtures("few_slots")
 
 
-def test_no_node_goes_on_waiting_for_a_client_that_has_left() -> None:
+def test_wait_command_ends_on_all_nodes_when_its_client_disconnects() -> None:
     simulation = Simulation(layout([1, 1, 1]), 1)
     simulation.start()
     parkings = [node.engine.parking for node in simulation.nodes.values()]

@@ -30,7 +30,7 @@ class Answer:
 
 
 @pytest.mark.parametrize("serves", [True, False])
-def test_a_primary_that_may_not_answer_reads_yet_refuses(serves: bool) -> None:
+def test_primary_refuses_a_forwarded_group_with_a_read_until_it_may_serve_reads(serves: bool) -> None:
     simulation = Simulation(layout([1, 1, 1], [1]), 1)
     simulation.start()
     node, answer, told = simulation.nodes["d1r1n1"], Answer(), []

@@ -51,7 +51,7 @@ def resting(tick_due_s: float = 1000.0, beat_due_s: float = 1000.0) -> Node:
     return node
 
 
-def test_a_pulse_that_has_not_begun_does_nothing() -> None:
+def test_tick_scheduler_does_nothing_before_it_is_started() -> None:
     node = Node()
     assert node.turn(100.0) == []
     assert node.alarm_s == 0.0
@@ -64,18 +64,18 @@ def test_a_busy_node_ticks_at_every_interval() -> None:
     assert node.turn(node.alarm_s) == ["tick"]
 
 
-def test_idle_node_takes_the_longest_rest() -> None:
+def test_idle_node_sets_its_tick_timer_to_the_longest_interval() -> None:
     node = resting()
     assert node.alarm_s == 100.0 + REST_S
     assert node.turn(node.alarm_s) == ["tick"]
 
 
-def test_the_alarm_is_set_to_the_next_due_time() -> None:
+def test_tick_timer_is_set_to_the_next_due_time() -> None:
     assert resting(tick_due_s=100.7).alarm_s == 100.7
     assert resting(beat_due_s=100.2).alarm_s == 100.2
 
 
-def test_a_turn_moves_the_alarm_to_an_earlier_due_time() -> None:
+def test_loop_iteration_moves_the_tick_timer_to_an_earlier_due_time() -> None:
     node = resting()
     node.tick_due_s = 100.3
     assert node.turn(100.1) == []
@@ -86,7 +86,7 @@ def test_a_turn_moves_the_alarm_to_an_earlier_due_time() -> None:
     assert node.turn(100.12) == ["tick"]
 
 
-def test_a_turn_shortly_before_the_alarm_does_its_work_early() -> None:
+def test_loop_iteration_shortly_before_the_timer_sends_the_heartbeat_early() -> None:
     node = resting(beat_due_s=100.2)
     assert node.turn(100.09) == []
     assert node.turn(100.11) == ["beat"]
@@ -102,7 +102,7 @@ def test_heartbeats_run_between_ticks() -> None:
     assert taken.count(["beat"]) == 38
 
 
-def test_alarm_is_always_followed_when_it_rings() -> None:
+def test_expired_tick_timer_always_runs_work_and_is_set_later() -> None:
     """Else it would ring again and again."""
     rng = random.Random(1)
     node = resting()
@@ -113,27 +113,27 @@ def test_alarm_is_always_followed_when_it_rings() -> None:
         assert node.alarm_s > now_s
 
 
-def test_frequent_turns_keep_the_tick_alarm() -> None:
+def test_frequent_loop_iterations_keep_the_timer_at_the_tick_interval() -> None:
     node = resting()
     for number in range(20):
         node.turn(100.0 + number / 1000)
     assert node.alarm_s == 100.0 + TICK_S
 
 
-def test_timely_turn_is_not_late() -> None:
+def test_punctual_ticks_add_no_event_loop_lag() -> None:
     node = resting(tick_due_s=0.0)
     for number in range(100):
         node.turn(100.0 + number * TICK_S)
     assert node.late_s == 0.0
 
 
-def test_turn_long_after_the_alarm_is_late() -> None:
+def test_tick_long_after_its_timer_counts_as_event_loop_lag() -> None:
     node = resting(beat_due_s=100.2)
     node.turn(103.2)
     assert round(node.late_s, 3) == 3.0
 
 
-def test_long_turn_makes_the_node_late() -> None:
+def test_long_loop_iteration_counts_as_event_loop_lag() -> None:
     node = resting(tick_due_s=0.0)
     node.pulse.go_on(100.1)
     node.pulse.go_on(102.15)

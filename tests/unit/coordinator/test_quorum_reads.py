@@ -28,7 +28,9 @@ def newer(cluster: Simulation, key: bytes, value: bytes) -> Record:
 
 
 @pytest.mark.parametrize("reader", ["d1r1n1", "d1r2n1", "d1r3n1"])
-def test_reply_includes_a_write_that_arrives_in_its_turn(cluster: Simulation, reader: str) -> None:
+def test_quorum_read_includes_a_write_that_arrives_in_the_same_loop_iteration(
+    cluster: Simulation, reader: str
+) -> None:
     """Its digest was compared, so the reply must be of it: it may have been acknowledged before the read."""
     cluster.ask(reader, QUORUM, b"SET", b"k", b"old")
     cluster.run_for(0.5)

@@ -82,7 +82,7 @@ def test_every_rack_is_primary_for_its_share(cluster: Cluster) -> None:
         assert (route.is_primary, route.primary_name) == (first == ME, "" if first == ME else first)
 
 
-def test_primary_in_limbo_is_not_replaced(cluster: Cluster) -> None:
+def test_disconnected_primary_is_not_replaced_before_it_is_down(cluster: Cluster) -> None:
     route = next(route for route in cluster.engine.table.routes if route.placement.all[0] == SECOND)
     cluster.away(SECOND, Liveness.LIMBO)
 
@@ -112,7 +112,7 @@ def test_only_normal_nodes_are_primary_or_serve(cluster: Cluster, state: NodeSta
         assert cluster.peer(SECOND) in route.copies
 
 
-def test_a_node_that_is_not_normal_itself_does_not_lead_or_serve(cluster: Cluster) -> None:
+def test_node_in_standby_is_no_primary_and_serves_no_reads(cluster: Cluster) -> None:
     cluster.engine.set_state(NodeState.STANDBY)
 
     assert not any(
@@ -141,7 +141,7 @@ def test_a_primary_whose_replicas_disagree_is_not_ready(cluster: Cluster) -> Non
     assert not any(route.is_ready for route in cluster.engine.table.routes)
 
 
-def test_a_node_left_alone_is_ready_for_what_one_copy_can_do(cluster: Cluster) -> None:
+def test_node_whose_peers_are_down_serves_only_dc_one(cluster: Cluster) -> None:
     cluster.away(SECOND, Liveness.DOWN)
     cluster.away(THIRD, Liveness.DOWN)
 

@@ -36,7 +36,7 @@ def fill(lone: Lone, keys: list[bytes]) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("partitioner", PARTITIONERS)
 @pytest.mark.parametrize("count", [b"1", b"7", b"10", b"1000", b"1000000000"])
-def test_every_key_comes_once(partitioner: str, count: bytes) -> None:
+def test_scan_returns_every_key_once(partitioner: str, count: bytes) -> None:
     lone = lone_node(partitioner)
     keys = [b"key:%d" % number for number in range(300)] + [b"{tag}%d" % number for number in range(50)]
     fill(lone, keys)
@@ -56,7 +56,7 @@ def test_an_empty_database_is_scanned_in_one_call() -> None:
 @pytest.mark.parametrize(
     ("keys", "options"), [(9, ()), (300, (b"COUNT", b"300")), (300, (b"COUNT", b"9999"))]
 )
-def test_a_count_of_all_keys_gives_all_in_one_call(
+def test_scan_with_a_count_of_all_keys_returns_them_in_one_call(
     partitioner: str, keys: int, options: tuple[bytes, ...]
 ) -> None:
     lone = lone_node(partitioner)
@@ -87,7 +87,7 @@ def test_scan_count_applies_before_the_filters() -> None:
 
 
 @pytest.mark.parametrize("partitioner", PARTITIONERS)
-def test_cursors_may_be_kept_as_doubles(partitioner: str) -> None:
+def test_scan_cursors_survive_conversion_to_a_double(partitioner: str) -> None:
     """In JavaScript, and by Lua, which writes 14 digits."""
     lone = lone_node(partitioner)
     keys = [b"key:%d" % number for number in range(300)] + [b"{tag}%d" % number for number in range(200)]
@@ -153,7 +153,9 @@ def test_a_slot_with_many_keys_is_given_in_pages(partitioner: str) -> None:
 
 @settings(max_examples=25, deadline=None)
 @given(st.integers(0, 2**32), st.sampled_from(PARTITIONERS))
-def test_keys_that_come_and_go_disturb_no_other(seed: int, partitioner: str) -> None:
+def test_scan_returns_lasting_keys_once_while_others_are_added_and_deleted(
+    seed: int, partitioner: str
+) -> None:
     rng = random.Random(seed)
     lone = lone_node(partitioner)
     stay = {b"{t%d}stay:%d" % (n % 5, n) for n in range(60)}
@@ -201,7 +203,7 @@ def test_invalid_cursor_is_refused(cursor: bytes) -> None:
 
 
 @pytest.mark.parametrize("cursor", [b"1", b"281474976710655", b"4611686018427387903"])
-def test_any_number_is_a_cursor(cursor: bytes) -> None:
+def test_scan_accepts_any_number_as_a_cursor(cursor: bytes) -> None:
     reply = lone_node().ask(b"SCAN", cursor)
 
     assert reply[1] == []
@@ -218,7 +220,7 @@ def test_any_number_is_a_cursor(cursor: bytes) -> None:
         ((b"NOSUCH", b"1"), "ERR syntax error"),
     ],
 )
-def test_mistakes_are_reported_as_redis_does(options: tuple[bytes, ...], mistake: str) -> None:
+def test_invalid_scan_options_get_the_errors_of_redis(options: tuple[bytes, ...], mistake: str) -> None:
     assert str(lone_node().ask(b"SCAN", b"0", *options)) == mistake
 
 

@@ -49,7 +49,9 @@ def found(lone: Lone, *options: bytes) -> list[bytes]:
 @pytest.mark.slow
 @pytest.mark.parametrize("partitioner", PARTITIONERS)
 @pytest.mark.parametrize("is_on_disk", [False, True])
-def test_a_huge_slot_is_read_a_few_times(partitioner: str, is_on_disk: bool, passes: list[int]) -> None:
+def test_scan_reads_a_huge_slot_only_a_few_times(
+    partitioner: str, is_on_disk: bool, passes: list[int]
+) -> None:
     lone = lone_node(partitioner, rocks_store) if is_on_disk else lone_node(partitioner)
     others = [b"key:%d" % number for number in range(50)]
     write(lone, KEYS + others).ask(b"DEL", *KEYS[:500])
@@ -61,7 +63,7 @@ def test_a_huge_slot_is_read_a_few_times(partitioner: str, is_on_disk: bool, pas
     assert len(passes) <= 10
 
 
-def test_later_scan_finds_keys_newer_than_its_window(passes: list[int]) -> None:
+def test_scan_finds_keys_written_after_an_earlier_scan_cached_the_slot(passes: list[int]) -> None:
     lone = write(lone_node(), KEYS[:100])
     lone.ask(b"SCAN", b"0")
     passes.clear()
@@ -73,7 +75,7 @@ def test_later_scan_finds_keys_newer_than_its_window(passes: list[int]) -> None:
 
 
 @pytest.mark.slow
-def test_many_scans_take_turns_while_keys_come_and_go() -> None:
+def test_concurrent_scans_return_their_keys_once_while_keys_are_added_and_deleted() -> None:
     rng, lone = Random(1), write(lone_node(), KEYS[:300])
     begun = [{b"0"} for _ in range(20)]
     scans = {number: scan(lone.ask, b"COUNT", b"%d" % rng.randint(5, 60)) for number in range(20)}
@@ -94,7 +96,9 @@ def test_many_scans_take_turns_while_keys_come_and_go() -> None:
         assert wanted <= set(keys)
 
 
-def test_a_call_that_would_wait_for_long_gets_its_cursor_back(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_scan_call_that_would_take_long_returns_its_cursor_and_no_keys(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(scanner, "_PATIENCE_S", 0.01)
     lone = write(lone_node(), KEYS)
     cursor = b"%d" % (lone.engine.store.slot_of(KEYS[0]) << PLACE_BITS - FINE_BITS)
@@ -103,7 +107,9 @@ def test_a_call_that_would_wait_for_long_gets_its_cursor_back(monkeypatch: pytes
     assert found(lone, b"COUNT", b"500") == sorted(KEYS)
 
 
-def test_a_script_is_not_led_back_by_the_window_of_another_scan(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_scan_in_a_script_advances_despite_the_cached_keys_of_another_scan(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(scanner, "_PATIENCE_S", 0.0)
     lone = write(lone_node(), KEYS)
     slot = lone.engine.store.slot_of(KEYS[0])
@@ -119,7 +125,7 @@ def test_a_script_is_not_led_back_by_the_window_of_another_scan(monkeypatch: pyt
     assert page.cursor > middle
 
 
-def test_the_cursor_0_is_not_given_back(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_scan_of_slot_0_does_not_end_early_with_cursor_0(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(scanner, "_PATIENCE_S", 0.0)
     lone, keys = lone_node(), [b"{06S}%d" % number for number in range(5 * STEP)]
     assert lone.engine.store.slot_of(keys[0]) == 0
@@ -127,7 +133,7 @@ def test_the_cursor_0_is_not_given_back(monkeypatch: pytest.MonkeyPatch) -> None
     assert found(write(lone, keys)) == sorted(keys)
 
 
-def test_an_abandoned_scan_stops_costing_anything() -> None:
+def test_abandoned_scan_stops_tracking_writes_after_a_minute() -> None:
     lone = write(lone_node(), KEYS[:100])
     lone.ask(b"SCAN", b"0")
     assert lone.engine.store.written is not None

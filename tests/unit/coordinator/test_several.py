@@ -55,7 +55,7 @@ def test_set_algebra_works_across_primaries(cluster: Simulation, level: Level) -
     assert cluster.ask(names[0], level, b"SDIFF", second, first, first) == b"*1\r\n$1\r\nd\r\n"
 
 
-def test_gathered_reads_are_repaired_at_a_quorum(cluster: Simulation) -> None:
+def test_quorum_zunion_across_primaries_returns_the_latest_scores(cluster: Simulation) -> None:
     first, second = apart(cluster, 2)
     name = sorted(cluster.nodes)[0]
     for number in range(20):
@@ -141,7 +141,7 @@ def test_in_a_transaction_sort_reads_the_weights_of_any_primary(cluster: Simulat
     assert in_transaction(b"SORT", b"{x}", b"BY", b"w_{x}_*", b"GET", b"#") == b"*1\r\n*0\r\n"
 
 
-def test_copies_and_comparisons_of_strings_gather(cluster: Simulation) -> None:
+def test_copy_and_string_comparisons_work_across_primaries(cluster: Simulation) -> None:
     first, second = apart(cluster, 2)
     names = sorted(cluster.nodes)
     cluster.ask(names[0], QUORUM, b"SADD", first, b"a", b"b")
@@ -187,7 +187,7 @@ def in_turn(cluster: Simulation, name: str, act: Callable[[SimNode, Client], byt
     return answers[0]
 
 
-def test_a_transaction_runs_at_once_or_not_at_all(cluster: Simulation) -> None:
+def test_transaction_runs_only_while_its_watched_key_is_unchanged(cluster: Simulation) -> None:
     first = apart(cluster, 1)[0]
     for name in sorted(cluster.nodes):
         cluster.ask(name, QUORUM, b"DEL", first)
@@ -213,7 +213,7 @@ def version_of(cluster: Simulation, name: str, key: bytes) -> int:
     return int(reply.removeprefix(b"*1\r\n:")) % (1 << 32)
 
 
-def test_a_key_that_came_and_went_has_changed(cluster: Simulation) -> None:
+def test_watched_key_has_a_new_version_after_it_was_created_and_deleted(cluster: Simulation) -> None:
     """A record without a value, one without elements, and one that was never there."""
     key, other = apart(cluster, 1)[0], sorted(cluster.nodes)[0]
     for name in sorted(cluster.nodes):
@@ -228,7 +228,7 @@ def test_a_key_that_came_and_went_has_changed(cluster: Simulation) -> None:
             before = after
 
 
-def test_misrouted_request_of_a_peer_goes_back_undone() -> None:
+def test_misrouted_request_of_a_peer_is_returned_without_running() -> None:
     """It is asked for keys of two primaries, and leads neither."""
     simulation = Simulation(layout([3, 3, 3]), 1)
     simulation.start()

@@ -17,7 +17,7 @@ FIVE = ["d1r1n1", "d1r1n2", "d1r2n1", "d1r3n1", "d1r3n2"]
 @pytest.mark.parametrize("partitioner", ["slots", "murmur"])
 @pytest.mark.parametrize("start", [0, 1, 5000])
 @pytest.mark.parametrize("slots_max", [1000, 16384])
-def test_stretches_cover_the_ring_once(partitioner: str, start: int, slots_max: int) -> None:
+def test_parts_of_a_keyspace_walk_cover_the_ring_once(partitioner: str, start: int, slots_max: int) -> None:
     engine = Simulation(layout([2, 1, 2], partitioner=partitioner), 1).nodes["d1r1n1"]
     engine.start()
     table = engine.engine.table
@@ -32,7 +32,7 @@ def test_stretches_cover_the_ring_once(partitioner: str, start: int, slots_max: 
     assert at == ring_size
 
 
-def test_a_walk_over_all_keys_takes_many_turns() -> None:
+def test_keys_command_is_spread_over_many_loop_iterations() -> None:
     lone = lone_node()
     for number in range(100):
         lone.ask(b"SET", b"key:%d" % number, b"v")
@@ -43,7 +43,7 @@ def test_a_walk_over_all_keys_takes_many_turns() -> None:
 
 
 @pytest.mark.parametrize("partitioner", ["slots", "murmur"])
-def test_all_nodes_together_answer_for_all_keys(partitioner: str) -> None:
+def test_commands_on_all_keys_cover_the_whole_cluster_through_any_node(partitioner: str) -> None:
     simulation = Simulation(layout([2, 1, 2], partitioner=partitioner), 3)
     simulation.start()
     keys = [b"key:%d" % number for number in range(40)]
@@ -60,7 +60,7 @@ def test_all_nodes_together_answer_for_all_keys(partitioner: str) -> None:
         assert simulation.ask(name, Level.DC_ONE, b"RANDOMKEY") == b"$-1\r\n"
 
 
-def test_a_walk_goes_around_a_node_that_dies_under_way() -> None:
+def test_flush_completes_or_fails_if_a_node_dies_during_it() -> None:
     simulation = Simulation(layout([1, 1, 1]), 4)
     simulation.start()
     for number in range(30):
@@ -77,7 +77,7 @@ def test_a_walk_goes_around_a_node_that_dies_under_way() -> None:
         assert simulation.ask("d1r3n1", Level.DC_QUORUM, b"DBSIZE") == b":0\r\n"
 
 
-def test_unreachable_range_gives_an_error_in_time() -> None:
+def test_keys_command_fails_in_time_if_a_range_is_unreachable() -> None:
     simulation = Simulation(layout([2, 2]), 5)
     simulation.start()
     for name in ("d1r1n2", "d1r2n2"):

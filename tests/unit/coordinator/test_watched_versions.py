@@ -32,7 +32,7 @@ def collect(lone: Lone) -> None:
     raise_cutoff(keyspace.store, keyspace.store.slot_of(KEY), cutoff_at(milliseconds(keyspace.clock.last)))
 
 
-def test_a_flush_changes_what_was_there_and_nothing_else(lone: Lone) -> None:
+def test_flushall_changes_the_watched_version_only_of_existing_keys(lone: Lone) -> None:
     assert not changes(lone, [b"FLUSHALL"]), "it never was there"
     lone.ask(b"SET", KEY, b"v")
     lone.turn()
@@ -53,7 +53,7 @@ def test_created_key_counts_as_changed_even_if_deleted_again(lone: Lone) -> None
     assert not changes(lone, [b"HGET", KEY, b"f"])
 
 
-def test_collection_of_earlier_deletions_is_no_change(lone: Lone) -> None:
+def test_collecting_an_earlier_tombstone_does_not_change_a_watched_key(lone: Lone) -> None:
     keyspace = lone.engine.keyspace
     lone.ask(b"SET", KEY, b"v")
     lone.ask(b"DEL", KEY)

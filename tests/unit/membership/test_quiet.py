@@ -24,7 +24,7 @@ def run(machine: Gossip, from_s: float, until_s: float) -> list[tuple[float, str
     return probed
 
 
-def test_lone_member_has_little_to_do() -> None:
+def test_gossip_of_a_lone_member_sleeps_for_over_a_minute() -> None:
     machine = gossip()
     machine.tick(1.0)
     assert machine.due_s > 60.0
@@ -36,7 +36,7 @@ def test_member_with_a_refused_name_is_idle() -> None:
     assert machine.due_s == inf
 
 
-def test_news_for_others_are_due_at_once() -> None:
+def test_queued_rumour_makes_gossip_due_immediately() -> None:
     machine = gossip("a")
     run(machine, 0.0, 1.0)
     assert machine.due_s > machine.now_s
@@ -79,14 +79,14 @@ def test_member_that_falls_silent_is_probed_immediately() -> None:
     assert "b" in {name for _, name in probed}
 
 
-def test_a_late_call_is_no_pause_when_nothing_was_due() -> None:
+def test_late_gossip_tick_keeps_the_health_score_if_nothing_was_due() -> None:
     machine = gossip()
     machine.tick(0.1)
     machine.receive(datagram(Kind.PING, 1, "me"), ("host-of-a", 8101), 30.0)
     assert machine.table.health.score == 0
 
 
-def test_a_late_call_is_a_pause_when_something_was_due() -> None:
+def test_late_gossip_tick_raises_the_health_score_if_something_was_due() -> None:
     machine = gossip("a", "b")
     run(machine, 1.0, 3.0)
     machine.tick(5.0)

@@ -33,7 +33,7 @@ def test_a_confirmation_counts_once_and_only_up_to_the_expected_number() -> None
     assert [suspicion.accuse(name) for name in ("a", "a", "b", "c")] == [True, False, True, False]
 
 
-def test_the_time_of_our_own_pause_does_not_count() -> None:
+def test_suspicion_timeout_excludes_a_pause_of_this_node() -> None:
     suspicion = accused(0, "a")
     suspicion.pause(5.0, 0.0)
     assert suspicion.deadline_s == 17.0
@@ -41,7 +41,7 @@ def test_the_time_of_our_own_pause_does_not_count() -> None:
     assert suspicion.deadline_s == 30.0
 
 
-def test_health_has_bounds() -> None:
+def test_health_score_stays_between_zero_and_its_maximum() -> None:
     health = Health()
     health.answered()
     assert (health.score, health.stretch, health.patience) == (0, 1, 1.0)
@@ -58,7 +58,7 @@ def test_the_transmissions_of_a_rumour_grow_with_the_logarithm_of_the_members(
     assert GossipSettings().transmissions(members) == transmissions
 
 
-def test_a_suspect_has_longer_in_a_large_cluster() -> None:
+def test_suspicion_timeout_grows_with_the_cluster_size() -> None:
     waits = [GossipSettings().suspicion_min_s(members) for members in (1, 3, 10, 100, 1000)]
     assert waits == sorted(waits)
     assert waits[0] > 1.2

@@ -40,7 +40,7 @@ def test_a_ping_is_answered() -> None:
     assert message.number == 17
 
 
-def test_a_ping_for_somebody_else_is_counted() -> None:
+def test_ping_for_another_member_is_counted_and_not_answered() -> None:
     machine = gossip("a")
     machine.receive(datagram(Kind.PING, 17, "b"), HERE, 0.0)
     assert not sent(machine)
@@ -56,7 +56,7 @@ def test_a_suspicion_is_contradicted_with_a_higher_incarnation() -> None:
     assert any(wire.name == "me" and wire.incarnation == 11 for message in spoken for wire in message.members)
 
 
-def test_gossip_forgets_no_member() -> None:
+def test_forgotten_status_in_gossip_is_ignored() -> None:
     machine = gossip("a", "b")
     report(machine, told=told("b", 10, Status.FORGOTTEN))
     line = (_raw(evolve(member("b", 11), status=Status.FORGOTTEN)), 5.0)
@@ -81,7 +81,7 @@ def test_stale_suspicion_gets_the_existing_refutation() -> None:
 
 
 @pytest.mark.parametrize("end", [Status.DEAD, Status.LEFT])
-def test_an_old_rumour_does_not_bring_back_who_is_gone(end: Status) -> None:
+def test_old_rumour_does_not_revive_a_dead_or_departed_member(end: Status) -> None:
     machine = gossip("a", "b")
     report(machine, told=told("b", 10, end))
     report(machine, members=(member("b", 10), member("b", 9)))
@@ -178,7 +178,7 @@ def test_a_node_that_answers_at_both_addresses_has_moved() -> None:
     assert happenings(machine) == [(EventKind.CHANGED, "b")]
 
 
-def test_a_conflict_is_said_once_a_minute() -> None:
+def test_name_conflict_is_reported_once_a_minute() -> None:
     machine = gossip("a", "b")
     said = []
     for second in range(70):
@@ -265,7 +265,7 @@ def test_a_membership_view_is_immutable_and_its_epoch_grows() -> None:
     assert [known.name for known in machine.membership.active] == ["a", "me"]
 
 
-def test_a_full_table_refuses_more() -> None:
+def test_full_member_table_refuses_new_members() -> None:
     machine = gossip("a")
     report(machine, members=tuple(member(f"n{at}") for at in range(20)))
     assert len(machine.membership.members) == 22
@@ -275,7 +275,7 @@ def test_a_full_table_refuses_more() -> None:
     assert machine.table.too_many == 1
 
 
-def test_a_table_of_many_goes_in_pages_that_fit() -> None:
+def test_large_member_table_is_sent_in_pages_that_fit_a_datagram() -> None:
     machine = gossip(*(f"node{at}" for at in range(500)))
     machine.receive(datagram(Kind.COMPARE, bytes(8 * 128), sender="node1"), HERE, 0.0)
     datagrams = machine.take_datagrams()

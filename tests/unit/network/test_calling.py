@@ -52,7 +52,7 @@ async def is_answered(connect_s: float, round_trip_s: float) -> bool:
 @pytest.mark.parametrize(
     ("connect_s", "round_trip_s", "expected"), [(0.9, 0.9, True), (1.1, 0.0, False), (0.0, 1.1, False)]
 )
-def test_call_has_the_timeout_for_each_round_trip(
+def test_connect_timeout_applies_to_each_round_trip_of_a_handshake(
     connect_s: float, round_trip_s: float, expected: bool
 ) -> None:
     clock = trio.testing.MockClock(autojump_threshold=0)

@@ -121,7 +121,7 @@ async def test_two_nodes_learn_of_each_other(ports: list[int], host: str, listen
         nursery.cancel_scope.cancel()
 
 
-async def test_malformed_host_is_no_address(ports: list[int]) -> None:
+async def test_gossip_resolves_a_malformed_host_to_no_address(ports: list[int]) -> None:
     node = Couple(ports, "node..test", "127.0.0.1").nodes[0]
     async with trio.open_nursery() as nursery:
         await node.start(nursery)
@@ -129,7 +129,7 @@ async def test_malformed_host_is_no_address(ports: list[int]) -> None:
         nursery.cancel_scope.cancel()
 
 
-async def test_leaving_member_is_heard(ports: list[int]) -> None:
+async def test_leaving_member_causes_a_left_event_at_its_peer(ports: list[int]) -> None:
     couple = Couple(ports)
     async with trio.open_nursery() as nursery:
         for node in couple.nodes:
@@ -158,7 +158,7 @@ async def test_garbage_is_counted_and_harmless(ports: list[int]) -> None:
     assert all(task.endpoint.gossip.counters.foreign > 0 for task in couple.tasks)
 
 
-async def test_a_port_that_is_taken_is_said(ports: list[int]) -> None:
+async def test_taken_gossip_port_raises_an_error_with_the_address(ports: list[int]) -> None:
     couple = Couple(ports)
     task = couple.tasks[0]
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
@@ -167,7 +167,7 @@ async def test_a_port_that_is_taken_is_said(ports: list[int]) -> None:
             await task.run()
 
 
-async def test_unknown_host_costs_only_its_datagrams(ports: list[int]) -> None:
+async def test_unresolvable_member_does_not_stop_gossip_with_the_others(ports: list[int]) -> None:
     couple = Couple(ports)
     task = couple.tasks[0]
     async with trio.open_nursery() as nursery:
@@ -181,7 +181,7 @@ async def test_unknown_host_costs_only_its_datagrams(ports: list[int]) -> None:
         nursery.cancel_scope.cancel()
 
 
-async def test_gossip_can_be_ended_alone(ports: list[int]) -> None:
+async def test_cancelled_gossip_task_frees_its_port(ports: list[int]) -> None:
     couple = Couple(ports)
     task = couple.tasks[0]
     async with trio.open_nursery() as nursery:

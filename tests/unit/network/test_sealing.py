@@ -11,7 +11,7 @@ DATA = b"\xd7\x01 node7 lives"
 
 
 @pytest.mark.parametrize("encrypts", [False, True])
-def test_only_who_knows_the_secret_makes_datagrams(encrypts: bool) -> None:
+def test_datagram_is_accepted_only_if_sealed_with_the_same_secret(encrypts: bool) -> None:
     ours, theirs = Seal(SECRET, encrypts, True), Seal(OTHER, encrypts, True)
     (sealed,) = ours.close(DATA)
     assert ours.open(sealed) == DATA
@@ -43,7 +43,7 @@ def test_a_node_in_transition_sends_and_reads_sealed_and_plain_datagrams() -> No
 
 
 @pytest.mark.parametrize("encrypts", [False, True])
-def test_a_recorded_datagram_is_taken_once(encrypts: bool) -> None:
+def test_replayed_datagram_is_rejected(encrypts: bool) -> None:
     node, *others = (Seal(SECRET, encrypts, True) for _ in range(3))
     sent = [sealed for each in others for _ in range(2000) for sealed in each.close(DATA)]
     Random(1).shuffle(near := sent[:500])
@@ -51,7 +51,7 @@ def test_a_recorded_datagram_is_taken_once(encrypts: bool) -> None:
     assert [node.open(sealed) for sealed in sent] == [None] * 4000
 
 
-def test_a_datagram_that_is_much_too_late_is_not_taken() -> None:
+def test_datagram_older_than_the_replay_window_is_rejected() -> None:
     node, other = Seal(SECRET, False, True), Seal(SECRET, False, True)
     sent = [other.close(DATA)[0] for _ in range(LATE_MAX + 1)]
     assert node.open(sent[-1]) == DATA

@@ -35,7 +35,7 @@ def make(root: Client, name: str, rules: str) -> None:
     assert root.raw("ACL", "SETUSER", name, *rules.split()) == b"+OK\r\n"
 
 
-def test_every_row_has_an_answer() -> None:
+def test_every_acl_subcommand_has_a_handler() -> None:
     assert {row.name for row in ACL_ROWS} - {"acl"} == set(acl.ANSWERS)
 
 
@@ -78,7 +78,7 @@ def test_a_client_has_the_user_of_its_last_successful_login(subject: Subject, ro
     assert client("GET", "b") is None
 
 
-def test_a_pipeline_is_gated_command_by_command(subject: Subject, root: Client) -> None:
+def test_permissions_are_checked_for_each_command_of_a_pipeline(subject: Subject, root: Client) -> None:
     make(root, "alice", "on nopass +get +exists ~a*")
     client, table = subject.client(), subject.engine.table
     key = next(key for key in map(b"a%d".__mod__, range(100)) if table.of_key(key).is_primary)
@@ -203,7 +203,7 @@ def test_requirepass_is_the_default_users_password(subject: Subject, root: Clien
     assert subject.client()("GET", "k") is None
 
 
-def test_the_log_names_the_user_and_what_was_refused(subject: Subject, root: Client) -> None:
+def test_acl_log_names_the_user_and_what_was_refused(subject: Subject, root: Client) -> None:
     make(root, "alice", "on >a +@all -del ~a")
     client = subject.client("10.0.0.9:7")
     client.error("AUTH", "alice", "wrong")
@@ -277,7 +277,7 @@ TOO_LONG = b"-ERR Protocol error: unauthenticated bulk length\r\n"
         (AUTH_SECRET + b"*11\r\n$3\r\nDEL\r\n", b"+OK\r\n"),
     ],
 )
-def test_client_before_login_may_send_little(
+def test_large_request_before_the_login_closes_the_connection(
     subject: Subject, root: Client, sent: bytes, said: bytes
 ) -> None:
     make(root, "default", ">secret")
@@ -292,14 +292,16 @@ def test_client_before_login_may_send_little(
         assert client.session.user is subject.server.users.default
 
 
-def test_any_client_may_send_much_without_a_password(subject: Subject) -> None:
+def test_large_request_needs_no_login_if_there_is_no_password(subject: Subject) -> None:
     client = subject.client()
     client.session.received(b"*11\r\n$4\r\nMGET\r\n$16385\r\n")
     assert client.wire.sent == []
     assert client.wire.closed_for is None
 
 
-def test_client_before_login_must_read_its_replies(subject: Subject, root: Client) -> None:
+def test_client_that_reads_no_replies_before_the_login_is_disconnected(
+    subject: Subject, root: Client
+) -> None:
     make(root, "default", ">secret")
     client = subject.client()
     client.wire.unsent = STRANGERS_OUTPUT

@@ -21,7 +21,7 @@ def ids(reply: str) -> list[int]:
     return [int(fields(line)["id"]) for line in reply.splitlines()]
 
 
-def test_info_describes_the_client(subject: Subject, client: Client) -> None:
+def test_client_info_describes_the_connection(subject: Subject, client: Client) -> None:
     subject.engine.begin(subject.engine.turn.now_ms, subject.engine.turn.mono_s + 7)
     client("CLIENT", "SETNAME", "bob")
     client("CLIENT", "SETINFO", "lib-name", "mine")
@@ -33,7 +33,7 @@ def test_info_describes_the_client(subject: Subject, client: Client) -> None:
     assert (told["age"], told["idle"], told["cmd"], told["resp"]) == ("7", "0", "client|info", "2")
 
 
-def test_a_client_without_a_name_has_none(client: Client) -> None:
+def test_client_getname_is_null_without_a_name(client: Client) -> None:
     assert client.raw("CLIENT", "GETNAME") == b"$-1\r\n"
     client("CLIENT", "SETNAME", "bob")
     client("CLIENT", "SETNAME", "")
@@ -41,14 +41,16 @@ def test_a_client_without_a_name_has_none(client: Client) -> None:
 
 
 @pytest.mark.parametrize("name", ["a b", "a\nb", "\x7f", "é"])
-def test_a_name_that_would_spoil_the_list_is_refused(client: Client, name: str) -> None:
+def test_client_setname_refuses_spaces_and_special_characters(client: Client, name: str) -> None:
     rest = "cannot contain spaces, newlines or special characters."
     assert client.error("CLIENT", "SETNAME", name) == f"ERR Client names {rest}"
     assert client.error("CLIENT", "SETINFO", "LIB-NAME", name) == f"ERR lib-name {rest}"
     assert client.error("CLIENT", "SETINFO", "colour", "red") == "ERR Unrecognized option 'colour'"
 
 
-def test_list_returns_all_clients_or_those_that_match_the_filters(subject: Subject, client: Client) -> None:
+def test_client_list_returns_all_clients_or_those_that_match_the_filters(
+    subject: Subject, client: Client
+) -> None:
     other, third = subject.client("10.0.0.9:5001"), subject.client("10.0.0.9:5002")
     one, two, three = client.session.id, other.session.id, third.session.id
     assert ids(client.text("CLIENT", "LIST")) == [one, two, three]
@@ -78,19 +80,23 @@ def test_a_client_that_left_is_not_listed(subject: Subject, client: Client) -> N
         (("KILL", "MAXAGE", "x"), "ERR maxage is not an integer or out of range"),
     ],
 )
-def test_filters_are_refused_in_valkeys_words(client: Client, words: tuple[str, ...], error: str) -> None:
+def test_invalid_client_filters_get_valkeys_errors(
+    client: Client, words: tuple[str, ...], error: str
+) -> None:
     assert client.error("CLIENT", *words) == error
     assert client.wire.closed_for is None
 
 
-def test_kill_by_address_ends_that_connection(subject: Subject, client: Client) -> None:
+def test_client_kill_by_address_closes_that_connection(subject: Subject, client: Client) -> None:
     other = subject.client("10.0.0.9:5001")
     assert client("CLIENT", "KILL", "10.0.0.9:5001") == b"OK"
     assert other.wire.closed_for is not None
     assert list(subject.server.sessions) == [client.session.id]
 
 
-def test_kill_by_filter_counts_and_spares_the_killer(subject: Subject, client: Client) -> None:
+def test_client_kill_by_filter_returns_the_count_and_spares_the_caller(
+    subject: Subject, client: Client
+) -> None:
     others = [subject.client(), subject.client()]
     assert client("CLIENT", "KILL", "TYPE", "normal") == 2
     assert all(other.wire.closed_for for other in others)
@@ -102,7 +108,7 @@ def test_a_client_that_kills_itself_still_gets_its_reply(client: Client) -> None
     assert client.wire.closed_for is not None
 
 
-def test_kill_by_age_takes_the_old_ones_only(subject: Subject, client: Client) -> None:
+def test_client_kill_maxage_closes_only_older_connections(subject: Subject, client: Client) -> None:
     old = subject.client()
     subject.engine.begin(subject.engine.turn.now_ms, subject.engine.turn.mono_s + 60)
     young = subject.client()
@@ -111,7 +117,7 @@ def test_kill_by_age_takes_the_old_ones_only(subject: Subject, client: Client) -
     assert young.wire.closed_for is None
 
 
-def test_reply_off_silences_everything_until_on(client: Client) -> None:
+def test_client_reply_off_silences_everything_until_on(client: Client) -> None:
     assert client.raw("CLIENT", "REPLY", "OFF") == b""
     assert client.raw("PING") == b""
     assert client.raw("NOSUCH") == b""
@@ -120,25 +126,25 @@ def test_reply_off_silences_everything_until_on(client: Client) -> None:
 
 
 @pytest.mark.parametrize("command", ["PING", "RESET"])
-def test_reply_skip_silences_exactly_the_next_reply(client: Client, command: str) -> None:
+def test_client_reply_skip_silences_exactly_the_next_reply(client: Client, command: str) -> None:
     assert client.raw("CLIENT", "REPLY", "SKIP") == b""
     assert client.raw(command) == b""
     assert client.raw("PING") == b"+PONG\r\n"
 
 
-def test_no_evict_and_no_touch_take_on_and_off(client: Client) -> None:
+def test_client_no_evict_and_no_touch_accept_only_on_and_off(client: Client) -> None:
     assert client("CLIENT", "NO-EVICT", "on") == client("CLIENT", "NO-TOUCH", "OFF") == b"OK"
     assert client.error("CLIENT", "NO-EVICT", "perhaps") == "ERR syntax error"
 
 
-def test_unblock_takes_those_who_are_blocked_only(client: Client) -> None:
+def test_client_unblock_returns_0_for_a_client_that_is_not_blocked(client: Client) -> None:
     assert client("CLIENT", "UNBLOCK", "5", "ERROR") == 0
     assert client("CLIENT", "UNBLOCK", str(client.session.id)) == 0
     assert client.error("CLIENT", "UNBLOCK", "5", "foo").endswith("reason should be TIMEOUT or ERROR")
     assert client.error("CLIENT", "UNBLOCK", "x") == "ERR value is not an integer or out of range"
 
 
-def test_unblock_ends_the_wait_of_another(subject: Subject) -> None:
+def test_client_unblock_ends_a_blpop_with_null_or_an_error(subject: Subject) -> None:
     client = subject.client()
     ends: list[bytes] = []
     for words in ((), ("TIMEOUT",), ("ERROR",)):
@@ -185,7 +191,9 @@ def test_client_that_leaves_while_blocked_takes_nothing(subject: Subject) -> Non
         ("MAXAGE 5 SKIPME yes", [2, 3]),
     ],
 )
-def test_filters_distinguish_clients(subject: Subject, words: str, expected: list[int]) -> None:
+def test_client_list_filters_select_the_matching_clients(
+    subject: Subject, words: str, expected: list[int]
+) -> None:
     me, bob, other = subject.client("10.0.0.9:1"), subject.client("10.0.0.9:2"), subject.client("10.0.0.8:3")
     bob("CLIENT", "SETNAME", "bob")
     bob.raw("SUBSCRIBE", "c")
@@ -210,7 +218,7 @@ def test_filters_distinguish_clients(subject: Subject, words: str, expected: lis
         ("NOT-USER nobody", "ERR No such user 'nobody'"),
     ],
 )
-def test_more_filters_are_refused_in_valkeys_words(client: Client, words: str, error: str) -> None:
+def test_invalid_client_list_filters_get_valkeys_errors(client: Client, words: str, error: str) -> None:
     assert client.error("CLIENT", "LIST", *words.split()) == error
 
 

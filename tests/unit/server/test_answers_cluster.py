@@ -42,7 +42,9 @@ def primaries(client: Client) -> dict[int, int]:
     }
 
 
-def test_slots_cover_the_ring_once_with_the_acting_primary_first(subject: Subject, client: Client) -> None:
+def test_cluster_slots_covers_the_ring_once_with_the_acting_primary_first(
+    subject: Subject, client: Client
+) -> None:
     entries = client("CLUSTER", "SLOTS")
     covered = [slot for first, last, *_ in entries for slot in range(first, last + 1)]
     assert covered == list(range(16384))
@@ -53,7 +55,7 @@ def test_slots_cover_the_ring_once_with_the_acting_primary_first(subject: Subjec
         assert sorted(ports(entry)) == [7001, 7002, 7003]
 
 
-def test_slots_follow_a_fail_over_and_leave_the_dead_out(subject: Subject, client: Client) -> None:
+def test_cluster_slots_follows_a_failover_and_leaves_out_dead_nodes(subject: Subject, client: Client) -> None:
     before = primaries(client)
     subject.down("n2")
     after = primaries(client)
@@ -62,14 +64,16 @@ def test_slots_follow_a_fail_over_and_leave_the_dead_out(subject: Subject, clien
     assert all(after[slot] == port for slot, port in before.items() if port != 7002)
 
 
-def test_peer_in_limbo_is_still_primary(subject: Subject, client: Client) -> None:
+def test_cluster_slots_keeps_a_disconnected_primary_until_it_is_down(
+    subject: Subject, client: Client
+) -> None:
     before = primaries(client)
     subject.peer("n2").liveness, subject.peer("n2").link = Liveness.LIMBO, None
     subject.engine.routes_changed()
     assert primaries(client) == before
 
 
-def test_slots_are_known_before_anybody_is_heard_of() -> None:
+def test_cluster_slots_covers_all_slots_before_any_peer_is_connected() -> None:
     subject = make_subject()
     for peer in subject.engine.roster.peers.values():
         peer.liveness, peer.state, peer.link = Liveness.LIMBO, NodeState.UNKNOWN, None
@@ -77,7 +81,7 @@ def test_slots_are_known_before_anybody_is_heard_of() -> None:
     assert len(primaries(subject.client())) == 16384
 
 
-def test_a_host_by_name_is_the_endpoint_and_in_the_metadata() -> None:
+def test_cluster_slots_gives_a_host_name_as_endpoint_and_in_the_metadata() -> None:
     client = make_subject(hosts=("10.0.0.1", "db2.example", "10.0.0.3")).client()
     client("HELLO", "3")
     told = {node[0]: node[3] for node in client("CLUSTER", "SLOTS")[0][2:]}
@@ -85,7 +89,7 @@ def test_a_host_by_name_is_the_endpoint_and_in_the_metadata() -> None:
     assert "db2.example:7002@8002,db2.example" in node_lines(client)
 
 
-def test_nodes_are_all_masters_of_the_slots_that_they_lead(client: Client) -> None:
+def test_cluster_nodes_lists_every_node_as_master_of_its_primary_slots(client: Client) -> None:
     lines = node_lines(client)
     assert lines["127.0.0.1:7001@8001"][2] == "myself,master"
     assert lines["127.0.0.1:7002@8002"][2:4] == ["master", "-"]
@@ -96,7 +100,7 @@ def test_nodes_are_all_masters_of_the_slots_that_they_lead(client: Client) -> No
     assert all(one[1] + 1 == next_[0] for one, next_ in pairwise(runs))
 
 
-def test_dead_node_is_flagged_and_is_no_primary(subject: Subject, client: Client) -> None:
+def test_cluster_nodes_flags_a_dead_node_and_gives_it_no_slots(subject: Subject, client: Client) -> None:
     subject.down("n2")
     subject.peer("n3").liveness, subject.peer("n3").link = Liveness.LIMBO, None
     lines = node_lines(client)
@@ -105,7 +109,9 @@ def test_dead_node_is_flagged_and_is_no_primary(subject: Subject, client: Client
     assert lines["127.0.0.1:7003@8003"][2] == "master,fail?"
 
 
-def test_shards_have_one_master_each_and_report_each_nodes_health(subject: Subject, client: Client) -> None:
+def test_cluster_shards_has_one_master_per_shard_and_each_nodes_health(
+    subject: Subject, client: Client
+) -> None:
     client("HELLO", "3")
     shards = client("CLUSTER", "SHARDS")
     roles = [[node[b"role"] for node in shard[b"nodes"]] for shard in shards]
@@ -172,7 +178,7 @@ def test_keys_of_a_slot_are_counted_and_listed(subject: Subject, client: Client)
         (("COUNT-FAILURE-REPORTS", "foo"), "ERR Unknown node foo"),
     ],
 )
-def test_wrong_arguments_are_refused_in_redis_words(
+def test_invalid_cluster_arguments_get_the_errors_of_redis(
     client: Client, words: tuple[str, ...], error: str
 ) -> None:
     assert client.error("CLUSTER", *words) == error
@@ -185,7 +191,7 @@ def test_count_failure_reports_is_one_for_a_dead_node(subject: Subject, client: 
     assert client("CLUSTER", "COUNT-FAILURE-REPORTS", live) == 0
 
 
-def test_links_are_those_that_are_open(subject: Subject, client: Client) -> None:
+def test_cluster_links_lists_only_open_links(subject: Subject, client: Client) -> None:
     subject.down("n2")
     client("HELLO", "3")
     (link,) = client("CLUSTER", "LINKS")
@@ -199,7 +205,9 @@ def test_a_hash_partitioner_has_no_cluster_commands(words: tuple[str, ...]) -> N
     assert client.error("CLUSTER", *words) == "ERR This instance has cluster support disabled"
 
 
-def test_repair_is_asked_for_and_reports_what_it_does(subject: Subject, client: Client) -> None:
+def test_cluster_repair_now_schedules_all_peers_and_status_reports_them(
+    subject: Subject, client: Client
+) -> None:
     client("HELLO", "3")
     subject.down(*subject.engine.roster.peers)  # there is nobody at the other end of their links
     peers = len(subject.engine.roster.peers)
@@ -211,5 +219,5 @@ def test_repair_is_asked_for_and_reports_what_it_does(subject: Subject, client: 
 
 
 @pytest.mark.parametrize("words", ["NOW 1", "NOW 9 5", "NOW 0 16384", "LATER", "NOW x 5", "STATUS 3"])
-def test_a_repair_of_nonsense_is_refused(client: Client, words: str) -> None:
+def test_cluster_repair_refuses_invalid_arguments(client: Client, words: str) -> None:
     assert str(client("CLUSTER", "REPAIR", *words.split())).startswith("ERR ")

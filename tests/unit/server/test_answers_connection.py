@@ -16,7 +16,7 @@ def subject() -> Subject:
     return make_subject()
 
 
-def test_every_session_row_has_an_answer_and_every_answer_a_row() -> None:
+def test_session_commands_and_their_handlers_match_one_to_one() -> None:
     bare = set(SUBCOMMANDS) - {"command"}
     rows = [row for family in FAMILIES.values() for row in family if row.spread is Spread.SESSION]
     assert {row.name for row in rows if row.handler is None} - bare == set(ANSWERS)
@@ -109,7 +109,7 @@ def test_quit_answers_and_ends_the_connection(client: Client) -> None:
     assert client.wire.closed_for is not None
 
 
-def test_reset_makes_a_connection_new_but_for_its_library(client: Client) -> None:
+def test_reset_restores_connection_defaults_but_keeps_the_library_name(client: Client) -> None:
     client("HELLO", "3", "SETNAME", "bob")
     client("CLIENT", "SETINFO", "LIB-NAME", "mine")
     client("DYNO_CONFIG:CONN_CONSISTENCY", "DC_QUORUM")
@@ -119,7 +119,9 @@ def test_reset_makes_a_connection_new_but_for_its_library(client: Client) -> Non
     assert (session.read_level, session.write_level, session.levels_chosen) == (0, 0, False)
 
 
-def test_a_connection_chooses_its_levels_in_any_case(subject: Subject, client: Client) -> None:
+def test_conn_consistency_is_case_insensitive_and_overrides_the_default(
+    subject: Subject, client: Client
+) -> None:
     assert client("dyno_config:conn_consistency", "dc_Quorum") == b"OK"
     subject.server.set_levels(Level.DC_SAFE_QUORUM, Level.DC_SAFE_QUORUM)
     assert client.session.read_level == client.session.write_level == Level.DC_QUORUM
@@ -137,7 +139,7 @@ def test_cluster_connection_commands_are_accepted(client: Client, word: str) -> 
     assert client(word) == b"OK"
 
 
-def test_time_is_the_time_of_the_turn(client: Client) -> None:
+def test_time_returns_the_clock_of_the_current_loop_iteration(client: Client) -> None:
     assert client("TIME") == [b"%d" % (NOW_MS // 1000), b"123000"]
 
 

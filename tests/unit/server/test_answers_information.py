@@ -63,7 +63,9 @@ def test_info_is_verbatim_text_in_resp3(client: Client) -> None:
     assert client.raw("INFO", "cluster") == b"=34\r\ntxt:# Cluster\r\ncluster_enabled:1\r\n\r\n"
 
 
-def test_stats_count_what_happened(subject: Subject, client: Client) -> None:
+def test_info_stats_counts_commands_connections_and_forwarded_requests(
+    subject: Subject, client: Client
+) -> None:
     client("PING")
     subject.engine.counters.forwarded = 3
     told = facts(client.text("INFO", "stats"))
@@ -78,7 +80,7 @@ def test_info_stats_computes_the_nodes_extra_fields_on_request(subject: Subject,
     assert (told["turns"], told["fixed"]) == ("42", "7")
 
 
-def test_keyspace_counts_this_nodes_copy(subject: Subject, client: Client) -> None:
+def test_info_keyspace_counts_the_keys_of_this_node(subject: Subject, client: Client) -> None:
     assert facts(client.text("INFO", "keyspace")) == {}
     keyspace = subject.engine.keyspace
     keyspace.put(b"a", b"1")
@@ -130,12 +132,12 @@ def test_the_request_timeout_is_set_in_milliseconds(subject: Subject, client: Cl
     assert settings(client, "request-timeout") == {b"request-timeout": b"750"}
 
 
-def test_names_without_effect_here_are_remembered(client: Client) -> None:
+def test_config_set_stores_parameters_that_have_no_effect(client: Client) -> None:
     assert client("CONFIG", "SET", "hash-max-listpack-entries", "7") == b"OK"
     assert settings(client, "hash-max-listpack-entries") == {b"hash-max-listpack-entries": b"7"}
 
 
-def test_fixed_setting_may_be_set_to_its_value(client: Client) -> None:
+def test_config_set_accepts_the_current_value_of_a_fixed_parameter(client: Client) -> None:
     assert client("CONFIG", "SET", "appendonly", "NO", "save", "") == b"OK"
 
 
@@ -150,20 +152,22 @@ def test_fixed_setting_may_be_set_to_its_value(client: Client) -> None:
         (("read-consistency", "two"), "DC_ONE, DC_QUORUM, DC_SAFE_QUORUM, DC_EACH_SAFE_QUORUM"),
     ],
 )
-def test_a_refused_set_says_which_argument_and_why(client: Client, words: tuple[str, ...], why: str) -> None:
+def test_config_set_error_names_the_argument_and_the_reason(
+    client: Client, words: tuple[str, ...], why: str
+) -> None:
     refusal = client.error("CONFIG", "SET", *words)
     assert refusal.startswith("ERR CONFIG SET failed (possibly related to argument ")
     assert refusal.endswith(why)
 
 
-def test_a_set_is_done_whole_or_not_at_all(client: Client) -> None:
+def test_config_set_with_one_invalid_pair_changes_nothing(client: Client) -> None:
     refusal = client.error("CONFIG", "SET", "slowlog-max-len", "1", "nosuch", "2")
     assert refusal == "ERR Unknown option or number of arguments for CONFIG SET - 'nosuch'"
     assert client.error("CONFIG", "SET", "slowlog-max-len", "1", "timeout") == "ERR syntax error"
     assert settings(client, "slowlog-max-len") == {b"slowlog-max-len": b"128"}
 
 
-def test_resetstat_begins_to_count_anew(subject: Subject, client: Client) -> None:
+def test_config_resetstat_resets_the_counters(subject: Subject, client: Client) -> None:
     subject.engine.counters.read_repairs = subject.server.statistics.rejected = 5
     assert client("CONFIG", "RESETSTAT") == b"OK"
     told = facts(client.text("INFO", "stats"))
@@ -171,5 +175,5 @@ def test_resetstat_begins_to_count_anew(subject: Subject, client: Client) -> Non
     assert told["total_commands_processed"] == "1"
 
 
-def test_rewrite_says_that_there_is_no_file(client: Client) -> None:
+def test_config_rewrite_fails_without_a_config_file(client: Client) -> None:
     assert client.error("CONFIG", "REWRITE") == "ERR The server is running without a config file"

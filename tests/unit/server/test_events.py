@@ -12,12 +12,14 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
     ("letters", "told"),
     [("KEA", b"AKE"), ("", b""), ("KEg$lshzxetd", b"AKE"), ("nK", b"nK"), ("Em", b"Em"), ("AKEn", b"AKE")],
 )
-def test_letters_are_returned_as_valkey_returns_them(client: Client, letters: str, told: bytes) -> None:
+def test_config_get_notify_keyspace_events_returns_valkeys_letters(
+    client: Client, letters: str, told: bytes
+) -> None:
     assert client("CONFIG", "SET", "notify-keyspace-events", letters) == b"OK"
     assert client("CONFIG", "GET", "notify-keyspace-events") == [b"notify-keyspace-events", told]
 
 
-def test_an_unknown_letter_is_refused_and_changes_nothing(client: Client) -> None:
+def test_notify_keyspace_events_refuses_an_unknown_letter_and_stays_unchanged(client: Client) -> None:
     client("CONFIG", "SET", "notify-keyspace-events", "Kl")
     assert client.error("CONFIG", "SET", "notify-keyspace-events", "KQ").endswith(
         "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."

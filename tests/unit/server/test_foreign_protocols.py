@@ -8,7 +8,7 @@ POST = b"POST / HTTP/1.1\r\nHost: example\r\n\r\nSET from-a-page 1\r\n"
 
 
 @pytest.mark.parametrize("data", [POST, b"\x16\x03\x01\n" + POST], ids=["HTTP", "TLS"])
-def test_a_web_page_gives_no_commands(data: bytes) -> None:
+def test_http_or_tls_at_the_client_port_closes_the_connection_and_runs_nothing(data: bytes) -> None:
     stage = Stage()
     logged: list[str] = []
     stage.subject.engine.log = lambda event, **more: logged.append(event)

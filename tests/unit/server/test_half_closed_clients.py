@@ -13,7 +13,7 @@ FIRST = [("MSETNX $a 1 $b 1", True), ("BLPOP $a $b 0", False), ("WAIT 9 0", Fals
 
 
 @pytest.mark.parametrize(("request_", "is_answered"), FIRST)
-def test_client_that_sends_no_more_gets_the_replies_that_are_due(request_: str, is_answered: bool) -> None:
+def test_half_closed_client_gets_its_pending_replies(request_: str, is_answered: bool) -> None:
     cluster = started()
     client = cluster.client()
     client.send(request_)
@@ -28,7 +28,7 @@ def test_client_that_sends_no_more_gets_the_replies_that_are_due(request_: str, 
 @pytest.mark.slow
 @pytest.mark.parametrize("request_", ["BLPOP $a 0", "BLPOP $b $a 0", "BLMOVE $a $b LEFT LEFT 0"])
 @pytest.mark.parametrize("has_element", [True, False])
-def test_client_that_sends_no_more_gets_an_element_that_is_there(
+def test_half_closed_client_gets_an_available_element_from_a_blocking_pop(
     request_: str, has_element: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = started()

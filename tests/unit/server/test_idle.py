@@ -42,7 +42,7 @@ def test_an_idle_client_is_disconnected_and_one_that_waits_is_not(cluster: Clust
         client.wire.close()
 
 
-def test_the_defaults_are_those_of_redis(cluster: Cluster) -> None:
+def test_timeout_and_tcp_keepalive_have_the_defaults_of_redis(cluster: Cluster) -> None:
     client = cluster.client("d1r2n1")
     assert (Timeouts().idle, Timeouts().keepalive) == (0, 300)
     assert client("CONFIG", "GET", "timeout") == [b"timeout", b"0"]

@@ -77,7 +77,9 @@ def test_limited_user_without_a_name_runs_no_scripts(subject: Subject) -> None:
         "DEBUG DIGEST",
     ],
 )
-def test_tools_stay_out_of_the_initial_database(subject: Subject, line: str) -> None:
+def test_diagnostic_commands_are_refused_in_a_database_that_the_user_may_not_use(
+    subject: Subject, line: str
+) -> None:
     client = user(subject, "~* db=1")
     assert client.error(*line.split()) == NO_DATABASE
     assert client("DEBUG", "SLEEP", "0") == b"OK"

@@ -31,7 +31,9 @@ def definitions(users: Users) -> dict[bytes, object]:
         (["ACL SETUSER gone on", "ACL DELUSER gone"], ""),
     ],
 )
-def test_users_are_the_same_after_a_restart(tmp_path: Path, commands: list[str], written: str) -> None:
+def test_users_saved_by_config_rewrite_are_the_same_after_a_restart(
+    tmp_path: Path, commands: list[str], written: str
+) -> None:
     subject = make_subject()
     client = subject.client()
     for command in commands:

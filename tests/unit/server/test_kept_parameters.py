@@ -110,13 +110,13 @@ def test_parameters_are_in_force_after_a_start_and_a_reload(
         assert rewrite.edits(each.nodes[A].front, settings) == []
 
 
-def test_events_of_new_keys_are_rewritten_although_config_get_omits_them() -> None:
+def test_config_rewrite_saves_the_new_key_event_class_although_config_get_omits_it() -> None:
     simulation = started(layout([1]))
     say(simulation, A, "CONFIG", "SET", EVENTS, "EAn")
     assert [edit.value for edit in rewrite.edits(simulation.nodes[A].front, layout([1]))] == ["AEn"]  # type: ignore[union-attr]
 
 
-def test_events_of_the_file_are_missing_after_a_change_at_run_time() -> None:
+def test_missing_events_names_the_configured_classes_that_config_set_removed() -> None:
     settings = evolve(layout([1]), notifications=Notifications(keyspace_events="Ex"))
     simulation = started(settings)
     assert missing_events(simulation.nodes[A].front, settings) == ""
@@ -135,13 +135,17 @@ def test_events_of_the_file_are_missing_after_a_change_at_run_time() -> None:
         ("memcached", Redis(), "storage.engine"),
     ],
 )
-def test_the_advice_for_syncs_fits_the_storage(engine: str, redis: Redis, advice: str) -> None:
+def test_advice_for_appendfsync_always_depends_on_the_storage_engine(
+    engine: str, redis: Redis, advice: str
+) -> None:
     settings = evolve(layout([1]), storage=Storage(engine=engine), redis=redis)
     found = unkept({"appendfsync": "always"}, Setup(settings, Level.DC_ONE, Level.DC_ONE, 1))
     assert [advice in text for text in found] == [True] * bool(advice)
 
 
-def test_syncs_are_rewritten_and_reloaded(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_appendfsync_is_saved_by_config_rewrite_and_applied_by_a_reload(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     simulation, calls = started(layout([1])), []
     server = simulation.nodes[A].front
     monkeypatch.setattr(type(server.engine.store), "sync_each_write", lambda _, is_on: calls.append(is_on))

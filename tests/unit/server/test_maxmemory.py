@@ -33,11 +33,11 @@ def told(client: Client, section: str) -> dict[str, str]:
         ("lfu-decay-time", "x", "argument couldn't be parsed into an integer"),
     ],
 )
-def test_values_that_do_not_fit_are_refused(client: Client, name: str, value: str, why: str) -> None:
+def test_config_set_refuses_invalid_maxmemory_values(client: Client, name: str, value: str, why: str) -> None:
     assert client.error("CONFIG", "SET", name, value).endswith(f") - {why}")
 
 
-def test_parameters_are_returned_as_they_are_set(client: Client) -> None:
+def test_config_get_returns_maxmemory_parameters_as_they_were_set(client: Client) -> None:
     wanted = {"maxmemory": "1073741824", "maxmemory-policy": "allkeys-lfu", "maxmemory-samples": "10"}
     wanted |= {"lfu-log-factor": "3", "lfu-decay-time": "7"}
     words = [word for pair in wanted.items() for word in pair]
@@ -55,7 +55,9 @@ def test_parameters_are_returned_as_they_are_set(client: Client) -> None:
     assert (accesses.log_factor, accesses.decay_minutes, accesses.by_frequency) == (3, 7, True)
 
 
-def test_a_store_on_disk_takes_no_limit(client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_config_set_maxmemory_is_refused_with_rocksdb(
+    client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(MemoryStore, "capabilities", ENGINES["rocksdb"])
     assert "has no meaning" in client.error("CONFIG", "SET", "maxmemory", "1gb")
     assert client("CONFIG", "SET", "maxmemory", "0") == b"OK"

@@ -36,7 +36,7 @@ def version(alone: Alone, key: bytes) -> bytes:
 
 
 class TestOneKeySpace:
-    def test_redis_sees_the_value_and_not_the_flags(self, alone: Alone) -> None:
+    def test_redis_clients_see_a_memcached_value_without_its_flags(self, alone: Alone) -> None:
         alone.say(b"set k 5 0 2\r\nhi\r\n")
 
         assert redis(alone, "GET", "k") == b"hi"
@@ -90,7 +90,7 @@ class TestItems:
         assert alone.say(b"cas none 1 0 1 %b\r\nz\r\n" % first) == b"NOT_FOUND\r\n"
         assert version(alone, b"k") != first
 
-    def test_a_version_is_not_used_again(self, alone: Alone) -> None:
+    def test_cas_version_is_never_reused(self, alone: Alone) -> None:
         seen = set()
         for step in range(50):
             alone.say(b"set k 0 0 1\r\nx\r\n" if step % 2 else b"set k 0 0 1\r\n1\r\nincr k 1\r\n")
@@ -114,13 +114,13 @@ class TestItems:
         assert alone.say(b"gat 500 b\r\nmg b t\r\n") == b"VALUE b 0 1\r\nx\r\nEND\r\nHD t500\r\n"
         assert alone.say(b"gat -1 b\r\nget b\r\n") == b"VALUE b 0 1\r\nx\r\nEND\r\nEND\r\n"
 
-    def test_numbers_wrap_and_stop_at_zero(self, alone: Alone) -> None:
+    def test_memcached_incr_wraps_around_and_decr_stops_at_zero(self, alone: Alone) -> None:
         alone.say(b"set n 3 0 20\r\n18446744073709551614\r\n")
         assert alone.say(b"incr n 1\r\nincr n 1\r\ndecr n 5\r\nget n\r\n") == (
             b"18446744073709551615\r\n0\r\n0\r\nVALUE n 3 20\r\n%b\r\nEND\r\n" % b"0".ljust(20)
         )
 
-    def test_counters_of_two_datacenters_add_up(self, alone: Alone) -> None:
+    def test_memcached_incr_is_stored_as_a_count_per_datacenter(self, alone: Alone) -> None:
         alone.say(b"set n 3 0 2\r\n10\r\nincr n 5\r\n")
         keyspace = alone.subject.engine.keyspace
         record = keyspace.store.get(keyspace.store.slot_of(b"n"), b"n")
@@ -133,7 +133,7 @@ class TestItems:
         assert alone.say(b"incr n 2\r\n") == b"2\r\n"
         assert redis(alone, "GET", "n") == b"2"
 
-    def test_too_large_an_item_leaves_nothing(self, alone: Alone) -> None:
+    def test_oversized_memcached_item_is_refused_and_not_stored(self, alone: Alone) -> None:
         alone.service.item_max = 200
         alone.connect()
         alone.say(b"set k 0 0 1\r\nx\r\nset other 0 0 1\r\nx\r\n")
@@ -197,7 +197,7 @@ class TestLeases:
 class TestOrder:
     """Key by key another node leads; replies come in the order of the requests whoever answers first."""
 
-    def test_replies_wait_for_their_turn(self, stage: MemcachedStage) -> None:
+    def test_memcached_replies_keep_their_order_behind_a_forwarded_write(self, stage: MemcachedStage) -> None:
         mine, theirs = stage.key_led_by("n1"), stage.key_led_by("n2")
         assert stage.raw(b"set %b 0 0 1\r\nx\r\nset %b 0 0 1\r\ny\r\nversion\r\n" % (theirs, mine)) == b""
         assert [name for name, _, _ in stage.asked] == ["n2"]
@@ -223,7 +223,7 @@ class TestOrder:
         stage.acknowledge("n2")
         assert stage.answer(0, error("UNKNOWN it may have happened")) == b"MN\r\n"
 
-    def test_errors_of_the_database_are_put_in_memcacheds_words(self, stage: MemcachedStage) -> None:
+    def test_noreplicas_reaches_memcached_clients_as_server_error(self, stage: MemcachedStage) -> None:
         stage.choose(Level.DC_QUORUM)
         key = stage.key_led_by("n1")
         stage.subject.down("n2", "n3")
@@ -251,7 +251,7 @@ class TestOrder:
         stage.answer(0, b"VALUE b 0 1\r\ny\r\n")
         assert stage.answer(1, error("TIMEOUT no")) == b"SERVER_ERROR TIMEOUT no\r\nVERSION 1.6.18\r\n"
 
-    def test_a_read_elsewhere_that_must_write_is_sent_to_the_primary(self, stage: MemcachedStage) -> None:
+    def test_meta_get_that_must_write_is_forwarded_to_the_primary(self, stage: MemcachedStage) -> None:
         key = stage.key_led_by("n2")
         stage.raw(b"set %b 0 0 1\r\nx\r\nmg %b v\r\nversion\r\n" % (key, key))
         stage.answer(0, b"STORED\r\n")
@@ -334,7 +334,7 @@ class TestPermission:
         assert redis(alone, "ACL", "WHOAMI") is not None
 
 
-def test_hidden_rows_are_unknown_to_redis_clients(alone: Alone) -> None:
+def test_internal_memcached_commands_are_unknown_to_redis_clients(alone: Alone) -> None:
     for name in (b"\0get", b"\0set", b"\0MG"):
         said = redis(alone, name, "k", "")
         assert isinstance(said, hiredis.ReplyError)
@@ -387,7 +387,7 @@ def test_memcached_commands_publish_events(alone: Alone) -> None:
 class TestPace:
     """Who asks for more than it reads waits, and is not read from."""
 
-    def test_many_large_replies_are_spread_over_turns(self, alone: Alone) -> None:
+    def test_many_large_memcached_replies_are_spread_over_loop_iterations(self, alone: Alone) -> None:
         alone.say(b"set k 0 0 400000\r\n" + b"x" * 400_000 + b"\r\n")
         alone.session.received(b"get k\r\n" * 10 + b"version\r\n")
         assert alone.pipe.is_held
@@ -406,7 +406,7 @@ class TestPace:
         alone.session.drained()
         assert alone.settle().count(b"VALUE") == 7
 
-    def test_a_client_that_leaves_takes_its_requests_along(self, stage: MemcachedStage) -> None:
+    def test_disconnect_with_pending_requests_ends_the_memcached_session(self, stage: MemcachedStage) -> None:
         key = stage.key_led_by("n2")
         stage.raw(b"set %b 0 0 1\r\nx\r\nget %b %b\r\nmg %b v\r\n" % (key, key, key, key))
         stage.pipe.close("gone")
@@ -460,7 +460,7 @@ class TestPace:
         assert root("CLIENT", "KILL", "USER", "default") == 1
         assert list(alone.subject.server.clients) == [root.session.id]
 
-    def test_a_pause_holds_writes_or_all(self, alone: Alone) -> None:
+    def test_client_pause_write_holds_memcached_writes_until_unpause(self, alone: Alone) -> None:
         redis(alone, "CLIENT", "PAUSE", "1000", "WRITE")
         assert alone.say(b"get k\r\nset k 0 0 1\r\nx\r\nget k\r\n") == b"END\r\n"
         redis(alone, "CLIENT", "UNPAUSE")
@@ -505,7 +505,7 @@ class TestWhatAdministratorsSee:
         assert shown.count([b"memcached|get", b"k"]) == 2
         assert [b"memcached|set", b"k", b"0", b"x"] in shown
 
-    def test_errors_have_names(self, alone: Alone) -> None:
+    def test_commandstats_shows_no_internal_name_for_a_failed_memcached_command(self, alone: Alone) -> None:
         redis(alone, "SADD", "s", "a")
         alone.say(b"append s 0 0 1\r\nx\r\n")
         assert "\0" not in redis(alone, "INFO", "commandstats").decode()

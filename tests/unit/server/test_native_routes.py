@@ -8,7 +8,7 @@ from trio_dynomite.native import why_missing
 
 
 @pytest.mark.skipif(why_missing() is not None, reason="there is no native core here")
-def test_a_new_ring_is_learned_at_the_end_of_the_turn() -> None:
+def test_native_core_gets_the_routes_of_a_new_ring_in_the_same_loop_iteration() -> None:
     subject = NativeSubject(is_native=True)
     engine = subject.server.engine
     first = list(engine.table.routes)

@@ -55,7 +55,7 @@ def test_replies_awaiting_a_quorum_are_bounded() -> None:
     assert engine.load.waiting_bytes < 4 * len(BIG)
 
 
-def test_parked_requests_count_until_they_are_over() -> None:
+def test_requests_waiting_for_a_primary_count_toward_the_memory_budget() -> None:
     stage = Stage()
     engine = stage.subject.engine
     args = [b"SET", stage.key_led_by("n2"), BIG]
@@ -73,7 +73,7 @@ def test_parked_requests_count_until_they_are_over() -> None:
     assert engine.load.waiting_bytes == 0
 
 
-def test_a_transaction_beyond_the_limit_ends_its_client() -> None:
+def test_transaction_beyond_the_query_buffer_limit_disconnects_its_client() -> None:
     stage = Stage()
     server = stage.subject.server
     server.limits.unfinished = 5 * len(BIG)
@@ -87,7 +87,7 @@ def test_a_transaction_beyond_the_limit_ends_its_client() -> None:
     assert server.statistics.too_much_input == 1
 
 
-def test_an_unfinished_command_beyond_the_limit_ends_its_client() -> None:
+def test_unfinished_command_beyond_the_query_buffer_limit_disconnects_its_client() -> None:
     stage = Stage()
     server = stage.subject.server
     server.limits.unfinished = 5 * len(BIG)
@@ -97,7 +97,7 @@ def test_an_unfinished_command_beyond_the_limit_ends_its_client() -> None:
     assert (server.statistics.too_much_input, server.statistics.protocol_errors) == (1, 0)
 
 
-def test_the_limit_can_be_changed_and_is_reported() -> None:
+def test_client_query_buffer_limit_can_be_set_and_read() -> None:
     stage = Stage()
     assert stage.say(("CONFIG", "SET", "client-query-buffer-limit", "2mb")) == b"+OK\r\n"
     assert b"2097152" in stage.say(("CONFIG", "GET", "client-query-buffer-limit"))

@@ -10,7 +10,9 @@ from trio_dynomite.server.redaction import redacted
 
 
 class TestPause:
-    def test_all_commands_of_everybody_wait_for_the_end(self, subject: Subject, client: Client) -> None:
+    def test_client_pause_holds_all_commands_until_its_timeout(
+        self, subject: Subject, client: Client
+    ) -> None:
         other = subject.client()
         assert client("CLIENT", "PAUSE", "1000") == b"OK"
         assert other.raw("PING") == b""
@@ -21,7 +23,7 @@ class TestPause:
         assert (heard(other), heard(client)) == (b"+PONG\r\n", b"$-1\r\n")
         assert other.raw("PING") == b"+PONG\r\n"
 
-    def test_writes_wait_and_reads_go_on(self, subject: Subject, client: Client) -> None:
+    def test_client_pause_write_holds_writes_and_serves_reads(self, subject: Subject, client: Client) -> None:
         assert client("CLIENT", "PAUSE", "100000", "WRITE") == b"OK"
         reader, writer, publisher = subject.client(), subject.client(), subject.client()
         assert reader.raw("GET", "k") == b"$-1\r\n"
@@ -33,7 +35,9 @@ class TestPause:
         assert (heard(writer), heard(publisher)) == (b"+OK\r\n", b":0\r\n")
         assert not writer.session.is_blocked
 
-    def test_a_transaction_waits_if_it_writes(self, subject: Subject, client: Client) -> None:
+    def test_client_pause_write_holds_only_transactions_that_write(
+        self, subject: Subject, client: Client
+    ) -> None:
         reads, writes = subject.client(), subject.client()
         for transaction, command in ((reads, ("GET", "k")), (writes, ("SET", "k", "v"))):
             transaction.raw("MULTI")
@@ -57,7 +61,7 @@ class TestPause:
             (("NOSUCH",), False),
         ],
     )
-    def test_scripts_that_may_write_wait(
+    def test_client_pause_write_holds_only_scripts_that_may_write(
         self, subject: Subject, client: Client, words: tuple[str, ...], is_held: bool
     ) -> None:
         client("CLIENT", "PAUSE", "100000", "WRITE")
@@ -75,7 +79,9 @@ class TestPause:
         client("CLIENT", "PAUSE", "1", "ALL")
         assert subject.client().raw("PING") == b""
 
-    def test_client_that_leaves_in_a_pause_is_forgotten(self, subject: Subject, client: Client) -> None:
+    def test_held_write_of_a_client_that_disconnects_during_a_pause_never_runs(
+        self, subject: Subject, client: Client
+    ) -> None:
         client("CLIENT", "PAUSE", "1000", "WRITE")
         writer = subject.client()
         writer.raw("SET", "k", "v")
@@ -104,9 +110,7 @@ def lines(said: bytes) -> list[str]:
 
 
 class TestMonitor:
-    def test_every_command_is_seen_with_the_name_as_it_was_written(
-        self, subject: Subject, client: Client
-    ) -> None:
+    def test_monitor_shows_commands_with_their_names_as_typed(self, subject: Subject, client: Client) -> None:
         monitor = subject.client()
         assert monitor.raw("MONITOR") == b"+OK\r\n"
         heard(monitor)
@@ -124,9 +128,7 @@ class TestMonitor:
             f'{who} "EXEC"',
         ]
 
-    def test_a_transaction_that_is_discarded_ends_for_a_monitor_too(
-        self, subject: Subject, client: Client
-    ) -> None:
+    def test_monitor_shows_the_exec_of_an_aborted_transaction(self, subject: Subject, client: Client) -> None:
         monitor = subject.client()
         monitor.raw("MONITOR")
         heard(monitor)
@@ -135,7 +137,7 @@ class TestMonitor:
         client.raw("EXEC")
         assert [line.rpartition(" ")[2] for line in lines(heard(monitor))] == ['"MULTI"', '"EXEC"']
 
-    def test_reset_is_seen_in_the_database_that_it_selects(self, subject: Subject, client: Client) -> None:
+    def test_monitor_shows_reset_in_database_0(self, subject: Subject, client: Client) -> None:
         client("SELECT", "3")
         monitor = subject.client()
         monitor.raw("MONITOR")
@@ -143,7 +145,7 @@ class TestMonitor:
         client("RESET")
         assert lines(heard(monitor)) == ['[0 10.0.0.9:5000] "RESET"']
 
-    def test_no_password_is_seen(self, subject: Subject, client: Client) -> None:
+    def test_monitor_redacts_passwords(self, subject: Subject, client: Client) -> None:
         monitor = subject.client()
         monitor.raw("MONITOR")
         heard(monitor)
@@ -160,7 +162,7 @@ class TestMonitor:
         assert monitor.error("GET", "k") == "ERR Replica can't interact with the keyspace"
         assert monitor.raw("MONITOR") == b""
 
-    def test_the_commands_of_scripts_are_seen_after_the_script(
+    def test_monitor_shows_the_commands_of_a_script_after_the_eval(
         self, subject: Subject, client: Client
     ) -> None:
         monitor = subject.client()
@@ -182,7 +184,7 @@ class TestMonitor:
         assert heard(monitors[0]) == b""
         assert subject.server.modes == 0
 
-    def test_a_transaction_cannot_become_a_monitor(self, client: Client) -> None:
+    def test_monitor_in_a_transaction_is_refused(self, client: Client) -> None:
         client("MULTI")
         client("MONITOR")
         assert client.raw("EXEC") == b"*1\r\n-ERR MONITOR isn't allowed for DENY BLOCKING client\r\n"

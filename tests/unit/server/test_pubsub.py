@@ -7,7 +7,7 @@ from trio_dynomite.server.output import OutputLimit
 
 
 @pytest.mark.parametrize(("resp", "mark"), [(2, b"*"), (3, b">")])
-def test_each_name_is_confirmed_by_itself_with_the_count_so_far(
+def test_subscribe_confirms_each_channel_with_the_subscription_count(
     subject: Subject, resp: int, mark: bytes
 ) -> None:
     client = resp3(subject) if resp == 3 else subject.client()
@@ -33,7 +33,9 @@ def test_unsubscribe_without_names_leaves_all_and_always_replies(subject: Subjec
     assert subject.server.pubsub.channels == {}
 
 
-def test_a_message_reaches_channels_patterns_and_shards_apart(subject: Subject, client: Client) -> None:
+def test_publish_reaches_channels_and_patterns_and_spublish_only_shard_channels(
+    subject: Subject, client: Client
+) -> None:
     listener, other = subject.client(), resp3(subject)
     listener.raw("SUBSCRIBE", "news")
     listener.raw("PSUBSCRIBE", "n*", "x?")
@@ -52,7 +54,7 @@ def test_a_message_reaches_channels_patterns_and_shards_apart(subject: Subject, 
     assert heard(other) == b""
 
 
-def test_in_resp2_a_subscriber_may_do_little_else(client: Client) -> None:
+def test_resp2_subscriber_may_run_only_subscription_commands_and_ping(client: Client) -> None:
     client.raw("SSUBSCRIBE", "a")
     assert client.error("GET", "k") == (
         "ERR Can't execute 'get': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET"
@@ -85,7 +87,7 @@ def test_reset_and_leaving_end_every_subscription(subject: Subject, client: Clie
     assert stays.raw("PING") == b"+PONG\r\n"
 
 
-def test_replies_that_are_off_leave_messages_on(subject: Subject) -> None:
+def test_client_reply_off_still_delivers_pubsub_messages(subject: Subject) -> None:
     client = subject.client()
     client.raw("CLIENT", "REPLY", "OFF")
     assert client.raw("SUBSCRIBE", "a") == b"*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n"
@@ -111,7 +113,9 @@ def test_pubsub_reports_channels_and_subscribers(subject: Subject, client: Clien
     )
 
 
-def test_a_listener_that_does_not_read_is_cut_off_and_counted(subject: Subject, client: Client) -> None:
+def test_subscriber_beyond_the_output_buffer_limit_is_disconnected_and_counted(
+    subject: Subject, client: Client
+) -> None:
     assert client("CONFIG", "SET", "client-output-buffer-limit", "pubsub 1kb 100 10") == b"OK"
     assert client("CONFIG", "GET", "client-output-buffer-limit")[1].endswith(b"pubsub 1024 100 10")
     listener = subject.client()
@@ -144,6 +148,8 @@ def test_an_output_limit_of_zero_is_unlimited(subject: Subject) -> None:
         ("pubsub x 2 3", "Error in hard, soft or soft_seconds setting in buffer limit configuration."),
     ],
 )
-def test_limits_are_refused_in_redis_words(client: Client, value: str, error: str) -> None:
+def test_invalid_client_output_buffer_limit_gets_the_errors_of_redis(
+    client: Client, value: str, error: str
+) -> None:
     words = f"ERR CONFIG SET failed (possibly related to argument 'client-output-buffer-limit') - {error}"
     assert client.error("CONFIG", "SET", "client-output-buffer-limit", value) == words

@@ -49,7 +49,7 @@ def test_a_node_of_an_older_version_is_a_replica_but_no_sentinel() -> None:
     assert (master[b"num-slaves"], master[b"num-other-sentinels"]) == (b"2", b"1")
 
 
-def test_a_change_is_announced_under_the_names_that_clients_use() -> None:
+def test_switch_master_is_published_under_the_master_names_that_clients_use() -> None:
     cluster = Cluster()
     client, subscriber = cluster.client(THIRD), cluster.client(THIRD)
     client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "shop")
@@ -71,7 +71,7 @@ def test_a_change_is_announced_under_the_names_that_clients_use() -> None:
 
 
 @pytest.mark.parametrize(("name", "links_break"), [(SECOND, False), (SECOND, True), (THIRD, False)])
-def test_a_node_that_is_cut_off_draws_no_clients_that_need_a_quorum(name: str, links_break: bool) -> None:
+def test_cut_off_node_does_not_announce_itself_as_master_at_quorum(name: str, links_break: bool) -> None:
     cluster = Cluster()
     cluster.servers[name].set_levels(Level.DC_QUORUM, Level.DC_QUORUM)
     client, subscriber = cluster.client(name), cluster.client(name)
@@ -90,7 +90,7 @@ def test_a_node_that_is_cut_off_draws_no_clients_that_need_a_quorum(name: str, l
     assert (master[b"ip"], master[b"flags"]) == (name.encode(), b"master")
 
 
-def test_a_change_that_was_held_back_is_made_when_a_majority_answers() -> None:
+def test_delayed_master_switch_happens_when_a_majority_answers() -> None:
     cluster = Cluster()
     cluster.servers[SECOND].set_levels(Level.DC_QUORUM, Level.DC_QUORUM)
     client = cluster.client(SECOND)
@@ -122,7 +122,7 @@ def test_a_node_whose_own_keys_lack_a_majority_names_no_dead_master(racks: list[
     assert all(master is not None and master.name in nodes for master in masters)
 
 
-def test_a_rack_with_most_nodes_draws_no_clients_when_it_is_cut_off() -> None:
+def test_cut_off_rack_with_most_nodes_does_not_switch_the_master() -> None:
     simulation = Simulation(layout([1, 3, 1]), 1)
     simulation.start()
     rack = {name: node.front for name, node in simulation.nodes.items() if name.startswith("d1r2")}

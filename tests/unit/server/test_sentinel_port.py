@@ -53,7 +53,7 @@ def test_other_sentinels_are_listed_at_their_sentinel_ports(cluster: Cluster) ->
     assert list(other)[:5] == [b"name", b"ip", b"port", b"runid", b"flags"]  # Predis reads by position
 
 
-def test_port_says_that_it_is_a_sentinel(cluster: Cluster) -> None:
+def test_sentinel_port_reports_the_sentinel_role_and_mode(cluster: Cluster) -> None:
     client = connect(cluster)
     assert client("ROLE") == [b"sentinel", [b"shop"]]
     assert b"\r\nredis_mode:sentinel\r\n" in client("INFO", "server")
@@ -64,7 +64,7 @@ def test_port_says_that_it_is_a_sentinel(cluster: Cluster) -> None:
     assert client("AUTH", "data") == client("CLIENT", "TRACKING", "ON", "OPTIN") == b"OK"
 
 
-def test_no_password_opens_any_other_command(cluster: Cluster) -> None:
+def test_sentinel_port_refuses_data_commands_even_after_auth(cluster: Cluster) -> None:
     client = connect(cluster)
     assert client("AUTH", "default", "data") == b"OK"
     allowed = (
@@ -76,7 +76,7 @@ def test_no_password_opens_any_other_command(cluster: Cluster) -> None:
         assert client.raw("CLIENT", *words).startswith(b"-ERR unknown subcommand"), words
 
 
-def test_own_password_is_required() -> None:
+def test_sentinel_port_requires_its_own_password() -> None:
     client = connect(make_cluster(password=hashed(b"own")))
     for words in (("PING",), ("SENTINEL", "MASTERS"), ("SUBSCRIBE", "+switch-master"), ("HELLO", "3")):
         assert client.raw(*words).startswith(b"-NOAUTH")
@@ -107,7 +107,7 @@ def test_subscribers_get_the_switch_of_the_master_and_no_other_message(cluster: 
     assert by_name("UNSUBSCRIBE") == [b"unsubscribe", None, 0]
 
 
-def test_a_client_cannot_make_the_node_keep_much(cluster: Cluster) -> None:
+def test_sentinel_port_limits_subscriptions_input_and_output(cluster: Cluster) -> None:
     client = connect(cluster)
     client.raw("SUBSCRIBE", *map(str, range(60)))
     assert client.raw("SUBSCRIBE", *map(str, range(60, 120))).startswith(b"-ERR too many subscriptions")

@@ -84,7 +84,7 @@ def test_a_command_on_all_keys_waits_for_pending_writes(stage: Stage, command: s
 class TestUnheard:
     """CLIENT REPLY OFF and SKIP."""
 
-    def test_one_reply_is_skipped(self, stage: Stage) -> None:
+    def test_client_reply_skip_drops_one_reply_of_a_pipeline(self, stage: Stage) -> None:
         key = stage.key_led_by("n1")
 
         assert stage.say(("CLIENT", "REPLY", "SKIP"), ("SET", key, "v"), ("GET", key)) == b"$1\r\nv\r\n"
@@ -96,7 +96,7 @@ class TestUnheard:
         assert stage.answer(1, b":2\r\n") == b""
         assert stage.answer(0, b"+OK\r\n") == b":2\r\n"
 
-    def test_a_skipped_write_does_not_take_its_neighbours_along(self, stage: Stage) -> None:
+    def test_client_reply_skip_drops_only_one_of_several_quorum_write_replies(self, stage: Stage) -> None:
         key = stage.key_led_by("n1")
         stage.choose(Level.DC_QUORUM)
         stage.say(("SET", key, "1"), ("CLIENT", "REPLY", "SKIP"), ("INCR", key), ("INCR", key))
@@ -190,7 +190,7 @@ class TestTooMuch:
         assert found == b"".join([b":%d\r\n" % number for _, number, _ in stage.asked])
         assert not stage.pipe.is_held
 
-    def test_large_replies_are_sent_over_several_turns_in_order(self, stage: Stage) -> None:
+    def test_large_replies_are_sent_in_order_over_several_loop_iterations(self, stage: Stage) -> None:
         key = stage.key_led_by("n1")
         value = "v" * 300_000
         stage.say(("SET", key, value))

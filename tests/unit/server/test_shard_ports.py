@@ -66,7 +66,7 @@ def key_facts(client: ClusterClient) -> list[int]:
     return [] if found is None else [*map(int, found.groups())]
 
 
-def test_replies_of_all_primaries_add_up(cluster: Cluster) -> None:
+def test_dbsize_keys_and_scan_of_all_shard_ports_add_up_to_the_cluster(cluster: Cluster) -> None:
     asked = primaries(cluster)
 
     assert sum(ask(client, "DBSIZE") for client in asked) == len(KEYS)
@@ -77,14 +77,14 @@ def test_replies_of_all_primaries_add_up(cluster: Cluster) -> None:
         assert ask(client, "RANDOMKEY") in ask(client, "KEYS", "*")
 
 
-def test_a_plain_client_hears_of_the_whole_cluster_from_any_node(cluster: Cluster) -> None:
+def test_standalone_client_gets_all_keys_of_the_cluster_from_any_node(cluster: Cluster) -> None:
     for name in cluster.names:
         client = cluster.client(name)
         assert ask(client, "DBSIZE") == len(KEYS)
         assert sorted(ask(client, "KEYS", "*")) == sorted(all_scanned(client)) == sorted(KEYS)
 
 
-def test_a_primary_flushes_its_own_keys(cluster: Cluster) -> None:
+def test_flushall_at_a_shard_port_deletes_only_that_primarys_keys(cluster: Cluster) -> None:
     first, *others = primaries(cluster)
     left = {key for client in others for key in ask(client, "KEYS", "*")}
 
@@ -94,7 +94,7 @@ def test_a_primary_flushes_its_own_keys(cluster: Cluster) -> None:
     assert ask(cluster.client(first.name), "DBSIZE") == 0
 
 
-def test_subscribers_count_once(cluster: Cluster) -> None:
+def test_pubsub_numsub_counts_a_subscriber_at_only_one_shard_port(cluster: Cluster) -> None:
     listener = cluster.client(cluster.names[1])
     listener.raw("SUBSCRIBE", "news")
 
@@ -146,7 +146,7 @@ def test_slots_list_the_primary_port_and_all_nodes_as_replicas(cluster: Cluster)
         assert {node[2].decode() for node in row[3:]} == {node.cluster_id for node in nodes}
 
 
-def test_replicas_report_that_there_is_something_to_read(cluster: Cluster) -> None:
+def test_replicas_report_a_replication_offset_above_zero(cluster: Cluster) -> None:
     """Lettuce reads from no replica whose offset is 0."""
     client = cluster.client(cluster.names[1])
     told = ask(client, "INFO", "replication")
@@ -184,7 +184,7 @@ def set_first(cluster: Cluster, state: NodeState) -> None:
     cluster.pass_time(1)
 
 
-def test_a_scan_keeps_the_share_with_which_it_began(cluster: Cluster) -> None:
+def test_shard_port_scan_keeps_its_keys_if_the_primary_changes_meanwhile(cluster: Cluster) -> None:
     first = primaries(cluster)[0]
     own, (cursor, found) = ask(first, "KEYS", "*"), ask(first, "SCAN", "0")
 
@@ -206,7 +206,7 @@ def test_a_client_that_has_missed_the_return_of_a_primary_misses_no_key(cluster:
     assert ask(cluster.client(cluster.names[0]), "DBSIZE") == 0
 
 
-def test_a_transaction_counts_the_present_share_after_a_scan(cluster: Cluster) -> None:
+def test_dbsize_in_a_transaction_after_scan_counts_the_current_keys_of_the_shard(cluster: Cluster) -> None:
     set_first(cluster, NodeState.STANDBY)
     known = primaries(cluster)[1:]
     set_first(cluster, NodeState.NORMAL)

@@ -48,7 +48,9 @@ def streamed(simulation: Simulation, requests: list[tuple[str, ...]], patch: pyt
 
 
 @pytest.mark.parametrize("racks", [[1], [1, 1, 1]])
-def test_a_stream_of_requests_returns_to_the_core(racks: list[int], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_native_core_takes_over_a_long_pipeline_after_a_python_command(
+    racks: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
     simulation = a_cluster(racks)
     requests = [("CLIENT", "SETNAME", "loader"), *[("INCR", KEYS[at % len(KEYS)]) for at in range(2400)]]
 
@@ -61,7 +63,7 @@ def test_a_stream_of_requests_returns_to_the_core(racks: list[int], monkeypatch:
 
 
 @pytest.mark.parametrize("racks", [[1], [1, 1, 1]])
-def test_python_runs_only_the_transactions_of_a_stream_that_are_cut(
+def test_python_runs_only_the_pipelined_transactions_that_span_two_reads(
     racks: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     simulation, requests, expected = a_cluster(racks), [], []

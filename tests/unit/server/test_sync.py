@@ -69,7 +69,7 @@ def values(file: bytes) -> dict[bytes, Any]:
 
 
 @pytest.mark.parametrize("has_mark", [False, True])
-def test_the_file_has_every_key_although_it_is_read_in_pages(client: ClusterClient, has_mark: bool) -> None:
+def test_sync_sends_every_key_although_it_reads_in_pages(client: ClusterClient, has_mark: bool) -> None:
     expected = {key: (client("DUMP", key), max(client("PEXPIRETIME", key), 0)) for key in KEYS}
     if has_mark:
         assert client("REPLCONF", "capa", "eof") == client("REPLCONF", "rdb-only", "1") == b"OK"
@@ -82,19 +82,21 @@ def test_the_file_has_every_key_although_it_is_read_in_pages(client: ClusterClie
     assert found[b"hash"] == expected[b"hash"]
 
 
-def test_a_user_gets_no_file_with_the_keys_of_others(client: ClusterClient) -> None:
+def test_sync_is_refused_for_a_user_with_limited_keys(client: ClusterClient) -> None:
     assert client("AUTH", "shop", "") == b"OK"
     assert "NOPERM" in str(decoded(sync(client)))
 
 
-def test_a_file_that_must_be_held_back_is_limited(client: ClusterClient, monkeypatch: Any) -> None:
+def test_sync_without_capa_eof_is_refused_beyond_the_output_limit(
+    client: ClusterClient, monkeypatch: Any
+) -> None:
     server = client.session.server
     limits = evolve(server.settings.limits, client_output=1000)
     monkeypatch.setattr(server, "settings", evolve(server.settings, limits=limits))
     assert b"REPLCONF capa eof" in sync(client)
 
 
-def test_nothing_is_read_while_the_client_reads_nothing(client: ClusterClient) -> None:
+def test_sync_reads_no_keys_while_its_client_reads_nothing(client: ClusterClient) -> None:
     client.wire.unsent = 1 << 30
     client.send("SYNC")
     client.cluster.pass_time(1)

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 
 
 class TestSlowLog:
-    def test_with_a_threshold_of_0_every_command_is_logged_in_order(
+    def test_slowlog_with_threshold_0_has_every_command_in_order(
         self, subject: Subject, client: Client
     ) -> None:
         client("CLIENT", "SETNAME", "bob")
@@ -30,13 +30,13 @@ class TestSlowLog:
         assert oldest[3] == [b"CONFIG", b"SET", b"slowlog-log-slower-than", b"0"]
         assert 0 <= newest[2] < 1_000_000
 
-    def test_commands_of_a_pipeline_are_logged_one_by_one(self, client: Client) -> None:
+    def test_slowlog_has_an_entry_for_each_command_of_a_pipeline(self, client: Client) -> None:
         client("CONFIG", "SET", "slowlog-log-slower-than", "0")
         client("SLOWLOG", "RESET")
         client.session.received(hiredis.pack_command(("GET", "a")) * 3)  # type: ignore[arg-type]
         assert client("SLOWLOG", "LEN") == 4
 
-    def test_a_negative_threshold_logs_nothing(self, client: Client) -> None:
+    def test_slowlog_with_a_negative_threshold_stays_empty(self, client: Client) -> None:
         client("CONFIG", "SET", "slowlog-log-slower-than", "0")
         client("CONFIG", "SET", "slowlog-log-slower-than", "-1")
         client("SLOWLOG", "RESET")
@@ -52,7 +52,7 @@ class TestSlowLog:
         client("CONFIG", "SET", "slowlog-max-len", "1")
         assert client("SLOWLOG", "LEN") == 1
 
-    def test_secrets_are_not_logged(self, client: Client) -> None:
+    def test_slowlog_redacts_passwords(self, client: Client) -> None:
         client("CONFIG", "SET", "slowlog-log-slower-than", "0")
         client.raw("AUTH", "default", "pw")
         assert client("SLOWLOG", "GET", "1")[0][3] == [b"AUTH", b"(redacted)", b"(redacted)"]
@@ -78,7 +78,7 @@ class TestSlowLog:
     def test_slowlog_get_refuses_invalid_counts(self, client: Client, count: str) -> None:
         assert client.error("SLOWLOG", "GET", count) == "ERR count should be greater than or equal to -1"
 
-    def test_arguments_are_cut_as_redis_cuts_them(self) -> None:
+    def test_slowlog_truncates_arguments_as_redis_does(self) -> None:
         assert cut([b"a"] * 32) == (b"a",) * 32
         assert cut([b"a"] * 40) == (*[b"a"] * 31, b"... (9 more arguments)")
         assert cut([b"x" * 128, b"y" * 130]) == (b"x" * 128, b"y" * 128 + b"... (2 more bytes)")
@@ -96,7 +96,7 @@ class TestLatency:
             next(iter(subject.server.sessions.values())), name, [b"X"], seconds
         )
 
-    def test_spikes_are_kept_by_event_and_second(self, subject: Subject, client: Client) -> None:
+    def test_latency_history_keeps_spikes_by_event_and_second(self, subject: Subject, client: Client) -> None:
         assert client("LATENCY", "LATEST") == []
         client("CONFIG", "SET", "latency-monitor-threshold", "60000")
         now_s = subject.engine.turn.now_ms // 1000
@@ -129,10 +129,10 @@ class TestLatency:
         assert lines[5] == "_||"
         assert lines[7:10] == ["111", "65m", "mm "]
 
-    def test_no_graph_without_samples(self, client: Client) -> None:
+    def test_latency_graph_fails_without_samples(self, client: Client) -> None:
         assert client.error("LATENCY", "GRAPH", "foo") == "ERR No samples available for event 'foo'"
 
-    def test_histograms_count_every_call(self, client: Client) -> None:
+    def test_latency_histogram_counts_every_call(self, client: Client) -> None:
         client("CONFIG", "RESETSTAT")
         client("SET", "a", "1")
         client.session.received(hiredis.pack_command(("SET", "a", "2")) * 2)  # type: ignore[arg-type]
@@ -148,7 +148,7 @@ class TestLatency:
 
 
 class TestCounts:
-    def test_calls_failures_and_rejections_by_command(self, client: Client) -> None:
+    def test_commandstats_counts_calls_failures_and_rejections(self, client: Client) -> None:
         client("SET", "k", "v")
         client.error("INCR", "k")
         client.error("GET")
@@ -165,7 +165,7 @@ class TestCounts:
         assert facts(client, "errorstats") == {"errorstat_ERR": "count=4"}
         assert facts(client, "stats")["total_error_replies"] == "4"
 
-    def test_a_mixed_pipeline_is_counted_by_command(self, client: Client) -> None:
+    def test_commandstats_counts_each_command_of_a_mixed_pipeline(self, client: Client) -> None:
         commands = [
             ("SET", "k", "1"),
             ("GET", "k"),
@@ -179,24 +179,24 @@ class TestCounts:
         calls = {name: told[f"cmdstat_{name}"].split(",")[0] for name in ("set", "get", "ping", "lrange")}
         assert calls == {"set": "calls=1", "get": "calls=3", "ping": "calls=1", "lrange": "calls=1"}
 
-    def test_commands_of_a_transaction_are_counted(self, client: Client) -> None:
+    def test_commandstats_counts_the_commands_of_a_transaction(self, client: Client) -> None:
         for words in (("MULTI",), ("SET", "k", "v"), ("PING",), ("EXEC",)):
             client(*words)
         told = facts(client, "commandstats")
         assert {name for name in told} >= {"cmdstat_multi", "cmdstat_set", "cmdstat_ping", "cmdstat_exec"}
 
-    def test_commands_of_scripts_are_counted(self, client: Client) -> None:
+    def test_commandstats_counts_the_commands_of_scripts(self, client: Client) -> None:
         client.raw("EVAL", "redis.call('SET', KEYS[1], '1') redis.call('SET', KEYS[1], '2')", "1", "k")
         assert facts(client, "commandstats")["cmdstat_set"].startswith("calls=2,")
 
-    def test_resetstat_begins_again(self, client: Client) -> None:
+    def test_config_resetstat_clears_commandstats_and_errorstats(self, client: Client) -> None:
         client("GET", "k")
         client.error("NOSUCH")
         client("CONFIG", "RESETSTAT")
         assert "cmdstat_get" not in facts(client, "commandstats")
         assert facts(client, "errorstats") == {}
 
-    def test_percentiles_can_be_chosen(self, client: Client) -> None:
+    def test_latencystats_shows_the_configured_percentiles(self, client: Client) -> None:
         client("GET", "k")
         told = facts(client, "latencystats")["latency_percentiles_usec_get"]
         assert re.fullmatch(r"p50=\d+\.\d{3},p99=\d+\.\d{3},p99\.9=\d+\.\d{3}", told)
@@ -206,7 +206,7 @@ class TestCounts:
             "CONFIG", "SET", "latency-tracking-info-percentiles", "101"
         )
 
-    def test_latencies_can_be_hidden(self, client: Client) -> None:
+    def test_latency_tracking_no_empties_latencystats(self, client: Client) -> None:
         client("GET", "k")
         client("CONFIG", "SET", "latency-tracking", "no")
         client("GET", "k")
@@ -216,7 +216,9 @@ class TestCounts:
         client("GET", "k")
         assert "latency_percentiles_usec_get" in facts(client, "latencystats")
 
-    def test_clients_in_every_state_are_counted(self, subject: Subject, client: Client) -> None:
+    def test_info_clients_counts_subscribed_blocked_watching_and_tracking_clients(
+        self, subject: Subject, client: Client
+    ) -> None:
         subject.client().raw("SUBSCRIBE", "c")
         subject.client().raw("BLPOP", "l", "0")
         subject.client()("WATCH", "a", "b")
@@ -233,7 +235,7 @@ class TestCounts:
 
 
 class TestDebug:
-    def test_sleep_lets_only_this_client_wait(self, subject: Subject, client: Client) -> None:
+    def test_debug_sleep_blocks_only_its_own_client(self, subject: Subject, client: Client) -> None:
         assert client.raw("DEBUG", "SLEEP", "0.5") == b""
         assert client.raw("PING") == b""
         assert subject.client().raw("PING") == b"+PONG\r\n"
@@ -242,12 +244,12 @@ class TestDebug:
         told = facts(client, "latencystats")["latency_percentiles_usec_debug"]
         assert float(told.split("=")[-1]) >= 500_000
 
-    def test_object_returns_the_encoding(self, client: Client) -> None:
+    def test_debug_object_returns_the_encoding(self, client: Client) -> None:
         client("SET", "k", "12")
         assert b" encoding:int serializedlength:" in client("DEBUG", "OBJECT", "k")
         assert client.error("DEBUG", "OBJECT", "nope") == "ERR no such key"
 
-    def test_digests_depend_on_what_is_there(self, client: Client) -> None:
+    def test_debug_digest_changes_with_the_data(self, client: Client) -> None:
         assert client("DEBUG", "DIGEST") == b"0" * 40
         client("SET", "a", "1")
         client("SET", "b", "1")
@@ -259,7 +261,7 @@ class TestDebug:
         client("SET", "a", "1")
         assert client("DEBUG", "DIGEST") == one
 
-    def test_the_same_value_has_the_same_digest_twice(self, client: Client) -> None:
+    def test_debug_digest_is_stable_for_unchanged_values(self, client: Client) -> None:
         client("SET", "s", "1")
         client("RPUSH", "l", "1", "2")
         client("XADD", "x", "1-1", "f", "v")
@@ -269,7 +271,7 @@ class TestDebug:
         assert told == client("DEBUG", "DIGEST-VALUE", "s", "l", "x")
 
     @pytest.mark.parametrize(("add", "more"), [("SADD", ()), ("HSET", ("v",)), ("ZADD", ())])
-    def test_digests_do_not_depend_on_the_order_in_which_elements_came(
+    def test_debug_digest_does_not_depend_on_the_order_of_insertion(
         self, client: Client, add: str, more: tuple[str, ...]
     ) -> None:
         digests = []
@@ -282,7 +284,7 @@ class TestDebug:
         client("PEXPIREAT", "k", "99999999999999")
         assert client("DEBUG", "DIGEST") != digests[1][0]
 
-    def test_populate_makes_keys_and_leaves_those_that_are_there(
+    def test_debug_populate_creates_keys_and_keeps_existing_ones(
         self, subject: Subject, client: Client
     ) -> None:
         client("SET", "x:1", "mine")
@@ -329,7 +331,7 @@ class TestDebug:
             ("push", b"-ERR RESP2 is not supported by this command\r\n", None),
         ],
     )
-    def test_protocol_shows_every_type(
+    def test_debug_protocol_returns_every_reply_type(
         self, subject: Subject, client: Client, kind: str, resp2: bytes, resp3_: bytes | None
     ) -> None:
         assert client.raw("DEBUG", "PROTOCOL", kind) == resp2
@@ -368,7 +370,9 @@ def test_unsupported_commands_are_refused(client: Client, words: str, beginning:
     assert client.error(*words.split()).startswith(beginning)
 
 
-def test_commands_without_a_counterpart_answer_truthfully(subject: Subject, client: Client) -> None:
+def test_replicaof_lastsave_waitaof_and_memory_commands_return_true_values(
+    subject: Subject, client: Client
+) -> None:
     assert client("REPLICAOF", "NO", "ONE") == client("SLAVEOF", "no", "one") == b"OK"
     assert client("LASTSAVE") == subject.server.started_ms // 1000
     assert client("WAITAOF", "0", "0", "0") == [0, 0]
@@ -401,7 +405,7 @@ def test_parameters_without_effect_accept_only_values_of_their_type(
         assert client.error("CONFIG", "SET", name, value).endswith(f") - {error}")
 
 
-def test_sizes_are_kept_in_bytes(client: Client) -> None:
+def test_config_get_returns_maxmemory_in_bytes(client: Client) -> None:
     client("CONFIG", "SET", "maxmemory", "2gb", "maxmemory-policy", "allkeys-lru")
     assert client("CONFIG", "GET", "maxmemory") == [b"maxmemory", b"2147483648"]
     assert facts(client, "memory")["maxmemory_policy"] == "allkeys-lru"
@@ -453,5 +457,5 @@ def test_help_names_the_subcommands_that_work(client: Client, container: str, us
         ("xinfo", b"STREAM <key> [FULL [COUNT <count>]]"),
     ],
 )
-def test_help_spells_the_arguments(client: Client, container: str, usage: bytes) -> None:
+def test_help_shows_the_arguments_of_subcommands(client: Client, container: str, usage: bytes) -> None:
     assert usage in client(container, "help")

@@ -72,7 +72,9 @@ def test_an_own_write_is_invalidated_after_the_reply(subject: Subject, client: C
     assert told(subject, client) == invalid("k")
 
 
-def test_noloop_spares_only_the_writer(subject: Subject, client: Client, writer: Client) -> None:
+def test_tracking_noloop_sends_no_invalidation_for_own_writes(
+    subject: Subject, client: Client, writer: Client
+) -> None:
     other = resp3(subject)
     client("CLIENT", "TRACKING", "ON", "NOLOOP")
     other("CLIENT", "TRACKING", "ON")
@@ -85,7 +87,7 @@ def test_noloop_spares_only_the_writer(subject: Subject, client: Client, writer:
     assert told(subject, client) == invalid("k")
 
 
-def test_no_loop_reports_anothers_write_in_the_same_turn(
+def test_noloop_still_reports_another_clients_write_in_the_same_loop_iteration(
     subject: Subject, client: Client, writer: Client
 ) -> None:
     client("CLIENT", "TRACKING", "ON", "BCAST", "NOLOOP")
@@ -319,7 +321,9 @@ def test_a_lowered_limit_of_tracked_keys_invalidates_at_once(subject: Subject, c
     assert list(subject.server.tracking.readers) == [b"c"]
 
 
-def test_client_that_leaves_is_forgotten(subject: Subject, client: Client, writer: Client) -> None:
+def test_disconnect_removes_a_clients_tracking_state(
+    subject: Subject, client: Client, writer: Client
+) -> None:
     client("CLIENT", "TRACKING", "ON", "BCAST")
     client.wire.close()
     writer("SET", "k", "1")

@@ -79,12 +79,12 @@ def test_exec_answers_every_command_in_order(client: Client, book: Book) -> None
     assert client.error("EXEC") == "ERR EXEC without MULTI"
 
 
-def test_an_error_of_one_command_leaves_the_others(client: Client, book: Book) -> None:
+def test_exec_runs_the_other_commands_if_one_fails(client: Client, book: Book) -> None:
     queue(client, "SET k x", "INCR k", "GET k")
     assert client.raw("EXEC").startswith(b"*3\r\n+OK\r\n-ERR value is not an integer")
 
 
-def test_nothing_queued_is_an_empty_array(client: Client, book: Book) -> None:
+def test_exec_of_an_empty_transaction_returns_an_empty_array(client: Client, book: Book) -> None:
     queue(client)
     assert client.raw("EXEC") == b"*0\r\n"
     assert book.wholes == []
@@ -120,7 +120,7 @@ def test_error_while_queueing_makes_exec_refuse_all(
     assert book.wholes == []
 
 
-def test_exec_with_arguments_discards_in_its_own_words(client: Client, book: Book) -> None:
+def test_exec_with_arguments_aborts_the_transaction_with_an_arity_error(client: Client, book: Book) -> None:
     queue(client, "SET k 1")
     assert client.error("EXEC", "x") == (
         "EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command"
@@ -147,7 +147,7 @@ def test_watching_again_keeps_the_first_version(client: Client, book: Book) -> N
     assert client.raw("EXEC") == b"*-1\r\n"
 
 
-def test_unwatch_forgets(client: Client, book: Book) -> None:
+def test_exec_after_unwatch_ignores_the_changed_key(client: Client, book: Book) -> None:
     client("WATCH", "k")
     client("UNWATCH")
     book.versions[b"k"] = 1
@@ -155,7 +155,9 @@ def test_unwatch_forgets(client: Client, book: Book) -> None:
     assert client.raw("EXEC") == b"*1\r\n+OK\r\n"
 
 
-def test_node_commands_keep_their_place_and_split_nothing(client: Client, book: Book) -> None:
+def test_ping_and_echo_in_a_transaction_keep_their_place_and_do_not_split_it(
+    client: Client, book: Book
+) -> None:
     queue(client, "PING", "SET k 1", "ECHO hi", "SELECT 16", "GET k", "CLIENT ID")
     assert client.raw("EXEC") == (
         b"*6\r\n+PONG\r\n+OK\r\n$2\r\nhi\r\n-ERR DB index is out of range\r\n$1\r\n1\r\n:%d\r\n"
@@ -184,7 +186,9 @@ def test_a_message_of_a_transaction_comes_after_its_reply(subject: Subject, book
     assert client.raw("EXEC") == b"*2\r\n:1\r\n+OK\r\n>3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nx\r\n"
 
 
-def test_lists_of_keys_do_not_divide_the_writes(subject: Subject, client: Client, book: Book) -> None:
+def test_dbsize_in_a_transaction_does_not_split_its_writes(
+    subject: Subject, client: Client, book: Book
+) -> None:
     queue(client, "SET k 1", "DBSIZE", "SET l 1", "PING", "DBSIZE")
     client.raw("EXEC")
     for _ in range(3):
@@ -207,7 +211,9 @@ def test_commands_after_a_transaction_wait_for_its_reply(
     assert b"".join(client.wire.sent) == b"*2\r\n+OK\r\n+PONG\r\n+PONG\r\n"
 
 
-def test_nothing_is_read_before_the_versions_are_known(subject: Subject, client: Client, book: Book) -> None:
+def test_commands_after_watch_wait_until_it_has_read_the_versions(
+    subject: Subject, client: Client, book: Book
+) -> None:
     book.is_slow = True
     assert client.raw("WATCH", "k") == b""
     assert client.raw("GET", "k") == b""

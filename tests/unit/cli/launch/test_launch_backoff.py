@@ -28,14 +28,14 @@ def test_a_long_run_resets_the_crash_count() -> None:
     assert backoff.next_delay_s(0) is None
 
 
-def test_a_node_that_waits_for_room_is_never_given_up() -> None:
+def test_backoff_never_gives_up_on_a_failure_that_may_pass() -> None:
     backoff = Backoff(rng=Longest(), first_s=1, longest_s=5, attempts=4)
 
     assert [backoff.next_delay_s(0, may_pass=True) for _ in range(6)] == [1, 2, 4, 4, 4, 4]
     assert backoff.next_delay_s(0) is None
 
 
-def test_jitter_takes_up_to_half_of_the_wait() -> None:
+def test_backoff_jitter_shortens_the_delay_by_up_to_half() -> None:
     delays = [Backoff(rng=Random(seed), first_s=1).next_delay_s(0) for seed in range(50)]
 
     assert all(delay is not None and 0.5 <= delay <= 1 for delay in delays)

@@ -97,7 +97,7 @@ def test_a_file_without_nodes_of_this_machine_is_refused(
     assert "no node's host is an address of this machine: node1 (192.0.2.1)" in capsys.readouterr().err
 
 
-def test_names_that_are_late_at_boot_are_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_launcher_waits_for_host_names_that_do_not_resolve_yet(monkeypatch: pytest.MonkeyPatch) -> None:
     looked: list[str] = []
     monkeypatch.setattr(machine, "is_own_address", lambda host: len(looked) > 3)
     monkeypatch.setattr(machine, "resolves", looked.append)
@@ -111,13 +111,13 @@ def test_names_that_are_late_at_boot_are_waited_for(monkeypatch: pytest.MonkeyPa
     assert said == [True]
 
 
-def test_an_unknown_option_is_misuse(capsys: pytest.CaptureFixture[str]) -> None:
+def test_unknown_option_exits_with_code_2(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as caught:
         command_line.run(["--nod", "x", "--bogus"])
     assert caught.value.code == 2
 
 
-def test_a_child_gets_the_settings_of_its_parent() -> None:
+def test_child_command_passes_on_the_supervisors_options() -> None:
     options = argparse.Namespace(file="c.toml", set=["a.b=1", "c.d=2"], log_level="debug", port=7000)
 
     command = commands.child_command(options, "n1")
@@ -156,7 +156,7 @@ def test_main_leaves_ignored_signals_ignored(monkeypatch: pytest.MonkeyPatch) ->
 PIDS = {"node1": 71, "node2": 72, "node3": 73}
 
 
-def test_the_welcome_says_what_to_type() -> None:
+def test_welcome_text_shows_the_first_commands_to_try() -> None:
     settings = load(CLUSTER_TOML, {}, ["storage.snapshot_every=0"])
 
     told = welcome(settings, settings.nodes, PIDS, cli="./run cli")
@@ -173,7 +173,7 @@ def test_the_welcome_says_what_to_type() -> None:
         assert line in told
 
 
-def test_the_welcome_needs_no_redis_cli() -> None:
+def test_welcome_text_suggests_the_own_cli_without_redis_cli() -> None:
     settings = load(CLUSTER_TOML, {})
 
     told = welcome(settings, settings.nodes, PIDS, cli="./run cli", has_redis_cli=False)
@@ -182,13 +182,13 @@ def test_the_welcome_needs_no_redis_cli() -> None:
     assert "redis-cli" not in told
 
 
-def test_the_welcome_names_a_host_that_is_not_this_one() -> None:
+def test_welcome_text_includes_a_host_other_than_localhost() -> None:
     settings = load(CLUSTER_TOML, {}, ["nodes.node1.host=10.0.0.5", "access.requirepass=x"])
 
     assert "redis-cli --askpass -h 10.0.0.5 -p 8102 set" in welcome(settings, settings.nodes[:1], PIDS)
 
 
-def test_the_welcome_leaves_out_features_that_are_off() -> None:
+def test_welcome_text_leaves_out_features_that_are_off() -> None:
     overrides = [f"nodes.node{number}.admin_port=0" for number in (1, 2, 3)]
     settings = load(CLUSTER_TOML, {}, [*overrides, "storage.snapshot_every=5m"])
 
@@ -204,7 +204,7 @@ def test_an_address_is_local_if_a_socket_can_bind_it() -> None:
     assert not machine.is_own_address("no.such.host.invalid")
 
 
-def test_the_scripts_can_be_run() -> None:
+def test_run_and_test_scripts_are_executable_and_valid_shell() -> None:
     top = Path(CLUSTER_TOML).parent
 
     for script in ("run", "test", ".ci/run"):
@@ -212,7 +212,7 @@ def test_the_scripts_can_be_run() -> None:
         subprocess.run(["sh", "-n", str(top / script)], check=True)
 
 
-def test_commands_to_type_again_begin_as_this_one_did(
+def test_suggested_commands_use_the_program_name_that_was_typed(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     script = tmp_path / "trio-dynomite"

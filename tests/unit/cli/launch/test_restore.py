@@ -36,7 +36,9 @@ def backup(tmp_path: Path) -> Path:
     return made
 
 
-def test_the_newest_whole_backup_takes_the_place_of_the_data(backup: Path, tmp_path: Path) -> None:
+def test_restore_copies_the_newest_complete_backup_into_the_data_directory(
+    backup: Path, tmp_path: Path
+) -> None:
     backup.with_name("20261125T000000.000Z.tmp").mkdir()
     assert restore(tmp_path, "--node", "node1") == exits.CLEAN
     data = tmp_path / "data" / "node1"
@@ -71,7 +73,7 @@ def test_restore_does_not_overwrite_existing_data(
     assert backup.exists()
 
 
-def test_without_backups_there_is_nothing_to_restore(
+def test_restore_without_a_backup_fails_with_a_message(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert restore(tmp_path, "--node", "node1") == exits.MISUSE

@@ -16,7 +16,7 @@ from trio_dynomite.storage.folder import SNAPSHOT, is_saving
 
 
 @pytest.mark.parametrize("end", ["finished", "stalled"])
-async def test_node_is_spared_while_its_snapshot_grows(
+async def test_supervisor_does_not_kill_a_stopping_node_while_its_snapshot_grows(
     autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, end: str
 ) -> None:
     killed: list[str] = []

@@ -19,12 +19,12 @@ DATA = MARK + b"".join(map(encode, BLOCKS))
 ENDS = [len(MARK + b"".join(map(encode, BLOCKS[:count]))) for count in range(len(BLOCKS) + 1)]
 
 
-def test_block_is_read_as_written() -> None:
+def test_hint_log_blocks_are_read_as_written() -> None:
     segment = read(DATA)
     assert (segment.blocks, segment.unread) == (BLOCKS, 0)
 
 
-def test_a_file_that_ends_anywhere_yields_its_whole_blocks() -> None:
+def test_truncated_hint_log_yields_its_complete_blocks() -> None:
     for length in range(len(DATA) + 1):
         segment = read(DATA[:length])
         whole = sum([end <= length for end in ENDS[1:]])
@@ -33,7 +33,7 @@ def test_a_file_that_ends_anywhere_yields_its_whole_blocks() -> None:
         assert not segment.is_damaged
 
 
-def test_a_byte_that_changed_ends_the_segment_before_its_block() -> None:
+def test_hint_log_is_read_up_to_the_block_with_a_changed_byte() -> None:
     for at in range(len(DATA)):
         segment = read(DATA[:at] + bytes([DATA[at] ^ 0x10]) + DATA[at + 1 :])
         whole = max(sum([end <= at for end in ENDS]) - 1, 0)

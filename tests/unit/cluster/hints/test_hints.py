@@ -129,7 +129,7 @@ def test_all_queues_share_one_budget() -> None:
     assert len(other) == 2
 
 
-def test_flushes_are_delivered_as_they_were() -> None:
+def test_flush_hints_are_delivered_unchanged() -> None:
     hints = queue()
     hints.append(7, flush(5, 16128, 16383) + effects(b"a"))
     hints.append(8, flush(6))
@@ -151,7 +151,9 @@ def test_flushes_are_delivered_as_they_were() -> None:
         )
     )
 )
-def test_the_budget_is_always_what_the_queues_hold(events: list[tuple[int, list[bytes] | int | str]]) -> None:
+def test_hint_budget_always_equals_the_bytes_in_the_queues(
+    events: list[tuple[int, list[bytes] | int | str]],
+) -> None:
     budget = HintBudget(600)
     queues = [HintQueue(budget, 450), HintQueue(budget, 450)]
     for at, event in events:

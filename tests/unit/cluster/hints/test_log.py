@@ -40,7 +40,7 @@ def test_unacknowledged_hints_survive_a_restart() -> None:
     assert Life(folder).pending() == keys(0, 10)
 
 
-def test_when_all_is_delivered_there_is_no_file() -> None:
+def test_hint_log_has_no_file_after_all_hints_are_delivered() -> None:
     folder = SimFolder()
     life = Life(folder)
     life.miss(*keys(0, 10))
@@ -52,7 +52,7 @@ def test_when_all_is_delivered_there_is_no_file() -> None:
     assert Life(folder).pending() == keys(3)
 
 
-def test_a_target_that_left_for_good_leaves_no_file() -> None:
+def test_hint_log_of_a_removed_peer_is_deleted() -> None:
     folder = SimFolder()
     life = Life(folder)
     life.miss(*keys(0, 10))
@@ -60,7 +60,7 @@ def test_a_target_that_left_for_good_leaves_no_file() -> None:
     assert (folder.files, life.queue.budget.used, len(life.keeper.logs)) == ({}, 0, 0)
 
 
-def test_segments_go_when_the_target_has_their_keys(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hint_log_segments_are_deleted_once_their_keys_are_delivered(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(log_module, "_SEGMENT_BYTES", 300)
     folder = SimFolder()
     life = Life(folder)
@@ -79,7 +79,7 @@ def test_segments_go_when_the_target_has_their_keys(monkeypatch: pytest.MonkeyPa
 
 
 @pytest.mark.parametrize("is_cut", [True, False])
-def test_damage_loses_only_the_rest_of_its_segment(is_cut: bool) -> None:
+def test_damage_to_a_hint_log_loses_only_the_rest_of_its_segment(is_cut: bool) -> None:
     folder = SimFolder()
     life = Life(folder)
     for number in range(0, 20, 4):
@@ -171,7 +171,7 @@ def test_hints_delivered_during_a_rewrite_leave_no_file() -> None:
     assert folder.files == {}
 
 
-def test_the_files_never_grow_beyond_the_limit() -> None:
+def test_hint_files_never_grow_beyond_the_limit() -> None:
     folder = SimFolder()
     life = Life(folder, bytes_max=5000)
     for clock in range(1000):
@@ -186,7 +186,7 @@ def test_the_files_never_grow_beyond_the_limit() -> None:
     assert Life(folder, bytes_max=5000).pending() == life.pending()
 
 
-def test_a_limit_that_was_lowered_holds_for_what_is_restored() -> None:
+def test_lowered_hint_limit_applies_to_restored_hints() -> None:
     folder = SimFolder()
     Life(folder).miss(*keys(0, 100))
     again = Life(folder, bytes_max=2000)
@@ -194,7 +194,7 @@ def test_a_limit_that_was_lowered_holds_for_what_is_restored() -> None:
     assert again.queue.is_incomplete
 
 
-def test_a_folder_that_cannot_be_read_stops_nothing() -> None:
+def test_unreadable_hint_folder_is_logged_and_new_hints_are_still_stored() -> None:
     class Broken(SimFolder):
         def read(self, name: str) -> bytes:
             raise OSError(5, "Input/output error")

@@ -45,7 +45,7 @@ def values(simulation: Simulation, name: str) -> list[bytes]:
 
 
 @pytest.mark.slow
-def test_logs_that_are_delivered_twice_count_nothing_twice() -> None:
+def test_hint_logs_delivered_twice_do_not_repeat_increments() -> None:
     simulation = a_cluster()
     simulation.crash(AWAY)
     simulation.run_for(2.0)

@@ -59,7 +59,7 @@ def synced(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
         yield calls
 
 
-def test_hints_are_on_disk_at_the_end_of_the_turn(tmp_path: Path) -> None:
+def test_hints_are_on_disk_at_the_end_of_the_loop_iteration(tmp_path: Path) -> None:
     subject = Subject(tmp_path)
     assert not subject.files(), "nothing is made before it is needed"
     subject.miss(b"a", b"b")
@@ -83,7 +83,9 @@ async def test_written_hints_are_synced_once(tmp_path: Path, monkeypatch: pytest
         nursery.cancel_scope.cancel()
 
 
-async def test_a_log_that_could_not_be_written_heals(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_hint_log_is_rewritten_after_a_failed_write(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     subject = Subject(tmp_path)
 
     def full(self: DiskFolder, name: str, data: bytes) -> None:
@@ -101,7 +103,7 @@ async def test_a_log_that_could_not_be_written_heals(tmp_path: Path, monkeypatch
     assert Subject(tmp_path).pending() == [b"a", b"b", b"c"]
 
 
-async def test_the_task_follows_added_and_removed_targets(tmp_path: Path) -> None:
+async def test_hint_log_task_follows_added_and_removed_peers(tmp_path: Path) -> None:
     subject = Subject(tmp_path)
     subject.miss(b"a")
     later = HintQueue(subject.queue.budget, 1 << 20)
@@ -112,7 +114,7 @@ async def test_the_task_follows_added_and_removed_targets(tmp_path: Path) -> Non
         nursery.cancel_scope.cancel()
 
 
-async def test_hint_task_can_be_cancelled_alone(tmp_path: Path) -> None:
+async def test_hints_are_still_written_after_the_hint_log_task_is_cancelled(tmp_path: Path) -> None:
     subject = Subject(tmp_path)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(subject.task.run)

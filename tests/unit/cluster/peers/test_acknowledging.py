@@ -33,7 +33,9 @@ def test_unstored_effects_are_not_acknowledged() -> None:
     assert [event for event, _ in pair.notes if event.startswith("disk.")] == ["disk.full", "disk.healed"]
 
 
-def test_node_disconnects_peers_before_it_holds_too_much(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_replica_with_a_full_disk_disconnects_peers_at_the_limit_of_unstored_writes(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(full_disk, "BEHIND_MAX", 20_000)
     pair, _, _ = acquainted()
     store = pair.engines[B].keyspace.store

@@ -44,7 +44,7 @@ def test_a_lost_replica_fails_only_writes_that_cannot_reach_their_level() -> Non
     assert one.replies == [b"+1\r\n"]
 
 
-def test_the_error_counts_the_primary_itself() -> None:
+def test_error_of_a_failed_write_counts_the_primary_as_an_acknowledgement() -> None:
     batch, (two,) = sent_to(2, 2)
     batch.acked()
     batch.lost()

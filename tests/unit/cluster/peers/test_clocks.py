@@ -43,7 +43,7 @@ def test_impossible_clock_reading_is_refused(reading: object) -> None:
     assert clocks.stamp_ms(10_000, 10.0) == 10_000
 
 
-def test_stamps_follow_the_fastest_correct_clock() -> None:
+def test_timestamps_follow_the_fastest_correct_clock() -> None:
     clocks = cluster(0, 400, HOUR)
     clocks.look(10_000, 10.0)
 

@@ -28,7 +28,7 @@ def exchange(pair: Pair, wire: Wire) -> None:
     pair.turn(A)
 
 
-def test_the_next_frame_leaves_when_the_last_is_acknowledged() -> None:
+def test_next_frame_of_hints_is_sent_when_the_last_is_acknowledged() -> None:
     pair, peer, _, keys = missed(2 * HINTS_A_FRAME + 1)
     wire = pair.connect(A, B, settle=False)
     exchange(pair, wire)

@@ -117,7 +117,7 @@ def test_a_collection_that_expires_here_meanwhile_is_fetched_whole(pair: Pair) -
     assert plain(copy_of(here)) == plain(copy_of(there))
 
 
-def test_patches_come_in_steps_also_while_the_list_is_written(
+def test_list_catch_up_comes_in_steps_while_the_list_is_written(
     pair: Pair, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(deltas, "PATCHES_A_STEP", 4)
@@ -134,7 +134,7 @@ def test_patches_come_in_steps_also_while_the_list_is_written(
     assert sum(sizes) < 1000
 
 
-def test_answers_end_after_a_page(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_catch_up_answers_stop_at_the_page_size(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(deltas, "PAGE_BYTES", 1000)
     fill(*pair)
     first, second = answers(pair[1].store, [Lack(KEY, b""), Lack(KEY, b"")])
@@ -142,7 +142,7 @@ def test_answers_end_after_a_page(pair: Pair, monkeypatch: pytest.MonkeyPatch) -
 
 
 @pytest.mark.parametrize("range_", [(-4, 0), (3, 0), (48, 0), (4, 16), (4, -1)])
-def test_a_range_that_does_not_exist_is_refused(range_: tuple[int, int]) -> None:
+def test_digest_request_for_an_invalid_range_is_a_protocol_error(range_: tuple[int, int]) -> None:
     with pytest.raises(ProtocolError, match="no range"):
         ranges.RangeReader(cells.ShelvedCells("set")).digests(range_)
 

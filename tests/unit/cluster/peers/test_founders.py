@@ -12,7 +12,7 @@ def ids(cluster):
     return {cluster._node(node).engine.roster.identity.cluster for node in cluster.running}
 
 
-def test_nodes_that_wait_beside_unread_files_found_nothing():
+def test_nodes_that_wait_beside_files_of_another_engine_create_no_cluster_id():
     cluster = SimCluster()
     for node in ("a1", "b1"):
         cluster.start(node)
@@ -41,7 +41,7 @@ def test_a_node_with_data_says_that_its_peers_in_memory_are_another_cluster():
     assert [name for name, reason in identity.refusals().items() if "they are two" in reason] == ["a1", "b1"]
 
 
-def test_a_node_refutes_the_entries_of_a_namesake_only_now_and_then():
+def test_gossip_about_a_duplicate_name_is_refuted_at_a_limited_rate():
     cluster = SimCluster.started(seeds="a1 b1 c1", storage="disk")
     node = cluster._node("a1")
     members = node.engine.roster.members

@@ -11,7 +11,7 @@ from trio_dynomite.storage.remote import batched
 from trio_dynomite.storage.remote import store as remote
 
 
-def test_work_for_frames_without_records_is_linear(
+def test_frames_that_wait_for_the_storage_server_take_linear_work(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(batched, "UNANSWERED_MAX", 100)

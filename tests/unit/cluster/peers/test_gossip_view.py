@@ -52,7 +52,7 @@ def put(pair: Pair, gossip: Gossip, **changes: object) -> None:
     pair.turn(A, lambda: gossip_view.hear(gossip.take_events()))
 
 
-def test_answered_datagrams_extend_limbo_on_a_new_link() -> None:
+def test_silent_peer_that_answers_gossip_is_marked_down_later() -> None:
     pair, there, _, gossip = gossiping()
     wait(pair, gossip, DOWN_AFTER_S + 0.4, answers=True)
     assert there.link.is_closed
@@ -63,7 +63,7 @@ def test_answered_datagrams_extend_limbo_on_a_new_link() -> None:
     assert peer_of(pair).liveness is Liveness.DOWN
 
 
-def test_a_silent_peer_that_answers_nothing_is_down_as_ever() -> None:
+def test_silent_peer_that_answers_no_gossip_is_down_after_down_after() -> None:
     pair, _, _, gossip = gossiping()
     wait(pair, gossip, DOWN_AFTER_S - 0.4, answers=False)
     assert peer_of(pair).liveness is Liveness.UP
@@ -71,7 +71,7 @@ def test_a_silent_peer_that_answers_nothing_is_down_as_ever() -> None:
     assert peer_of(pair).liveness is Liveness.DOWN
 
 
-def test_a_peer_that_is_heard_is_not_asked_by_datagrams() -> None:
+def test_peer_with_recent_heartbeats_gets_no_extra_gossip_probe() -> None:
     pair, _, _, gossip = gossiping()
     wait(pair, gossip, DOWN_AFTER_S / 2 - 0.2, answers=True)
     assert gossip.acked_s(B) < 0
@@ -96,7 +96,7 @@ def test_a_peer_that_left_is_down_when_its_connections_end() -> None:
     assert peer_of(pair).liveness is Liveness.DOWN
 
 
-def test_a_peer_that_left_and_called_again_keeps_its_time() -> None:
+def test_peer_that_left_and_reconnected_is_not_down_before_down_after() -> None:
     """It might have had our word, as a primary, since it called."""
     pair, there, _, gossip = gossiping()
     put(pair, gossip, status=Status.LEFT)
@@ -105,7 +105,7 @@ def test_a_peer_that_left_and_called_again_keeps_its_time() -> None:
     assert peer_of(pair).liveness is Liveness.LIMBO
 
 
-def test_a_peer_that_moved_is_looked_for_there() -> None:
+def test_peer_with_a_new_address_in_gossip_is_reconnected_there() -> None:
     pair, there, _, gossip = gossiping()
     called: list[Peer] = []
     pair.engines[A].roster.on_called = called.append

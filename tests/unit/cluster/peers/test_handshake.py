@@ -68,7 +68,7 @@ def hello(protocol: int = PROTOCOL, name: str = A, rack: str = "rack1") -> bytes
     return encode(Kind.HELLO, protocol, cluster, fingerprint, name, "dc1", rack, 4, 0, 1, 0, True, *member)
 
 
-def test_a_hello_that_is_right_is_welcomed() -> None:
+def test_valid_hello_gets_a_welcome() -> None:
     _, frames, closed_for = said_to(hello())
 
     assert [(kind, fields[0]) for kind, fields in frames] == [(Kind.WELCOME, B)]
@@ -93,7 +93,7 @@ def test_fields_that_a_newer_node_adds_are_ignored() -> None:
     ],
     ids=["protocol", "stranger", "ourselves", "rack"],
 )
-def test_a_hello_that_is_wrong_is_refused(data: bytes, reason: str) -> None:
+def test_invalid_hello_is_refused_with_the_reason(data: bytes, reason: str) -> None:
     _, frames, closed_for = said_to(data)
 
     assert frames == [(Kind.REFUSE, [reason])]

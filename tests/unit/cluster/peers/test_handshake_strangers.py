@@ -11,7 +11,7 @@ from trio_dynomite.protocol.frames import SHORT_MAX, Kind
     [b"*1\r\n$4\r\nPING\r\n", SHORT_MAX.to_bytes(4, "big") + b"\x01", (1 << 20).to_bytes(4, "big") + b"\x01"],
     ids=["a client of Redis", "the longest frame", "a megabyte"],
 )
-def test_a_first_frame_too_long_for_a_greeting_is_not_waited_for(data: bytes) -> None:
+def test_oversized_first_frame_closes_the_peer_connection_immediately(data: bytes) -> None:
     _, frames, closed_for = said_to(data)
 
     assert closed_for is not None

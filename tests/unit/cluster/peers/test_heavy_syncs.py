@@ -56,7 +56,7 @@ def test_a_slot_with_many_bytes_is_sent_in_parts(monkeypatch: pytest.MonkeyPatch
     assert max(sizes) < 2 * PAGE
 
 
-def test_a_collection_may_outgrow_the_short_length_of_a_frame(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_collection_longer_than_a_short_frame_is_synced_and_copied(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(frames, "SHORT_MAX", PAGE)
     simulation = written_without_b(*[[b"RPUSH", b"k", VALUE]] * 20)
 
@@ -67,7 +67,7 @@ def test_a_collection_may_outgrow_the_short_length_of_a_frame(monkeypatch: pytes
     assert_copied(simulation)
 
 
-def test_a_sync_ends_although_a_value_silences_its_sender(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_sync_completes_although_a_large_value_stalls_its_sender(monkeypatch: pytest.MonkeyPatch) -> None:
     simulation = written_without_b([b"SET", b"k", VALUE])
     sender, write, busy_s = simulation.nodes[A], SimPipe.write, 1.5 * Timeouts().down_after
     sender.engine.roster.delivery.is_on = False

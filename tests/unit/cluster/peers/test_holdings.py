@@ -120,7 +120,7 @@ def test_a_node_with_the_files_of_another_engine_waits_for_a_replica(is_supersed
 
 
 @pytest.mark.parametrize(("cut", "state"), [("isolate b1", "NORMAL"), ("", "JOINING")])
-def test_a_host_that_does_not_exist_has_nothing_unless_it_calls(
+def test_unresolvable_peer_counts_as_without_data_unless_it_connects(
     cut: str, state: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     story, connect = check(f"wait 1; kill b1; {cut}; end", storage="memory"), SimNode._connect

@@ -57,7 +57,7 @@ def test_identity_is_stored_with_the_data(
     assert kept_by(pair, B)["data"] == data
 
 
-def test_two_nodes_that_meet_found_their_cluster_and_keep_it() -> None:
+def test_two_new_nodes_agree_on_a_cluster_id_and_store_it() -> None:
     pair = identified()
     for opener, other in ((A, B), (B, A)):
         pair.connect(opener, other)
@@ -84,7 +84,7 @@ def test_the_lower_set_of_founders_wins() -> None:
 @pytest.mark.parametrize(
     ("is_familiar", "durable_nodes", "is_foreign"), [(True, (), False), (True, (A,), True)]
 )
-def test_addresses_outweigh_founders_for_diskless_nodes(
+def test_diskless_nodes_accept_other_founders_only_from_known_addresses(
     is_familiar: bool, durable_nodes: tuple[str, ...], is_foreign: bool
 ) -> None:
     identity = identity_of(identified(data_of()), B)
@@ -105,7 +105,7 @@ def hello(pair: Pair, *identity: object) -> list[tuple[int, list[object]]]:
     return FrameReader().feed(wire.far.said[before:])
 
 
-def test_a_second_run_is_asked_to_end_once_the_first_has_answered() -> None:
+def test_second_process_with_a_nodes_name_is_asked_to_exit_once_the_first_has_answered() -> None:
     pair = identified()
     pair.connect(B, A)
     pair.now_s += 1
@@ -126,6 +126,6 @@ def test_invalid_identity_is_ignored(told: object) -> None:
     assert Claim.read(None) == Claim()
 
 
-def test_an_identity_that_is_no_numbers_ends_the_connection() -> None:
+def test_malformed_identity_in_hello_closes_the_connection() -> None:
     ((kind, _),) = hello(identified(), ["x", 1, []])
     assert kind == Kind.GOODBYE

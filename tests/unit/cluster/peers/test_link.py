@@ -38,7 +38,7 @@ def test_a_write_is_forwarded_to_its_primary() -> None:
     assert pair.record(A, key) == pair.record(B, key)
 
 
-def test_everything_acknowledged_is_forgotten() -> None:
+def test_link_frees_batches_once_they_are_acknowledged() -> None:
     pair, there, _ = acquainted()
     for _ in range(5):
         pair.call(A, Level.DC_ONE, b"SET", pair.key_led_by(A), b"v")
@@ -68,7 +68,7 @@ def test_a_gap_is_filled_with_the_record_before_anything_is_acknowledged() -> No
     assert pair.engines[A].replica.gaps_filled == 1
 
 
-def test_link_end_resolves_doomed_requests_in_the_same_turn() -> None:
+def test_closed_link_immediately_fails_requests_that_cannot_succeed() -> None:
     pair, there, _ = acquainted()
     ours, theirs = pair.key_led_by(A), pair.key_led_by(B)
     answers: list[object] = []
@@ -92,7 +92,7 @@ def test_link_end_resolves_doomed_requests_in_the_same_turn() -> None:
     assert pair.engines[A].load.in_flight == 0
 
 
-def test_request_on_a_closed_link_is_answered_next_turn() -> None:
+def test_request_on_a_closed_link_fails_in_the_next_loop_iteration() -> None:
     pair, there, _ = acquainted()
     answers: list[object] = []
     pair.turn(A, lambda: there.near.close("the cable was cut"))
@@ -138,7 +138,7 @@ def test_write_on_ended_link_is_unknown_once_it_cannot_run() -> None:
     assert [reply[:8] for reply in passed_on] == [b"-UNKNOWN"]
 
 
-def test_a_link_that_ends_twice_is_lost_once() -> None:
+def test_link_that_is_closed_twice_notifies_once() -> None:
     pair, there, _ = acquainted()
     told: list[str] = []
     there.link.on_closed = lambda: told.append("closed")
@@ -164,7 +164,7 @@ def test_unacknowledged_effects_are_delivered_as_hints() -> None:
     assert pair.record(B, b"{%b}2" % key) == pair.record(A, b"{%b}2" % key)
 
 
-def test_a_flush_that_was_missed_is_a_hint_too() -> None:
+def test_missed_flush_is_delivered_as_a_hint() -> None:
     pair, there, _ = acquainted()
     key = pair.key_led_by(A)
     pair.call(A, Level.DC_QUORUM, b"SET", key, b"old")
@@ -281,7 +281,7 @@ def test_batches_are_acknowledged_in_the_order_in_which_they_were_sent() -> None
     assert done == [0, 1, 2]
 
 
-def test_a_peer_that_leaves_in_order_is_not_asked_any_more() -> None:
+def test_drained_peer_stays_connected_but_is_no_longer_primary() -> None:
     pair, _, _ = acquainted()
     pair.turn(B, lambda: pair.engines[B].set_state(NodeState.STANDBY))
     pair.settle()

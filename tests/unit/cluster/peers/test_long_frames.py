@@ -27,7 +27,7 @@ def ticks(pair: Pair, count: int) -> None:
 
 
 @pytest.mark.parametrize("short_frames", [0, 1])
-def test_one_frame_may_be_longer_than_the_limit(short_frames: int) -> None:
+def test_one_frame_above_the_limit_of_unacknowledged_bytes_keeps_the_link_open(short_frames: int) -> None:
     """A record that fills a gap always follows a frame that is not acknowledged."""
     pair, link, key = impatient()
     for _ in range(short_frames):
@@ -42,7 +42,7 @@ def test_one_frame_may_be_longer_than_the_limit(short_frames: int) -> None:
     assert pair.record(B, key) == pair.record(A, key)
 
 
-def test_bytes_behind_a_long_frame_are_limited() -> None:
+def test_second_frame_above_the_limit_of_unacknowledged_bytes_closes_the_link() -> None:
     pair, link, key = impatient()
     for at in range(2):
         pair.call(A, Level.DC_ONE, b"SET", key, b"%d" % at * 2 * LIMIT)

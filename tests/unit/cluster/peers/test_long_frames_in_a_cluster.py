@@ -88,7 +88,9 @@ def test_restored_and_copied_values_reach_all_datacenters_in_steps(
         assert_equal(simulation, b"{k}2", kind)
 
 
-def test_a_sync_builds_them_in_steps(taken: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_initial_sync_builds_large_collections_in_steps(
+    taken: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     simulation = started([1, 1, 1])
     simulation.crash("d1r3n1")
     simulation.run_for(3)
@@ -118,7 +120,9 @@ def slow_building(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
     return blocks
 
 
-def test_later_writes_wait_but_heartbeats_do_not(taken: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_writes_wait_while_a_replica_builds_a_large_value_but_heartbeats_do_not(
+    taken: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     simulation = started([1, 1], repair_s=0.3)
     primary, replica = roles(simulation)
     sent(simulation, primary, [b"SET", b"k", b"old"])

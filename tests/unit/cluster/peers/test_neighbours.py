@@ -64,13 +64,13 @@ def test_a_released_node_keeps_its_links_to_all():
     assert len(linked(idle(released="a2"), "a2")) == 5
 
 
-def test_a_node_without_loans_waits_for_the_reports_of_sleeping_peers():
+def test_peer_without_cross_shard_support_waits_for_the_reports_of_unconnected_peers():
     roster = idle()._node("a1").engine.roster
     assert roster.loan_gate.why_wait(roster.peers["a2"], Ability.GROUPS) is not None
     assert not roster.loan_gate.are_all_able
 
 
-def test_a_second_process_cannot_take_the_name_of_a_sleeping_peer():
+def test_second_process_cannot_take_the_name_of_a_peer_without_an_open_link():
     roster = idle()._node("a1").engine.roster
     twin = evolve(roster.members.known["a2"], host="elsewhere")
     assert "another node" in roster.identity.why_refuse([encode_member(twin)], Claim(run=7)).reason
@@ -130,7 +130,7 @@ def test_the_clocks_of_removed_nodes_do_not_vote():
 
 
 @pytest.mark.parametrize("kind", ["flushed", "spanning"])
-def test_storms_keep_their_promises_while_requests_wake_peers(kind, monkeypatch):
+def test_random_faults_cause_no_anomaly_while_links_open_on_demand(kind, monkeypatch):
     were_asleep, use = [], Peer.use
 
     def noted(peer):

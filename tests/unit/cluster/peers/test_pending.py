@@ -11,7 +11,7 @@ class Connection:
     number: int = 0
 
 
-def test_busiest_address_loses_a_connection() -> None:
+def test_address_with_the_most_pending_connections_loses_one() -> None:
     pending = PendingConnections[Connection]()
     first = Connection("10.0.0.1")
     many = [Connection("10.0.0.2", at) for at in range(5)]

@@ -46,7 +46,7 @@ def test_wrong_secret_is_rejected() -> None:
     assert not answerer.is_done
 
 
-def test_a_recorded_proof_proves_nothing_later() -> None:
+def test_replayed_proof_of_the_secret_is_rejected() -> None:
     caller, answerer = ends()
     recorded = [caller.start()]
     recorded.append(caller.feed(answerer.feed(recorded[0])))

@@ -11,7 +11,7 @@ def make() -> tuple[Refusals, list[dict[str, Any]]]:
     return Refusals(Turn(), lambda event, **facts: lines.append({"event": event, **facts})), lines
 
 
-def test_a_reason_is_logged_once_a_minute() -> None:
+def test_refusal_reason_is_logged_once_a_minute() -> None:
     refusals, lines = make()
     for _ in range(1000):
         refusals.log("refused", address="10.0.0.1", reason="no secret")
@@ -23,7 +23,7 @@ def test_a_reason_is_logged_once_a_minute() -> None:
     ]
 
 
-def test_many_addresses_hide_no_other_reason() -> None:
+def test_refusals_of_many_addresses_do_not_keep_another_reason_out_of_the_log() -> None:
     refusals, lines = make()
     for at in range(100):
         refusals.log("refused", address=f"10.0.0.{at}", reason="no secret")

@@ -17,7 +17,9 @@ from trio_dynomite.protocol.messages import History
         pytest.param({"synced_ms": 21, "blanks": [[0, 20]]}, 15, False, id="copied from former owners"),
     ],
 )
-def test_lost_copy_ends_within_a_setback(stored: dict, newest_ms: int, has_lost_writes: bool) -> None:
+def test_returning_copy_has_lost_writes_only_if_it_dates_from_the_period_of_a_loss(
+    stored: dict, newest_ms: int, has_lost_writes: bool
+) -> None:
     replica, copy = Setbacks(), Setbacks()
     replica.hear("n", History(setbacks=((10, 20),)))
     copy.begin(stored, newest_ms, 99)

@@ -63,7 +63,7 @@ def test_silent_connection_is_closed_after_down_after(pair: Pair) -> None:
     assert pair.engines[B].roster.strangers.closed == 1
 
 
-def test_a_pause_of_this_node_is_not_the_strangers_fault(pair: Pair) -> None:
+def test_pause_of_this_node_does_not_time_out_a_connection_without_hello(pair: Pair) -> None:
     patience_s = pair.engines[B].roster.settings.down_after_s
     pass_time(pair, 0.1)
     silent = come(pair)

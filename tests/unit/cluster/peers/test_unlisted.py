@@ -3,7 +3,7 @@
 from trio_dynomite.cluster.peers.unlisted import Unlisted
 
 
-def test_a_caller_counts_for_a_minute_after_its_last_call() -> None:
+def test_unlisted_node_is_remembered_for_a_minute_after_its_last_connection() -> None:
     unlisted = Unlisted()
     unlisted.note_call("far", "dc2", {}, 0.0)
     unlisted.note_call("far", "dc2", {}, 30.0)

@@ -45,7 +45,7 @@ def test_branch_digests_are_cached_until_a_change(
     ],
     ids=["a new key", "a removed one", "a flush of nothing", "a forgotten one"],
 )
-def test_every_change_is_seen(store: MemoryStore, change: object) -> None:
+def test_branch_digests_change_with_every_kind_of_write(store: MemoryStore, change: object) -> None:
     branches = Branches(store)
     before = branches.of(ALL)
     change(store)  # type: ignore[operator]

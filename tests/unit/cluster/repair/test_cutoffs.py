@@ -66,7 +66,7 @@ def test_dropping_the_expiry_of_an_emptied_collection_aborts_no_transaction() ->
     assert (replies[-1], dead(node), store.get(store.slot_of(b"s"), b"s")[EXPIRES]) == ([0], 1, 0)
 
 
-def test_a_replica_that_missed_the_cutoff_adopts_it_in_a_comparison() -> None:
+def test_replica_that_missed_the_tombstone_cutoff_adopts_it_in_anti_entropy() -> None:
     simulation = a_cluster([1, 1, 1])
     do(simulation, *[[b"SET", key, b"v"] for key in KEYS])
     do(simulation, *[[b"DEL", key] for key in KEYS])
@@ -80,7 +80,9 @@ def test_a_replica_that_missed_the_cutoff_adopts_it_in_a_comparison() -> None:
 
 
 @pytest.mark.slow
-def test_counts_on_a_tombstone_and_on_a_cutoff_add_up(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_increments_add_up_whether_or_not_a_replica_has_collected_the_tombstone(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     simulation = a_cluster([1], [1])
     do(simulation, [b"INCRBY", b"n", b"5"], [b"HINCRBY", b"h", b"f", b"5"], [b"HSET", b"h", b"g", b"1"])
     do(simulation, [b"DEL", b"n"], [b"HDEL", b"h", b"f"])
@@ -105,7 +107,7 @@ def test_counts_on_a_tombstone_and_on_a_cutoff_add_up(monkeypatch: pytest.Monkey
 
 
 @pytest.mark.slow
-def test_the_higher_cutoff_of_a_replica_that_was_down_drops_no_counts_of_an_earlier_run() -> None:
+def test_higher_tombstone_cutoff_of_a_returning_replica_drops_no_earlier_increments() -> None:
     simulation = Simulation(layout([1, 1, 1], repair=Repair(interval=0.2, tombstone_grace=1.0)), seed=1)
     simulation.give_disks()
     simulation.start()

@@ -72,7 +72,7 @@ def test_old_hints_of_a_former_owner_delete_no_key() -> None:
     assert not hints
 
 
-def test_cutoffs_that_an_older_version_has_left_on_a_former_owner_drop_no_key_of_a_restored_replica() -> None:
+def test_tombstone_cutoffs_left_on_a_former_owner_by_an_older_version_drop_no_restored_key() -> None:
     story = after_a_handoff()
     former, new = node(story, "a1"), node(story, "a2").engine
 

@@ -92,7 +92,7 @@ def test_one_comparison_repairs_a_busy_slot(
 
 
 @pytest.mark.parametrize("lost", [KEYS, KEYS[::3]], ids=["all", "some"])
-def test_a_sync_copies_parts_and_then_takes_the_cutoff(
+def test_sync_of_a_large_slot_copies_its_parts_before_it_takes_the_tombstone_cutoff(
     simulation: Simulation, monkeypatch: pytest.MonkeyPatch, lost: list[bytes]
 ) -> None:
     here, there = (node.engine for node in simulation.nodes.values())
@@ -146,7 +146,7 @@ def test_an_outdated_copy_loses_its_deleted_keys_in_steps(
 
 @pytest.mark.usefixtures("simulation")
 @pytest.mark.parametrize("has_parts", [True, False], ids=["in parts", "in one turn"])
-def test_outdated_copy_keeps_live_keys_if_peer_cutoffs_differ(has_parts: bool) -> None:
+def test_outdated_copy_keeps_live_keys_if_the_tombstone_cutoffs_of_peers_differ(has_parts: bool) -> None:
     simulation = Simulation(layout([1, 1, 1], repair=Repair(interval=0)), seed=1)
     simulation.start()
     write(simulation, b"MSET", *[word for key in KEYS for word in (key, b"v")])
@@ -173,7 +173,9 @@ def test_outdated_copy_keeps_live_keys_if_peer_cutoffs_differ(has_parts: bool) -
 
 @pytest.mark.usefixtures("simulation")
 @pytest.mark.parametrize("is_collected", [False, True])
-def test_a_former_owner_deletes_in_steps(monkeypatch: pytest.MonkeyPatch, is_collected: bool) -> None:
+def test_former_owner_deletes_a_large_slot_in_steps(
+    monkeypatch: pytest.MonkeyPatch, is_collected: bool
+) -> None:
     monkeypatch.setattr(handoff, "_RECORDS_A_TURN", STEP)
     simulation = Simulation(layout([2]), seed=1)
     simulation.start()

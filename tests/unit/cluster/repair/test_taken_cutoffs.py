@@ -29,7 +29,7 @@ def cutoffs(cluster: SimCluster, key: str) -> dict[str, int]:
     return {name: store.cutoffs[store.slot_of(key.encode())] for name, store in stores.items()}
 
 
-def test_a_new_replica_takes_no_cutoff_without_the_keys_that_have_unknown_writes() -> None:
+def test_new_replica_takes_no_tombstone_cutoff_while_keys_have_unknown_writes() -> None:
     cluster = SimCluster.started("a1 b1 c1 x1", storage="disk", settings=COLLECTING)
     assert cluster.ask("a1", "HSET {t}hash old v", "SET {t}brief v PX 1") == "OK"
     cluster.wait_until(lambda: all(cutoffs(cluster, "t").values()))
@@ -58,7 +58,9 @@ def with_an_old_server() -> SimCluster:
     return cluster
 
 
-def test_a_storage_server_never_has_a_cutoff_without_its_removals(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_storage_server_never_has_a_tombstone_cutoff_without_its_deletions(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     cluster, dumps, answer = with_an_old_server(), [], SimServer._answer
     server = cluster._node("a1").server
 
@@ -151,7 +153,7 @@ def test_tombstones_stay_while_the_other_part_of_their_slot_has_an_older_version
     assert engine.replica.slots_shared_with(engine.roster.peers["a2"]) == []
 
 
-def test_an_empty_node_takes_no_cutoff_from_an_older_version_of_the_other_part() -> None:
+def test_empty_node_takes_no_tombstone_cutoff_of_a_divided_slot_from_an_older_version() -> None:
     cluster = collected_by_an_older_version(SIX, LOW[0])
     for name in cluster.nodes:
         cluster._node(name).engine.own.abilities &= ~Ability.WHOLE_SLOTS
@@ -188,7 +190,7 @@ def test_copies_of_the_other_part_that_an_older_version_has_left_bring_no_key_ba
     assert {len(cluster.stored_keys(name)) for name in cluster.nodes} == {4}
 
 
-def test_a_node_takes_over_a_part_whose_keys_are_older_than_its_cutoff_of_an_older_version() -> None:
+def test_node_takes_over_part_of_a_slot_with_keys_older_than_its_legacy_tombstone_cutoff() -> None:
     cluster = collected_by_an_older_version(SIX, LOW[0])
     cluster.kill("a2")
     cluster.edit("a1 b1 b2 c1 c2")

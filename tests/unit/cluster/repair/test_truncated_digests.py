@@ -127,7 +127,7 @@ def test_watch_sees_a_write_with_an_equal_truncated_digest(type_: str, distance:
     assert replies == [b"*-1\r\n"]
 
 
-def test_a_node_with_short_sums_serves_first_and_completes_them_then() -> None:
+def test_node_with_truncated_digests_serves_first_and_recomputes_them_later() -> None:
     simulation = Simulation(layout([1, 1, 1]), seed=3)
     simulation.give_disks()
     simulation.start()

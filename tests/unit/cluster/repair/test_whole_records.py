@@ -16,7 +16,7 @@ COPY = 1500 * 200
 
 
 @pytest.mark.parametrize("racks", [2, 3])
-def test_inverses_are_kept_from_the_start_if_writes_can_be_withdrawn(racks: int) -> None:
+def test_undo_steps_are_kept_from_the_start_if_writes_can_be_rolled_back(racks: int) -> None:
     settings = layout([1] * racks)
     simulation = Simulation(
         evolve(settings, consistency=evolve(settings.consistency, write=Level.DC_QUORUM)), 1
@@ -25,7 +25,7 @@ def test_inverses_are_kept_from_the_start_if_writes_can_be_withdrawn(racks: int)
     assert {node.engine.store.rewinds.is_on for node in simulation.nodes.values()} == {racks == 3}
 
 
-def test_inverses_are_dropped_after_a_withdrawal() -> None:
+def test_undo_steps_are_dropped_after_a_rollback() -> None:
     cluster = SimCluster.started()
     cluster.ask("a1", ["RPUSH", "k", *ELEMENTS])
     rewinds = cluster._node("a1").engine.store.rewinds

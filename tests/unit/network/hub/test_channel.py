@@ -15,7 +15,7 @@ def line() -> Iterator[Line]:
     line.far.close()
 
 
-def test_bytes_go_both_ways(line: Line) -> None:
+def test_channel_sends_and_receives_bytes(line: Line) -> None:
     line.send(b"hello")
     line.turn()
     line.channel.write(b"a")
@@ -46,7 +46,7 @@ def test_unsent_bytes_follow_in_order(line: Line) -> None:
     assert line.channel.room_made > 0
 
 
-def test_a_heartbeat_goes_ahead_of_the_turn_but_not_into_a_frame(line: Line) -> None:
+def test_send_ahead_overtakes_queued_output_but_never_splits_a_frame(line: Line) -> None:
     long = bytes(4_000_000)
     line.channel.write(long)
     line.channel.send_ahead(b"first")

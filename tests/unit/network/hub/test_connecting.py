@@ -27,7 +27,9 @@ class Late(trio.abc.HostnameResolver):
         raise AssertionError("nobody asks for names")
 
 
-async def test_a_host_is_waited_for_and_that_is_said_once(autojump_clock: trio.testing.MockClock) -> None:
+async def test_until_resolved_retries_a_host_name_and_reports_it_once(
+    autojump_clock: trio.testing.MockClock,
+) -> None:
     trio.socket.set_custom_hostname_resolver(Late(3))
     said: list[str] = []
     assert await until_resolved("db1.test", trio.Event(), lambda reason: said.append(reason))
@@ -60,7 +62,7 @@ async def test_stop_ends_the_wait_for_a_name(autojump_clock: trio.testing.MockCl
     ],
     ids=repr,
 )
-def test_only_an_answer_says_that_there_is_no_host(error: OSError, is_unknown: bool) -> None:
+def test_is_unknown_host_is_true_only_for_a_definite_dns_answer(error: OSError, is_unknown: bool) -> None:
     assert is_unknown_host(error) is is_unknown
 
 

@@ -70,7 +70,7 @@ def test_output_without_a_write_leaves_immediately(line: Line) -> None:
     assert line.heard() == b"pong"
 
 
-def test_output_with_a_write_leaves_when_that_is_safe(line: Line) -> None:
+def test_output_after_a_write_is_held_until_the_commit_is_confirmed(line: Line) -> None:
     line.says(0, b"ok", writes=True)
     assert line.heard() == b""
     assert line.channels[0].unsent == 2
@@ -97,7 +97,7 @@ def test_a_later_commit_holds_back_only_later_output(line: Line) -> None:
     assert line.heard() == b"23"
 
 
-def test_output_in_the_confirming_turn_keeps_its_order(line: Line) -> None:
+def test_output_in_the_turn_that_confirms_a_commit_waits_for_its_own_commit(line: Line) -> None:
     line.says(0, b"1", writes=True)
 
     def act() -> None:
@@ -111,7 +111,7 @@ def test_output_in_the_confirming_turn_keeps_its_order(line: Line) -> None:
     assert line.heard() == b"2"
 
 
-def test_a_channel_closes_after_its_last_words(line: Line) -> None:
+def test_gated_channel_closes_only_after_its_held_output_is_sent(line: Line) -> None:
     line.says(0, b"bye", writes=True)
     line.hub.turn(line.channels[0].close_when_sent)
     assert line.heard() == b""
@@ -121,7 +121,7 @@ def test_a_channel_closes_after_its_last_words(line: Line) -> None:
     assert line.channels[0].is_closed
 
 
-def test_a_closed_channel_is_forgotten(line: Line) -> None:
+def test_gate_drops_the_held_output_of_a_closed_channel(line: Line) -> None:
     line.says(0, b"lost", writes=True)
     line.hub.turn(line.channels[0].close)
     line.confirms(1)

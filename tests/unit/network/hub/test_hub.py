@@ -18,7 +18,7 @@ def connect(hub: Hub, name: str, events: list[str]) -> tuple[Channel, Recorder, 
     return channel, handler, far
 
 
-def test_a_turn_is_begun_handled_acted_ended_and_then_flushed() -> None:
+def test_hub_turn_runs_begin_handlers_action_end_and_flush_in_order() -> None:
     events: list[str] = []
     hub = Hub(lambda: events.append("begin"), lambda: events.append("end"))
     channel, _, far = connect(hub, "a", events)
@@ -35,7 +35,7 @@ def test_a_turn_is_begun_handled_acted_ended_and_then_flushed() -> None:
     far.close()
 
 
-def test_with_nothing_to_do_there_is_no_turn() -> None:
+def test_hub_runs_no_turn_without_events() -> None:
     events: list[str] = []
     hub = Hub(lambda: events.append("begin"), lambda: events.append("end"))
 
@@ -71,7 +71,7 @@ def test_failing_handler_closes_only_its_connection() -> None:
     far_good.close()
 
 
-def test_channel_closed_earlier_in_the_turn_is_skipped() -> None:
+def test_hub_skips_a_channel_that_was_closed_earlier_in_the_turn() -> None:
     events: list[str] = []
     hub = Hub(lambda: None, lambda: None)
     one, first, far_one = connect(hub, "one", events)
@@ -104,7 +104,7 @@ def test_output_during_a_flush_leaves_in_the_same_turn() -> None:
     far_other.close()
 
 
-async def test_the_hub_serves_as_a_task() -> None:
+async def test_hub_run_as_a_trio_task_answers_requests() -> None:
     events: list[str] = []
     hub = Hub(lambda: None, lambda: None)
     channel, handler, far = connect(hub, "a", events)
@@ -121,7 +121,7 @@ async def test_the_hub_serves_as_a_task() -> None:
     stream.close()
 
 
-def test_turn_run_by_a_task_ends_about_to_wait() -> None:
+def test_hub_turn_run_by_a_task_calls_on_wait_at_its_end() -> None:
     events: list[str] = []
     hub = Hub(lambda: None, lambda: events.append("end"), on_wait=lambda: events.append("wait"))
 
@@ -131,7 +131,7 @@ def test_turn_run_by_a_task_ends_about_to_wait() -> None:
     hub.close()
 
 
-async def test_the_hub_says_when_it_is_about_to_wait() -> None:
+async def test_hub_calls_on_wait_after_it_has_handled_input() -> None:
     events: list[str] = []
     waits = trio.Event()
     hub = Hub(lambda: None, lambda: None, on_wait=waits.set)

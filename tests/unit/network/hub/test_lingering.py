@@ -38,7 +38,7 @@ def refuse(hub: Hub, channel: Channel) -> None:
     hub.turn(nothing)
 
 
-def test_sending_client_reads_why_the_connection_ends(hub: Hub) -> None:
+def test_client_that_is_still_sending_receives_the_final_error(hub: Hub) -> None:
     channel, handler, far = connected(hub)
     far.setblocking(False)
     far.send(MANY)

@@ -62,7 +62,7 @@ BSD = SimpleNamespace(
 @pytest.mark.parametrize(
     "make", [lambda: KqueuePoller(BSD), getattr(select, "epoll", None)], ids=["kqueue", "epoll"]
 )
-def test_both_pollers_report_the_same_of_a_socket(make: Any) -> None:
+def test_kqueue_and_epoll_pollers_report_the_same_events(make: Any) -> None:
     if make is None:
         pytest.skip("this system has no epoll")
     poller: Poller = make()

@@ -88,7 +88,7 @@ def line(hub: Hub, ca: tuple[trustme.CA, Path], server: ssl.SSLContext) -> Line:
     return connect(hub, client_context(str(ca[1]), None, None), server)
 
 
-def test_bytes_go_both_ways(line: Line) -> None:
+def test_tls_pipe_sends_and_receives_bytes(line: Line) -> None:
     line.near.write(b"before both ")
     line.near.write(b"agreed")
     line.turn()
@@ -100,7 +100,7 @@ def test_bytes_go_both_ways(line: Line) -> None:
     assert line.near.unsent == line.far.unsent == 0
 
 
-def test_output_of_a_turn_leaves_in_one_record(line: Line) -> None:
+def test_tls_output_of_one_hub_turn_leaves_in_one_record(line: Line) -> None:
     line.turn()
     line.hub.turn(lambda: [line.near.write(b"x") for _ in range(100)] and None)
     line.turn()
@@ -132,7 +132,7 @@ def test_traffic_is_encrypted(ca: tuple[trustme.CA, Path], server: ssl.SSLContex
     other.close()
 
 
-def test_a_held_end_is_not_read(line: Line) -> None:
+def test_held_tls_pipe_is_not_read_until_it_is_released(line: Line) -> None:
     line.turn()
     line.far.hold(True)
     line.near.write(b"hello")
@@ -166,7 +166,7 @@ def test_closing_notifies_both_ends_once(line: Line) -> None:
     assert line.there.got == b""
 
 
-def test_a_stranger_is_not_trusted(hub: Hub, server: ssl.SSLContext) -> None:
+def test_certificate_of_an_unknown_authority_is_refused(hub: Hub, server: ssl.SSLContext) -> None:
     line = connect(hub, client_context(None, None, None), server)
     line.near.write(b"a secret")
     line.turn()
@@ -176,7 +176,9 @@ def test_a_stranger_is_not_trusted(hub: Hub, server: ssl.SSLContext) -> None:
     assert "unknown ca" in line.there.ends[0]
 
 
-def test_a_certificate_is_for_its_host(hub: Hub, ca: tuple[trustme.CA, Path], server: ssl.SSLContext) -> None:
+def test_certificate_for_another_host_is_refused(
+    hub: Hub, ca: tuple[trustme.CA, Path], server: ssl.SSLContext
+) -> None:
     line = connect(hub, client_context(str(ca[1]), None, None), server, "other.example")
     line.turn()
 
@@ -184,7 +186,7 @@ def test_a_certificate_is_for_its_host(hub: Hub, ca: tuple[trustme.CA, Path], se
     assert line.there.ends
 
 
-def test_trust_can_be_waived(hub: Hub, server: ssl.SSLContext) -> None:
+def test_verify_false_accepts_an_untrusted_certificate(hub: Hub, server: ssl.SSLContext) -> None:
     line = connect(hub, client_context(None, None, None, verify=False), server, "other.example")
     line.near.write(b"hello")
     line.turn()
@@ -192,7 +194,7 @@ def test_trust_can_be_waived(hub: Hub, server: ssl.SSLContext) -> None:
     assert line.there.got == b"hello"
 
 
-def test_a_server_may_want_a_certificate_too(
+def test_server_that_requires_a_client_certificate_refuses_clients_without_one(
     hub: Hub, ca: tuple[trustme.CA, Path], server: ssl.SSLContext, tmp_path: Path
 ) -> None:
     ca[0].configure_trust(server)
@@ -226,7 +228,7 @@ def test_client_without_tls_is_disconnected(hub: Hub, said: bytes) -> None:
     other.close()
 
 
-def test_a_heartbeat_goes_ahead_of_the_turn(line: Line) -> None:
+def test_send_ahead_overtakes_queued_tls_output(line: Line) -> None:
     line.turn()
     line.far.write(b"later")
     line.far.send_ahead(b"first ")
@@ -245,7 +247,7 @@ def say_no_more(line: Line) -> None:
     line.turn()
 
 
-def test_replies_that_are_due_follow_the_close_message(line: Line) -> None:
+def test_pending_replies_are_sent_after_the_clients_close_notify(line: Line) -> None:
     line.far.channel.answers_first = lambda: True
     say_no_more(line)
     assert (line.there.got, line.there.ends) == (b"request", [])
@@ -256,7 +258,7 @@ def test_replies_that_are_due_follow_the_close_message(line: Line) -> None:
     assert (line.here.got, line.there.ends) == (b"reply", ["closed here"])
 
 
-def test_the_close_message_counts_when_reading_resumes(line: Line) -> None:
+def test_close_notify_closes_a_held_pipe_once_reading_resumes(line: Line) -> None:
     def pause() -> bool:
         line.far.channel.answers_first = lambda: False
         line.far.hold(True)

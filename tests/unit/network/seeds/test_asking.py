@@ -120,7 +120,7 @@ async def test_single_node_with_data_may_have_an_empty_list() -> None:
 
 
 @pytest.mark.parametrize("is_ourselves", [False, True])
-async def test_name_that_leads_to_this_node_stands_for_its_other_machines(
+async def test_seed_name_that_resolves_to_this_node_adds_its_other_addresses_as_seeds(
     is_ourselves, autojump_clock, monkeypatch
 ) -> None:
     async def resolve(host, port, **_):
@@ -138,7 +138,9 @@ async def test_name_that_leads_to_this_node_stands_for_its_other_machines(
     assert members.asked[-1] == [("service", 1), *[("192.0.2.7", 1)] * is_ourselves]
 
 
-async def test_slow_resolver_shows_the_later_machines_of_a_name(autojump_clock, monkeypatch) -> None:
+async def test_new_addresses_of_a_seed_name_are_found_with_a_slow_resolver(
+    autojump_clock, monkeypatch
+) -> None:
     answers = [[], ["192.0.2.7"]]
 
     async def resolve(host):
@@ -156,7 +158,9 @@ async def test_slow_resolver_shows_the_later_machines_of_a_name(autojump_clock, 
     assert members.asked[-1] == [("service", 1), ("192.0.2.7", 1)]
 
 
-async def test_name_that_led_to_this_node_is_asked_again_when_it_changes(autojump_clock, monkeypatch) -> None:
+async def test_seed_name_that_resolved_to_this_node_is_asked_again_when_its_address_changes(
+    autojump_clock, monkeypatch
+) -> None:
     here, now, asked = "127.0.0.1", ["127.0.0.1"], []
 
     async def resolve(host, port, **_):
@@ -210,7 +214,9 @@ async def test_seed_that_hangs_stays_although_the_list_drops_it(end: str, monkey
 
 
 @pytest.mark.parametrize("when", ["in the handshake", "after the question"])
-async def test_seed_that_closes_each_connection_goes_with_the_list(when: str, monkeypatch) -> None:
+async def test_seed_that_closes_each_connection_is_dropped_when_the_list_drops_it(
+    when: str, monkeypatch
+) -> None:
     async def call(self, connect):
         (await connect(inf)).close()
         if when == "in the handshake":
@@ -254,7 +260,9 @@ async def test_seed_is_reached_although_the_resolver_takes_longer_than_a_call_ma
 
 
 @pytest.mark.parametrize("first", ["127.0.0.1", "192.0.2.6"])
-async def test_machines_of_a_name_are_seeds_before_it_answers(first, autojump_clock, monkeypatch) -> None:
+async def test_other_addresses_of_a_seed_name_are_seeds_before_it_answers(
+    first, autojump_clock, monkeypatch
+) -> None:
     async def resolve(host, port, **_):
         return [(socket.AF_INET, 0, 0, "", (one, port)) for one in (first, "192.0.2.7")]
 
@@ -304,7 +312,7 @@ async def test_moved_seed_is_asked_soon_although_its_former_address_hangs(
     assert asked == [("old", 1), ("new", 1)]
 
 
-async def test_empty_list_is_read_often_while_a_member_is_away(autojump_clock, monkeypatch) -> None:
+async def test_empty_seed_list_is_read_often_while_a_member_is_down(autojump_clock, monkeypatch) -> None:
     monkeypatch.setattr(Calls, "call", hang)
     monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: [("away", 1)])
     task, source, members = asking([])
@@ -316,7 +324,9 @@ async def test_empty_list_is_read_often_while_a_member_is_away(autojump_clock, m
     assert source.reads == 3
 
 
-async def test_calm_list_is_seldom_read(autojump_clock: trio.testing.MockClock, monkeypatch) -> None:
+async def test_seed_list_is_read_once_a_period_if_no_seed_needs_asking(
+    autojump_clock: trio.testing.MockClock, monkeypatch
+) -> None:
     monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: [])
     task, source, members = asking([Seed("connected", 1)])
     members.is_introduced = True
@@ -327,7 +337,9 @@ async def test_calm_list_is_seldom_read(autojump_clock: trio.testing.MockClock, 
     assert source.reads == 2
 
 
-async def test_met_seed_is_asked_immediately(autojump_clock: trio.testing.MockClock, monkeypatch) -> None:
+async def test_cluster_meet_makes_the_node_ask_its_seeds_immediately(
+    autojump_clock: trio.testing.MockClock, monkeypatch
+) -> None:
     asked_s = []
 
     async def refuse(*_: object) -> None:

@@ -28,7 +28,7 @@ async def test_listed_seeds_are_returned_unchanged() -> None:
     assert await source_of(ListedSeeds(listed)).read() == list(listed)
 
 
-async def test_a_file_is_read_again_whenever_it_is_asked(tmp_path: Path) -> None:
+async def test_seeds_file_is_read_anew_each_time(tmp_path: Path) -> None:
     path = tmp_path / "seeds.txt"
     source = source_of(FileSeeds(str(path)))
 
@@ -104,7 +104,7 @@ def named(server: Seed, kind: str, name: str = "cluster.example.com") -> DnsSeed
         ("TXT", [("10.0.0.1", 8101), ("fd00::1", 8101)]),
     ],
 )
-async def test_records_of_each_type_are_seeds(kind: str, found: list[tuple[str, int]]) -> None:
+async def test_dns_records_of_each_type_give_seeds(kind: str, found: list[tuple[str, int]]) -> None:
     async with name_server() as server:
         seeds = await source_of(named(server, kind)).read()
 
@@ -208,18 +208,18 @@ async def test_seeds_are_read_from_a_page_in_floridas_format() -> None:
     ],
     ids=["404", "html", "bytes", "long"],
 )
-async def test_a_page_that_is_something_else_is_reported(body: bytes, status: int, reason: str) -> None:
+async def test_http_page_without_seeds_raises_seeds_error(body: bytes, status: int, reason: str) -> None:
     async with web_server(body, status) as url:
         with pytest.raises(SeedsError, match=reason):
             await source_of(HttpSeeds(url)).read()
 
 
-async def test_an_empty_page_is_no_seeds() -> None:
+async def test_empty_http_page_gives_no_seeds() -> None:
     async with web_server(b"\n") as url:
         assert await source_of(HttpSeeds(url)).read() == []
 
 
-async def test_a_server_that_is_not_there_is_reported() -> None:
+async def test_unreachable_http_seed_source_raises_seeds_error() -> None:
     async with web_server(b"") as url:
         pass
     with pytest.raises(SeedsError, match=url):

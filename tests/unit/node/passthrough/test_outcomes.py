@@ -47,7 +47,7 @@ def test_a_stream_that_was_not_made_is_not_replicated() -> None:
     assert told("XADD s NOMKSTREAM * f v", b"_\r\n") is None
 
 
-def test_members_that_were_popped_are_removed() -> None:
+def test_spop_is_replicated_as_srem_of_the_popped_members() -> None:
     assert told("SPOP s", b"$1\r\na\r\n") == [b"SREM", b"s", b"a"]
     assert told("SPOP s 2", b"*2\r\n$1\r\na\r\n$1\r\nb\r\n") == [b"SREM", b"s", b"a", b"b"]
     command = told("SPOP s 2", b"~2\r\n$1\r\na\r\n$1\r\nb\r\n")

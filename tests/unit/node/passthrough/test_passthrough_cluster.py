@@ -75,7 +75,7 @@ def test_writes_are_answered_and_arrive_everywhere(level: Level) -> None:
     assert simulation.ask(NAMES[0], Level.DC_ONE, b"MGET", *KEYS) == b"*12\r\n" + b"$1\r\n2\r\n" * 12
 
 
-def test_server_that_refuses_writes_is_a_trouble_of_its_node() -> None:
+def test_storage_server_that_refuses_writes_is_reported_as_a_problem() -> None:
     simulation = cluster(1)
     for key, node in zip(KEYS, simulation.nodes.values(), strict=False):
         assert isinstance(node.server, TinyServer)
@@ -150,7 +150,7 @@ def test_an_acknowledgement_waits_for_the_server() -> None:
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_a_node_that_is_cut_off_has_nothing_wrong_afterwards(seed: int) -> None:
+def test_cache_node_that_was_cut_off_has_no_stale_value_afterwards(seed: int) -> None:
     simulation, rng = cluster(seed), random.Random(seed)
     write_some(simulation, rng, 40)
     for name in rng.sample(NAMES, 2):
@@ -316,7 +316,7 @@ def test_replicas_run_a_write_of_several_keys_while_a_peer_is_drained() -> None:
     assert [held(simulation, name) for name in NAMES[:2]] == [{b"{t}2": b"v"}] * 2
 
 
-def test_a_flush_takes_what_was_under_way_before_it_everywhere() -> None:
+def test_flush_removes_earlier_writes_in_flight_on_all_replicas() -> None:
     simulation, said = cluster(6), list[bytes]()
     node = simulation.nodes[NAMES[0]]
     table = node.engine.table
@@ -333,7 +333,7 @@ def test_a_flush_takes_what_was_under_way_before_it_everywhere() -> None:
     assert all(held(simulation, name) == {} for name in NAMES)
 
 
-def test_a_flush_of_all_and_writes_beside_it_leave_nothing_wrong() -> None:
+def test_flushall_during_writes_leaves_no_stale_value() -> None:
     simulation, rng, done = cluster(7), random.Random(7), list[bytes]()
     write_some(simulation, rng, 30)
     simulation.run_for(0.1)

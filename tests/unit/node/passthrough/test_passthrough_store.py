@@ -59,7 +59,7 @@ def test_refused_write_drops_all_its_keys(store: PassthroughStore, server: TinyS
     ],
     ids=["write", "hint", "flush of a peer", "own flush"],
 )
-def test_server_that_cannot_delete_an_old_value_is_given_up(
+def test_storage_server_that_cannot_delete_an_old_value_is_disconnected(
     store: PassthroughStore, server: TinyServer, later: Queue, effect: list[object] | None
 ) -> None:
     server.held[b"a"] = b"old"
@@ -135,7 +135,7 @@ def test_the_ownership_mark_survives_a_flush_and_an_eviction(
     assert server.is_marked
 
 
-def test_the_protocol_is_changed_when_another_is_wanted(
+def test_store_sends_hello_only_when_the_resp_version_changes(
     store: PassthroughStore, server: TinyServer, later: Queue
 ) -> None:
     for resp in (2, 3, 3, 2):
