@@ -25,10 +25,30 @@ def test_failing_story_shrinks_to_the_step_that_loses_the_keys():
     assert shrink(story, play(story).kind).steps == ("kill",)
 
 
-@pytest.mark.parametrize("steps", ["start a1", "kill d1", "explode"])
-def test_step_that_cannot_happen_is_refused(steps):
+@pytest.mark.parametrize(
+    "steps",
+    [
+        *("start a1", "kill d1", "explode", "wait", "wait 2s", "cut a1", "cut a1 b1 oneway"),
+        *("write a1 strings", "expect-no-problem a1 node-down"),
+    ],
+)
+def test_step_that_is_mistyped_or_cannot_happen_is_refused(steps):
     with pytest.raises(ImpossibleStepError):
         check(steps)
+
+
+@pytest.mark.parametrize(
+    ("steps", "setup", "word"),
+    [
+        ("expect-no-log a1 peer.dwon", {}, "peer.dwon"),
+        ("", {"storage": "rocks"}, "rocks"),
+        ("", {"racks": {"z": "memory"}}, "z"),
+        ("", {"settings": {"repair.grace": 1}}, "repair.grace"),
+    ],
+)
+def test_unknown_event_storage_rack_or_setting_is_named(steps, setup, word):
+    with pytest.raises((AssertionError, ImpossibleStepError), match=repr(word)):
+        check(steps, **setup)
 
 
 def test_errors_and_stalls_are_recorded_for_the_fault_that_caused_them():
@@ -36,4 +56,4 @@ def test_errors_and_stalls_are_recorded_for_the_fault_that_caused_them():
 
     calm, hang = outcome.stage.impacts[-2:]
     assert (calm.requests > 0, calm.errors.total(), calm.stall_s < 0.1) == (True, 0, True)
-    assert (hang.step, hang.stall_s > 0.5) == ("pause a1", True)
+    assert (hang.cause, hang.stall_s > 0.5) == ("pause", True)

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from trio_dynomite.testing.stories.checker import play
+from trio_dynomite.testing.stories.checker import check
 from trio_dynomite.testing.stories.generator import draw
 from trio_dynomite.testing.stories.shrinking import shrink
 
@@ -23,6 +23,6 @@ def test_random_story_keeps_every_promise(seed):
 def test_printed_story_repeats_the_run_that_drew_it():
     story, drawn = draw(1)
 
-    again = play(eval(str(story), {"Story": type(story)}))
+    again = eval(str(story), {"check": check})
 
     assert again.stage.cluster.log == drawn.stage.cluster.log

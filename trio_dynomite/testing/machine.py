@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from typing import Literal
+from typing import Literal, get_args
 
 from attrs import define, field
 
@@ -31,6 +31,7 @@ class Machine:
     def wipe(self) -> None:
         """Give the stopped node empty storage and an empty directory."""
         node, timeline = self.node, self.node.simulation.timeline
+        assert self.storage in get_args(Storage), f"{self.storage!r} is none of {get_args(Storage)}"
         self._disks += 1
         rng = random.Random(f"disk {self._disks} of {node.name} {node.simulation.seed}")
         node.disk = node.server = node.directory = self._snapshot = None

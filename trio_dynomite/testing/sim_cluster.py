@@ -23,6 +23,7 @@ from typing import Any, Self
 from attrs import evolve
 
 from trio_dynomite.admin.health import why_not_ready
+from trio_dynomite.config.load import KEYS
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Settings, UserSettings
 from trio_dynomite.membership.seeds import ListedSeeds
@@ -34,6 +35,7 @@ from trio_dynomite.testing.replicas import Nodes, differences, remember, stored_
 from trio_dynomite.testing.sim_client import REPLY_S, Command, SimClient
 from trio_dynomite.testing.sim_node import PEER_PORT, SimNode
 from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.spelling import is_in_source
 
 Changes = Mapping[str, Any]
 """Settings by the names that `--set` takes, with seconds and bytes as numbers: `{"timeouts.request": 1.0,
@@ -178,6 +180,7 @@ class SimCluster:
         """Change the files of all machines, or of those `on`. Nodes read them at a start, and seeds now."""
         for setting, value in settings.items():
             place, _, key = setting.rpartition(".")
+            assert key in KEYS.get(place.partition(".")[0], ()), f"there is no setting {setting!r}"
             if (name := place.removeprefix("nodes.")) != place and name in self._tables:
                 self._tables[name] = evolve(self._tables[name], **{key: value})
             for node in self._nodes(on):
@@ -397,6 +400,8 @@ class SimCluster:
 
     def logged(self, event: str, node: str = "") -> list[str]:
         """The lines of the log with this event, of one node or of all."""
+        assert is_in_source(event), f"no node ever logs {event!r}"
+        assert not node or node in self._machines, f"there is no node {node!r}"
         return [line for line in self.log if f" {node} {event} ".replace("  ", " ") in line]
 
     def stored_keys(self, node: str) -> set[str]:

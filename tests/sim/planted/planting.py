@@ -4,6 +4,8 @@ import os
 
 import pytest
 
+from trio_dynomite.testing.stories.generator import draw
+from trio_dynomite.testing.stories.story import BrokenPromiseError
 from trio_dynomite.testing.storms.forms import SHORT
 from trio_dynomite.testing.storms.kinds import STORMS
 
@@ -11,7 +13,7 @@ SEEDS_MAX = int(os.environ.get("PLANTED_SEEDS", "250"))
 
 
 def find(name: str, kind: str, known: int) -> None:
-    """Fail unless a storm of this kind finds what was planted.
+    """Fail unless a storm of this kind, or a random `story`, finds what was planted.
 
     `known` is a seed that found it, and spares the search, until the code under test changes the storm."""
     for seed in (known, *range(SEEDS_MAX)):
@@ -22,6 +24,8 @@ def find(name: str, kind: str, known: int) -> None:
 
 
 def _is_found(kind: str, seed: int) -> bool:
+    if kind == "story":
+        return isinstance(draw(seed)[1].failure, BrokenPromiseError)
     try:
         return bool(STORMS[kind](seed, SHORT).run())
     except AssertionError:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from inspect import signature
 from types import MappingProxyType
 from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.testing.stories.impacts import Impact
 from trio_dynomite.testing.stories.recovery import settle
 from trio_dynomite.testing.stories.stage import Stage
 from trio_dynomite.testing.stories.steps.actions import ACTIONS
@@ -56,9 +56,13 @@ class Outcome:
         word, *arguments = step.split()
         if word not in STEPS:
             raise ImpossibleStepError(f"{word!r} is no step; the steps are: {', '.join(STEPS)}")
-        stage = self.stage
+        stage, parameters = self.stage, signature(STEPS[word])
+        try:
+            parameters.bind(stage, *arguments)
+        except TypeError as mistake:
+            raise ImpossibleStepError(f"{step!r}: {mistake}. {STEPS[word].__doc__}") from None
         impacts, line = list(stage.impacts), len(stage.cluster.log)
-        stage.impacts += [Impact(step)] * (word in _STRIKES)
+        stage.impacts += impacts[-1].followed_by(word) if word in _STRIKES else []
         stage.cluster.log.append(f"{stage.cluster.now_s:9.4f} STEP {step}")
         try:
             STEPS[word](stage, *arguments)
@@ -101,7 +105,6 @@ def play(story: Story) -> Outcome:
     return outcome
 
 
-def check(story: Story | str, **setup: Any) -> Outcome:
+def check(steps: str | Iterable[str], **setup: Any) -> Outcome:
     """Fail unless a story keeps all promises: `check("write; kill a1", storage="memory")`."""
-    story = Story(story, **setup) if isinstance(story, str) else story
-    return play(story).then("")
+    return play(Story(steps, **setup)).then("")

@@ -6,6 +6,7 @@ import random
 from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import count
+from math import inf
 from typing import Any
 
 from attrs import define, field
@@ -57,6 +58,9 @@ class Clients:
     may_be_evicted: bool
     is_promised: Callable[[], bool]
     """Whether a write that is acknowledged now must stay."""
+    has_two_racks: Callable[[str], bool]
+    on_reply: Callable[[str, float, str], None]
+    """Called with the node, the time of the request, and its error."""
     items: list[Item] = field(factory=list)
     is_settled: bool = False
     """Whether all nodes are back, and have equal data."""
@@ -115,11 +119,17 @@ class Clients:
             for register, write in zip(registers, writes, strict=True):
                 write.is_gone = result is Result.UNDONE
                 if result is Result.DONE and was_promised and self._may_confirm(item):
-                    self.history.confirm(register, write)
+                    self._confirm(item, register, write)
                 elif error.startswith("UNKNOWN") and was_promised:
                     write.ended = min(write.ended, self.history.tick())
 
         self._send(node, commands, level, replied, on_end)
+
+    def _confirm(self, item: Item, register: Register, write: Write) -> None:
+        is_new = write.known == inf
+        self.history.confirm(register, write)
+        if is_new and item.kind == "pair" and self.has_two_racks(item.datacenter):
+            write.copies = write.quorum = 1  # see "One of two racks loses its latest writes" in the manual
 
     def _may_confirm(self, item: Item) -> bool:
         return self.is_promised() and not any([register.is_in_doubt for register in item.registers])
@@ -195,7 +205,7 @@ class Clients:
                 kind, f"{node} reads {register.name} as {shown}, and not one of {values}"
             )
         if len(found) == 1 and found[0].value and item.kind != "constant" and self._may_confirm(item):
-            self.history.confirm(register, found[0])  # reads never go back
+            self._confirm(item, register, found[0])  # reads never go back
         return found[0]
 
     def _send(
@@ -206,7 +216,7 @@ class Clients:
         replied: Callable[[Any, str], None],
         on_end: OnEnd,
     ) -> None:
-        client = self.cluster.connect(node, level)
+        client, sent_s = self.cluster.connect(node, level), self.cluster.now_s
 
         def then(replies: list[Any]) -> None:
             last = replies[-1]
@@ -219,6 +229,7 @@ class Clients:
                 raise BrokenPromiseError("error", f"{node} answers {commands} with {error}")
             else:
                 replied(last, error)
+                self.on_reply(node, sent_s, error)
                 on_end(error)
 
         client.send(*commands, then=then)

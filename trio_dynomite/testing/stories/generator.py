@@ -83,7 +83,9 @@ class _Author:
             yield from self._start(self.stage.stopped)
             yield "settle"
         yield from self._work()
-        yield from ["load"] * (rng.random() < 0.5)
+        if rng.random() < 0.5:
+            yield from self._one_event()
+        yield "load" if rng.random() < 0.5 else "load inf"
         episodes: list[Callable[[], Steps]] = [
             *[self._fault, self._lag, self._lag, self._lose_data, self._change_ring] * 2,
             *[self._full_stop, self._restore_all, self._put_back, self._drain, self._move, self._work],
@@ -93,6 +95,16 @@ class _Author:
             yield from rng.choice([self._start_some, self._start_some, self._mend, self._look])()
             if rng.random() < 0.4:
                 yield "settle"
+
+    def _one_event(self) -> Steps:
+        """One fault or action under load, so that its errors and stalls are its own."""
+        name, other = self.rng.sample(self.stage.members, 2)
+        events = [[f"{word} {name}"] for word in ("kill", "unplug", "pause", "isolate", "slow", "drain")]
+        events.append([f"cut {name} {other}"])
+        if self.stage.story.seeds is not None:
+            new = self._new_name(rack_of(name))
+            events += [[f"add {new} joins=True", f"start {new}"], [f"remove {name}"]]
+        yield from ("load 0.05", *self.rng.choice(events), "wait 3", "load inf", "settle")
 
     def _some(self, names: Sequence[str], most: int = 9) -> list[str]:
         return self.rng.sample(names, self.rng.randint(1, min(most, len(names)))) if names else []

@@ -7,6 +7,7 @@ from contextlib import suppress
 from math import inf
 
 from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
+from trio_dynomite.testing.stories.impacts import CALM, Impact
 from trio_dynomite.testing.stories.limits import MEETING_S
 from trio_dynomite.testing.stories.stage import Stage
 from trio_dynomite.testing.stories.steps import actions, faults, requests
@@ -46,6 +47,7 @@ def settle(stage: Stage) -> None:
             with suppress(ImpossibleStepError):
                 actions.rebalance(stage)
     _note_settled(stage)
+    stage.impacts.append(Impact(CALM))
     stage.set_load(load_gap_s)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import re
 from collections.abc import Callable, Iterable
 from functools import partial
 from math import inf
@@ -14,9 +15,9 @@ from trio_dynomite.testing.sim_client import REPLY_S
 from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster, datacenter_of, rack_of
 from trio_dynomite.testing.stories.clients import Clients, OnEnd
 from trio_dynomite.testing.stories.history import Copy, History
-from trio_dynomite.testing.stories.impacts import Impact
+from trio_dynomite.testing.stories.impacts import SEVERAL, Impact
 from trio_dynomite.testing.stories.limits import MEETING_S, Strangers
-from trio_dynomite.testing.stories.story import BrokenPromiseError, Story, require
+from trio_dynomite.testing.stories.story import BrokenPromiseError, Story, require, require_among
 
 Request = Callable[[OnEnd], None]
 """Sends a request."""
@@ -72,7 +73,7 @@ class Stage:
     """No node knows the cluster. Until they have met, each may be a quorum."""
     load_gap_s: float = inf
     """The time between two requests of the background load."""
-    impacts: list[Impact] = field(factory=lambda: [Impact("begin")])
+    impacts: list[Impact] = field(factory=lambda: [Impact(SEVERAL)])
     _has_load: bool = False
 
     @classmethod
@@ -85,7 +86,19 @@ class Stage:
         stage = cls(story, cluster, random.Random(f"clients {story.seed}"), Strangers(cluster, seeds))
         stage.history = History(stage.racks_of)
         may_be_evicted = story.settings.get("limits.max_memory_policy", "").startswith("allkeys")
-        stage.clients = Clients(cluster, stage.history, stage.rng, may_be_evicted, lambda: not stage.is_cold)
+        stage.clients = Clients(
+            cluster,
+            stage.history,
+            stage.rng,
+            may_be_evicted,
+            is_promised=lambda: not stage.is_cold,
+            has_two_racks=lambda datacenter: 2 in map(len, stage._racks(datacenter)),
+            on_reply=stage._count,
+        )
+        for rack in story.racks:
+            require_among(
+                rack, sorted(set(re.findall(r"\b([a-z])\d", " ".join([story.nodes, *story.steps]))))
+            )
         for name in cluster.nodes:
             stage.enrol(name)
         stage.settled_members = list(stage.members)
@@ -107,11 +120,15 @@ class Stage:
 
     def racks_of(self, datacenter: str) -> tuple[frozenset[str], int]:
         """As `History.racks_of`."""
-        before, now = (
+        before, now = self._racks(datacenter)
+        return before | now, min(len(before), len(now)) // 2 + 1
+
+    def _racks(self, datacenter: str) -> list[frozenset[str]]:
+        """Those when the cluster has last settled, and those that it is going to have."""
+        return [
             frozenset([rack_of(name) for name in names if datacenter_of(name) == datacenter])
             for names in (self.settled_members, set(self.members) - self.leaving)
-        )
-        return before | now, min(len(before), len(now)) // 2 + 1
+        ]
 
     def require_within_limits(self, condition: object, what: str) -> None:
         """Refuse a step after which the manual promises nothing, unless the story claims more than that."""
@@ -241,8 +258,9 @@ class Stage:
         for are_writes in (True, False) if self.serving else ():
             name = self.rng.choice(self.serving)
             if requests := self.clients.items_at(name) and (self.writes if are_writes else self.reads)(name):
-                self.rng.choice(requests)(partial(self._count, name, self.cluster.now_s))
+                self.rng.choice(requests)(lambda error: None)
 
     def _count(self, name: str, sent_s: float, error: str) -> None:
-        if name in self.healthy:
+        """With fewer than three racks, a quorum survives no fault."""
+        if name in self.healthy and len(self.racks_of(datacenter_of(name))[0]) > 2:
             self.impacts[-1].count(error, self.cluster.now_s - sent_s)

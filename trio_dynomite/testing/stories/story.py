@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
 from attrs import field, frozen
 
@@ -36,12 +36,12 @@ class Story:
     """Whether the documented limits excuse a loss. Otherwise, only the step `allow-loss` does."""
 
     def __str__(self) -> str:
-        """Python source that makes this story."""
+        """Python source that checks this story."""
         usual = Story(())
         names = [one.name for one in Story.__attrs_attrs__[1:]]
         given = [name for name in names if getattr(self, name) != getattr(usual, name)]
         lines = ['"""', *self.steps, '""",', *[f"{name}={getattr(self, name)!r}," for name in given]]
-        return "\n    ".join(["Story(", *lines]) + "\n)"
+        return "\n    ".join(["check(", *lines]) + "\n)"
 
 
 class BrokenPromiseError(AssertionError):
@@ -58,6 +58,11 @@ class ImpossibleStepError(Exception):
 
 class OperatorNeededError(Exception):
     """The cluster waits for an operator, as the manual says that it may. The story ends."""
+
+
+def require_among(word: str, words: Collection[str]) -> None:
+    """Refuse a step with a mistyped word."""
+    require(word in words, f"{word!r} is none of {', '.join(filter(None, words))}")
 
 
 def require(condition: object, what: str) -> None:

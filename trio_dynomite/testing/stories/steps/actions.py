@@ -5,13 +5,14 @@ from __future__ import annotations
 from ast import literal_eval
 from collections.abc import Collection
 from contextlib import suppress
-from typing import Any
+from typing import Any, get_args
 
+from trio_dynomite.testing.machine import Storage
 from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
 from trio_dynomite.testing.stories.stage import Backup, Stage
 from trio_dynomite.testing.stories.steps.faults import kill, may_get_data, wipe
 from trio_dynomite.testing.stories.steps.names import among, known, running, stopped
-from trio_dynomite.testing.stories.story import require
+from trio_dynomite.testing.stories.story import require, require_among
 
 _OPERATOR_S = 3.0
 """How long an operator waits for a command before going on."""
@@ -133,7 +134,7 @@ def add(stage: Stage, name: str, *fields: str) -> None:
     require(name not in stage.storages and stage.strangers.seeds is not None, "it cannot be added")
     table = {key: literal_eval(value) for key, _, value in [one.partition("=") for one in fields]}
     if "replaces" in table:
-        old = among([table["replaces"]], set(stage.members) - stage.leaving, "a member")[0]
+        old = among([table["replaces"]], set(stage.members) - stage.leaving, "members")[0]
         _require_other_copies(stage, [old])
         _leave(stage, [old])
     settings = {f"nodes.{name}.{key}": value for key, value in table.items()}
@@ -155,7 +156,7 @@ def _operator_at(stage: Stage) -> str:
 
 def remove(stage: Stage, *names: str) -> None:
     """Let nodes hand their slots over. `settle` stops them if they have none left."""
-    chosen, at = among(names, set(stage.members) - stage.leaving, "a member"), _operator_at(stage)
+    chosen, at = among(names, set(stage.members) - stage.leaving, "members"), _operator_at(stage)
     staying = set(stage.settled_members) & set(stage.members) - stage.leaving - set(chosen)
     require(set(map(datacenter_of, chosen)) <= set(map(datacenter_of, staying)), "a datacenter would end")
     _leave(stage, chosen)
@@ -172,7 +173,7 @@ def rebalance(stage: Stage, *weights: str) -> None:
 
 def forget(stage: Stage, name: str) -> None:
     """`CLUSTER FORGET` of a stopped node. The cluster may refuse that."""
-    among([name], stage.stopped, "a stopped member")
+    among([name], stage.stopped, "stopped members")
     at = _operator_at(stage)
     _require_other_copies(stage, [name])
     _leave(stage, [name])
@@ -182,10 +183,11 @@ def forget(stage: Stage, name: str) -> None:
         stage.lose(name, None)
 
 
-def move(stage: Stage, name: str, host: str, *how: str) -> None:
+def move(stage: Stage, name: str, host: str, how: str = "") -> None:
     """Give a stopped node with seeds another host. With `void`, the old one does not even refuse."""
     require(stage.strangers.seeds is not None, "it has no seeds")
-    stage.cluster.move(stopped(stage, [name])[0], host, leaves_void="void" in how)
+    require_among(how, ("", "void"))
+    stage.cluster.move(stopped(stage, [name])[0], host, leaves_void=bool(how))
     stage.strangers.hosts[name] = host
 
 
@@ -222,6 +224,8 @@ def accept_loss(stage: Stage, name: str) -> None:
 
 def change_storage(stage: Stage, name: str, storage: Any, how: str = "") -> None:
     """As `wipe`, and give the node another kind of storage. With `in-place`, its directory stays."""
+    require_among(storage, get_args(Storage))
+    require_among(how, ("", "in-place"))
     if how != "in-place":
         wipe(stage, name)
     stage.give_storage(stopped(stage, [name])[0], storage)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from trio_dynomite.testing.sim_client import ErrorReply
+from trio_dynomite.testing.spelling import is_in_source
 from trio_dynomite.testing.stories.clients import TAGS
 from trio_dynomite.testing.stories.stage import Stage
 from trio_dynomite.testing.stories.steps.names import among
@@ -68,6 +69,7 @@ def expect_problem(stage: Stage, name: str, kind: str, *words: str) -> None:
 
 def expect_no_problem(stage: Stage, name: str, *kinds: str) -> None:
     """`status` shows no problem of these kinds, or none at all."""
+    require(all(map(is_in_source, kinds)), "there is no such kind of problem")
     problems = stage.cluster.problems(name)
     _expect(problems.keys().isdisjoint(kinds or problems), f"{name} reports {problems}")
 

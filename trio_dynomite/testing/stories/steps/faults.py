@@ -5,8 +5,8 @@ from __future__ import annotations
 from math import inf
 
 from trio_dynomite.testing.stories.stage import Stage
-from trio_dynomite.testing.stories.steps.names import among, known, running, stopped
-from trio_dynomite.testing.stories.story import require
+from trio_dynomite.testing.stories.steps.names import among, known, number, running, stopped
+from trio_dynomite.testing.stories.story import require, require_among
 
 _SLOW_S = 0.3
 
@@ -41,6 +41,7 @@ def isolate(stage: Stage, *names: str) -> None:
 
 def cut(stage: Stage, source: str, target: str, way: str = "") -> None:
     """Cut one link; `cut a1 b1 one-way` only from the first node to the second."""
+    require_among(way, ("", "one-way"))
     stage.cut.update(known(stage, [source, target]))
     stage.cluster.cut(source, target, is_one_way=way == "one-way")
 
@@ -65,7 +66,7 @@ def reset(stage: Stage, *names: str) -> None:
 
 def clock(stage: Stage, name: str, ahead_s: str) -> None:
     """Let the clock of a machine be ahead, or behind."""
-    stage.cluster.set_clock(known(stage, [name])[0], float(ahead_s))
+    stage.cluster.set_clock(known(stage, [name])[0], number(ahead_s))
 
 
 def fill(stage: Stage, *names: str) -> None:

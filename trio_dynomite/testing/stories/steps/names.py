@@ -1,17 +1,17 @@
-"""The nodes that a step names."""
+"""The arguments of a step: nodes and numbers."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
 from trio_dynomite.testing.stories.stage import Stage
-from trio_dynomite.testing.stories.story import require
+from trio_dynomite.testing.stories.story import ImpossibleStepError, require
 
 
 def among(names: Iterable[str], possible: Collection[str], state: str) -> list[str]:
     """These nodes, or all that are possible. Refuses the step if one is not in that state."""
     chosen = list(names) or sorted(possible)
-    require(chosen and set(chosen) <= set(possible), f"not {state}: {sorted(set(chosen) - set(possible))}")
+    require(chosen and set(chosen) <= set(possible), f"these are {state}: {' '.join(possible) or 'none'}")
     return chosen
 
 
@@ -28,4 +28,12 @@ def stopped(stage: Stage, names: Iterable[str]) -> list[str]:
 
 def known(stage: Stage, names: Iterable[str]) -> list[str]:
     """These nodes, or all."""
-    return among(names, stage.storages, "a node")
+    return among(names, stage.storages, "the nodes")
+
+
+def number(text: str) -> float:
+    """A number of seconds."""
+    try:
+        return float(text)
+    except ValueError:
+        raise ImpossibleStepError(f"{text!r} is no number") from None

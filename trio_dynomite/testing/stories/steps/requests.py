@@ -6,15 +6,15 @@ from functools import partial
 
 from trio_dynomite.testing.stories.clients import TAGS
 from trio_dynomite.testing.stories.stage import Stage
-from trio_dynomite.testing.stories.steps.names import among
-from trio_dynomite.testing.stories.story import BrokenPromiseError, OperatorNeededError
+from trio_dynomite.testing.stories.steps.names import among, number
+from trio_dynomite.testing.stories.story import BrokenPromiseError, OperatorNeededError, require_among
 
 ONE = "DC_ONE"
 
 
 def wait(stage: Stage, seconds: str) -> None:
     """Let time pass."""
-    stage.wait(float(seconds))
+    stage.wait(number(seconds))
 
 
 def end(stage: Stage) -> None:
@@ -25,6 +25,8 @@ def end(stage: Stage) -> None:
 def write(stage: Stage, name: str = "", *kinds: str) -> None:
     """Write all keys but the constant ones, or these kinds, at `DC_QUORUM`. That must succeed."""
     name = among(name.split(), stage.serving, "serving")[0]
+    for kind in kinds:
+        require_among(kind, dict.fromkeys([item.kind for item in stage.clients.items]))
     if errors := set(stage.send_all(stage.writes(name, *kinds))) - {""}:
         raise BrokenPromiseError("refused", f"writes through {name}: {sorted(errors)}")
 
@@ -57,7 +59,7 @@ def try_read(stage: Stage, *names: str) -> None:
 
 def load(stage: Stage, gap_s: str = "0.2") -> None:
     """From now on, write and read through any node at this interval; `load inf` ends that."""
-    stage.set_load(float(gap_s))
+    stage.set_load(number(gap_s))
 
 
 def delete_beside(stage: Stage, name: str) -> None:
