@@ -1,4 +1,4 @@
-"""Storms find nodes that forget their cluster, or that they have lost writes. Each test plants one fault."""
+"""Storms and random stories find nodes that forget their cluster, or that they have lost writes."""
 
 from collections.abc import Callable
 
@@ -23,7 +23,11 @@ def count_for_quorums_at_once(patch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.parametrize(
     ("plant", "kind", "known"),
-    [(store_no_members, "restarting", 8), (count_for_quorums_at_once, "forgetting", 0)],
+    [
+        (store_no_members, "restarting", 8),
+        (count_for_quorums_at_once, "forgetting", 0),
+        (count_for_quorums_at_once, "story", 0),
+    ],
 )
 def test_planted_fault_is_found(
     plant: Callable[[pytest.MonkeyPatch], None], kind: str, known: int, monkeypatch: pytest.MonkeyPatch
