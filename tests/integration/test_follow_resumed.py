@@ -262,8 +262,37 @@ def test_differing_values_of_the_cluster_are_overwritten_only_with_a_record_or_w
         assert follow() == (0, [b"3", b"1"])
         run(moved, "DEL key other")
         assert follow() == (0, [None, None])
-    file = Path(os.environ["XDG_STATE_HOME"], "trio-dynomite", f"import-{facts(moved)['cluster_id']}.db")
-    assert file.stat().st_mode & 0o777 == 0o600
+    files = Path(os.environ["XDG_STATE_HOME"], "trio-dynomite").glob("import-*.db")
+    assert {file.stat().st_mode & 0o777 for file in files} == {0o600}
+
+
+def test_a_pattern_takes_the_values_and_deletions_of_one_application_from_a_conflicts_file(
+    cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    (port,), target = hold_ports(1), f"{HOST}:{cluster['node1'].port}"
+
+    def follow() -> int:
+        with following(port, cluster) as running:
+            outcome_of(running)
+            return stop(running)[0]
+
+    with serving(REDIS, tmp_path, port) as source:
+        run(source, "MSET a:n 1 a:gone 1 b:n 1 b:gone 1 stays 1")
+        load(f"{HOST}:{port}", cluster)
+        run(moved, "MSET a:n 2 a:gone 2 b:n 2 b:gone 2")
+        run(source, "MSET a:n 3 b:n 3; DEL a:gone b:gone")
+        assert follow() == 1
+        (file,) = tmp_path.glob("*/conflicts-*.rdb")
+        done = forking.run("import", "--match", "b:*", "--match", "c:*", str(file), target)
+        assert (done.returncode, "no key matches 'c:*'" in done.stderr) == (0, True)
+        file.unlink()
+        run(source, "INCR b:n")
+        assert follow() == 0
+        assert run(moved, "MGET a:n a:gone b:n b:gone") == [b"2", b"2", b"4", None]
+        run(source, "INCR b:n")
+        assert forking.run("import", "--match", "b:*", f"{HOST}:{port}", target).returncode == 0
+        assert run(moved, "MGET a:n b:n") == [b"2", b"5"]
 
 
 def test_a_user_who_cannot_abort_a_failover_does_not_become_a_replica(

@@ -57,6 +57,13 @@ def add_arguments(parser: ArgumentParser) -> None:
         help="with --follow: overwrite the cluster's keys with the source's, instead of resuming",
     )
     parser.add_argument(
+        "--match",
+        metavar="PATTERN",
+        action="append",
+        default=[],
+        help="without --follow: copy only the keys that match, as in SCAN, and no functions; repeatable",
+    )
+    parser.add_argument(
         "--cut", action="store_true", help="the append-only file may end within a command, as after a crash"
     )
     parser.add_argument(

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
 import signal
 import sqlite3
 from argparse import Namespace
+from collections import defaultdict
 from collections.abc import Callable, Sequence
 from contextlib import aclosing, closing
 from functools import partial
@@ -46,6 +48,7 @@ from trio_dynomite.wording import counted
 
 _MISSING = "So the last changes of the source may be missing in the cluster. Start again to copy them"
 _STOPPING = "Copying the last changes. Another Ctrl-C ends the command without them"
+_DELETED_AT_ONCE = 500
 Print = Callable[[str], object]
 
 
@@ -57,6 +60,8 @@ def run(options: Namespace, print_line: Print, print_error: Print) -> int:
             raise MigrationError(f"{options.source} is a file: only a running server can be followed")
         if (options.scan or options.replace) and not options.follow:
             raise MigrationError("--scan and --replace need --follow: without it, an import always does both")
+        if options.match and options.follow:
+            raise MigrationError("--follow copies all keys, so it cannot be combined with --match")
         work = _Import(options, path, print_line, print_error)
         trio.run(work.run)
     except DamagedFile as error:
@@ -95,7 +100,8 @@ class _Import:
         """Run the import. Raises MigrationError and ConfigError."""
         to = self._noted(target_options(self.options.target))
         async with open_nursery() as nursery, target.opened(to, self.print_error) as cluster:
-            copy = Copy(cluster, cluster.put, Sample(max(self.options.sample, 0)))
+            patterns = [os.fsencode(pattern) for pattern in self.options.match]
+            copy = Copy(cluster, cluster.put, Sample(max(self.options.sample, 0)), patterns)
             nursery.start_soon(self._stop_at_signals, nursery.cancel_scope)
             log_every_s = LOG_EVERY_S if self.options.follow else 0.0
             nursery.start_soon(Progress(lambda: self._line(copy), log_every_s, self.move.is_awaited).run)
@@ -109,6 +115,8 @@ class _Import:
                         await cluster.inspect()
                         copy.expected = source.size
                         await (self._follow if self.options.follow else self._from_server)(copy, source)
+                for pattern in sorted({*patterns} - copy.matched):
+                    self.print_error(f"no key matches {os.fsdecode(pattern)!r}")
                 self.is_interrupted = False
             except MigrationError as error:
                 if self.move.feed is None or isinstance(error, SourceError):
@@ -136,7 +144,7 @@ class _Import:
 
     async def _record(self, cluster: target.Target) -> Record:
         """The record of the imports into a cluster. Without its file, this import works all the same."""
-        path = path_of(cluster.cluster_id) if cluster.cluster_id else None
+        path = path_of(cluster.ids)
         try:
             record = Record.at(path)
         except (OSError, sqlite3.Error) as error:
@@ -157,7 +165,8 @@ class _Import:
             copy.put = partial(_put, copy.target, record)
             await copy.run(source.pieces())
         # The server of a node also contains the node's own keys, so the counts cannot be compared.
-        self._print(await copy.compare(None if source.is_storage else source.databases, source.read))
+        is_part = source.is_storage or copy.patterns
+        self._print(await copy.compare(None if is_part else source.databases, source.read))
 
     async def _from_file(self, copy: Copy, path: Path) -> None:
         backups, may_be_cut = backups_at(path), self.options.cut
@@ -173,6 +182,8 @@ class _Import:
                 ):  # those are no values of the source, so --follow must keep them
                     copy.put = partial(_put, copy.target, record)
                 await copy.run(in_pieces(items))
+                if count := await _delete_gone(copy, record, path):
+                    self.print_error(f"{counted(count, 'key')} that the source no longer has: deleted")
         self._print(await copy.compare(None, None))
 
     async def _follow(self, copy: Copy, source: Running) -> None:
@@ -188,6 +199,24 @@ class _Import:
                     self.print_error(_STOPPING)
                 else:
                     scope.cancel()
+
+
+async def _delete_gone(copy: Copy, record: Record, path: Path) -> int:
+    """Delete the selected keys that a conflicts file stands for, but cannot hold. Returns their number.
+
+    That takes a pattern, since after a crash, they include all keys that only the cluster has."""
+    cluster, gone = copy.target, defaultdict(list)
+    for database, key in record.gone_at_source(path, cluster.now_ms):
+        if copy.selects(key):
+            gone[database].append(key)
+    for database, keys in gone.items():
+        for at in range(0, len(keys), _DELETED_AT_ONCE):
+            async with finishing():
+                await cluster.delete(database, some := keys[at : at + _DELETED_AT_ONCE])
+                for key in some:
+                    if (database, key) not in cluster.refused:
+                        record.put(database, key, None)
+    return sum(map(len, gone.values()))
 
 
 async def _put(cluster: target.Target, record: Record, entries: Sequence[Entry]) -> None:

@@ -35,9 +35,9 @@ class Evictions:
         self._nodes = [evolve(server.options, seeds=(one,)) for one in addresses]
         self._before = await self._counters()
 
-    async def refresh(self) -> None:
-        """Bring `facts` up to date."""
-        await self._counters()
+    async def refresh(self) -> list[dict[str, str]]:
+        """Bring `facts` up to date. Returns those of the nodes that have answered."""
+        return [self.facts[run] for run in await self._counters()]
 
     async def count(self) -> int:
         """The number of keys that were evicted since `begin`."""

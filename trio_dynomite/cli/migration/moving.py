@@ -17,7 +17,7 @@ from trio_dynomite.cli.migration.groups import report_skipped
 from trio_dynomite.cli.migration.ledger import Ledger
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.outcome import IN_STEP, FollowStatus, Outcome, ReportedKey
-from trio_dynomite.cli.migration.record import Record, path_of
+from trio_dynomite.cli.migration.record import Record
 from trio_dynomite.cli.migration.replacing import Replacer
 from trio_dynomite.cli.migration.replica import NoReplicaError
 from trio_dynomite.cli.migration.replication import Replication
@@ -59,6 +59,7 @@ CLUSTER_LOSS = (
     "The cluster may have lost writes in a crash. All keys are compared, and those that differ from the"
     " source are named"
 )
+_NO_WRITER = "Until then, a lost write can look like the write of another client"
 _ARE_RESCUED = (
     "The source has restarted or failed over, and the cluster follows it. The cluster's former values of {}"
     " are in {}. You need that file only if you know that the source has lost writes: it is older than the"
@@ -66,9 +67,13 @@ _ARE_RESCUED = (
 )
 _HAVE_CONFLICTS = (
     "The source's values of {} that may lack its changes are in {}, except for those that it has deleted."
-    " To keep the cluster's values, or those that you have merged there, delete that file: the source's"
-    " changes are then dropped. To take the source's values, `trio-dynomite import` the file: that discards"
-    " the cluster's writes to these keys, and deletes none. Then start again"
+    " Choose a side for each key, in this order:\n"
+    "  1. For applications that still use the source, `trio-dynomite import` that file with --match 'PATTERN'"
+    " for their keys. That gives these keys the source's values and deletions, and discards the cluster's"
+    " writes to them.\n"
+    "  2. Then delete that file. All other keys keep the cluster's values, and the source's changes to them"
+    " are dropped.\n"
+    "  3. Start this command again"
 )
 _TTL_MS = 100
 """By how much two readings of an expiry time can differ at a server that returns only the time to live."""
@@ -178,7 +183,7 @@ class Move:
                 if self.gaps > _GAPS_MAX:
                     raise
                 is_loss = isinstance(error, _ClusterLossError)
-                self.warn(CLUSTER_LOSS if is_loss else f"{error}. {_READ_AGAIN}")
+                self.warn(f"{CLUSTER_LOSS}. {_NO_WRITER}" if is_loss else f"{error}. {_READ_AGAIN}")
             await self._find_again(shared.source)
             streaming = feed.drop_broken(is_all=is_loss)
             async with shared.lock:  # the dropped followers finish their batches
@@ -215,7 +220,7 @@ class Move:
         self._tell(_ARE_RESCUED, replacer.rescues[-1])
         if self.outcome is None:
             if unchanged := len(replacer.kept) - len(replacer.conflicts.keys() & map(split, replacer.kept)):
-                self.warn(_KEPT.format(counted(unchanged, "key"), path_of(copy.target.cluster_id)))
+                self.warn(_KEPT.format(counted(unchanged, "key"), replacer.ledger.record.path))
             copy.leave_out(replacer.kept)
             # Before any change is applied, the cluster must equal what was read, however busy the source is.
             self.outcome = await copy.compare(copy.sizes, None)

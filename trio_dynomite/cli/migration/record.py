@@ -10,11 +10,13 @@ import json
 import os
 import sqlite3
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
 from attrs import define, field
 
+from trio_dynomite.cli.migration.cluster_ids import ClusterIds
 from trio_dynomite.cli.migration.comparison import Digest
 from trio_dynomite.cli.migration.server import now_ms
 from trio_dynomite.cli.migration.target import Target
@@ -35,6 +37,7 @@ PRAGMA synchronous = OFF;
 CREATE TABLE IF NOT EXISTS copied (db, key, digest, expires_ms, source, PRIMARY KEY (db, key)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS sources (id INTEGER PRIMARY KEY, runs);
 CREATE TABLE IF NOT EXISTS nodes (run_id PRIMARY KEY, flushes);
+CREATE TABLE IF NOT EXISTS marks (mark PRIMARY KEY);
 CREATE TABLE IF NOT EXISTS losses (id PRIMARY KEY);
 CREATE TABLE IF NOT EXISTS conflicts (db, key, digest, expires_ms, file, PRIMARY KEY (db, key));
 """
@@ -45,10 +48,22 @@ SET digest = excluded.digest, expires_ms = excluded.expires_ms, source = coalesc
 """A key from a file keeps the running source that it had."""
 
 
-def path_of(cluster_id: str) -> Path:
-    """Where the record of a cluster is."""
-    state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
-    return Path(state) / "trio-dynomite" / f"import-{cluster_id}.db"
+def path_of(ids: ClusterIds) -> Path | None:
+    """Where the record of a cluster is; None without any id. It may have got its name before the cluster."""
+    if not ids.name:
+        return None
+    folder = Path(os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state"), "trio-dynomite")
+    own = folder / f"import-{ids.name}.db"
+    for path in [own, *sorted(folder.glob("import-*.db"))]:
+        address = f"{path.absolute().as_uri()}?mode=rw"  # does not create it
+        with suppress(sqlite3.Error), closing(sqlite3.connect(address, uri=True, timeout=_BUSY_S)) as file:
+            if ids.has_any(_marks_in(file)):
+                return path
+    return own
+
+
+def _marks_in(file: sqlite3.Connection) -> set[str]:
+    return {mark for (mark,) in file.execute("SELECT mark FROM marks")}
 
 
 @define(eq=False)
@@ -56,7 +71,7 @@ class Record:
     """The digests by database and key. Its methods raise sqlite3.Error."""
 
     _file: sqlite3.Connection
-    folder: Path | None = None
+    path: Path | None = None
     """Where the file is, unless it is a temporary one."""
     runs: set[str] = field(factory=set)
     """The `Running.runs` of the present source when all its keys were last copied."""
@@ -77,7 +92,12 @@ class Record:
         except sqlite3.Error:
             file.close()
             raise
-        return cls(file, path.parent if path else None)
+        return cls(file, path)
+
+    @property
+    def folder(self) -> Path | None:
+        """The folder of `path`."""
+        return self.path.parent if self.path else None
 
     def close(self) -> None:
         """Save and close."""
@@ -161,6 +181,13 @@ class Record:
         with self._file:
             self._file.executemany("REPLACE INTO conflicts VALUES (?, ?, ?, ?, ?)", rows)
 
+    def gone_at_source(self, file: Path, at_ms: int) -> list[tuple[int, bytes]]:
+        """The keys of a conflicts file that the source had deleted, or whose value there has expired."""
+        query = (
+            "SELECT db, key FROM conflicts WHERE file = ? AND (digest IS NULL OR expires_ms BETWEEN 1 AND ?)"
+        )
+        return self._file.execute(query, (file.name, at_ms)).fetchall()
+
     def settle_conflicts(self) -> int:
         """Count the values in conflicts files that the user has deleted as copied. Returns their number."""
         count = 0
@@ -178,8 +205,13 @@ class Record:
         return count
 
     async def new_losses(self, target: Target) -> set[str]:
-        """The `Target.losses` that are not noted yet."""
-        return await target.losses() - {one for (one,) in self._file.execute("SELECT id FROM losses")}
+        """The `Target.losses` that are not noted yet. Keeps the cluster's latest ids, for `path_of`."""
+        losses = await target.losses()
+        if target.ids.marks != _marks_in(self._file):
+            with self._file:
+                self._file.execute("DELETE FROM marks")
+                self._file.executemany("INSERT INTO marks VALUES (?)", [(one,) for one in target.ids.marks])
+        return losses - {one for (one,) in self._file.execute("SELECT id FROM losses")}
 
     async def note_losses(self, target: Target) -> bool:
         """Vouch for no key if the cluster may have lost writes. Returns whether that has just been found.

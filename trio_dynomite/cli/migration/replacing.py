@@ -53,6 +53,8 @@ _SWAP_SAME = _SWAP.replace("#ARGV > 0", "redis.sha1hex(held[1] or '') == ARGV[1]
 """Like `_SWAP`, if the key's DUMP has the hash in the first argument."""
 _SWAPPED_BYTES = 1 << 20
 """From this size on, a value is written in pieces after the check, since the script would block a node."""
+_CONFLICTS_SHOWN = 10
+"""How many conflicts are named at once. They can be many, and must not bury the keys that lose a write."""
 _WRITTEN = "{} although another client had written it in the cluster"
 _BOTH = "both sides have changed it, so it lacks the source's {}"
 _TWICE = "both sides have changed it to the same value, so it may count two writes as one"
@@ -264,7 +266,10 @@ class Replacer:
                 if was_sent or not (held and self._may_hide_a_write(held, earlier)):
                     return False
                 why, mark = _TWICE, TWICE
-        self._name(self.conflicts, database, key, why.format("changes" if new else "deletion"))
+        why = why.format("changes" if new else "deletion")
+        self._name(self.conflicts, database, key, why, _CONFLICTS_SHOWN)
+        if earlier in _AFTER_LOSS:  # it may have been named before the loss was known
+            self.conflicts[database, key] = why
         self.ledger.diverged[name] = mark
         if self.is_resuming:
             self.kept.add(name)
@@ -345,14 +350,18 @@ class Replacer:
 
     def report(self, database: int, key: bytes, why: str) -> None:
         """Record a key that has lost a write."""
-        self._name(self.overwritten, database, key, why)
+        self._name(self.overwritten, database, key, why, SHOWN)
 
-    def _name(self, reasons: dict[tuple[int, bytes], str], database: int, key: bytes, why: str) -> None:
+    def _name(
+        self, reasons: dict[tuple[int, bytes], str], database: int, key: bytes, why: str, most: int
+    ) -> None:
         """Add a key to a report. The first are named at once, however the import ends."""
         if (database, key) not in reasons:
             reasons[database, key] = why
-            if len(reasons) <= SHOWN:
+            if len(reasons) <= most:
                 self.warn(named([ReportedKey.of(database, key, why)])[0].strip())
+            elif len(reasons) == most + 1:
+                self.warn("More such keys are counted in the status line, and listed at the end")
 
     def _note(self, database: int, key: bytes, entry: Entry | None) -> None:
         self.ledger.put(name_of(database, key), entry)

@@ -13,6 +13,7 @@ from typing import Any
 import trio
 from attrs import define, field
 
+from trio_dynomite.cli.migration.cluster_ids import ClusterIds
 from trio_dynomite.cli.migration.entries import NEWEST, Entry, Library
 from trio_dynomite.cli.migration.evictions import Evictions
 from trio_dynomite.cli.migration.large import REPEATED, Steps, steps_of
@@ -89,8 +90,7 @@ class Target:
     """What the cluster lacks, by database and key, with the reason."""
     repeats: int = 0
     """How often requests were sent again, which may have run already."""
-    cluster_id: str = ""
-    """Empty if the cluster does not show it."""
+    ids: ClusterIds = field(factory=ClusterIds)
     _unusable: list[str] = field(factory=list)
     """See `Server.refusals_of_databases`."""
     _evictions: Evictions = field(factory=Evictions)
@@ -137,7 +137,7 @@ class Target:
             self._keep_level_reachable([probe])
             self._unusable = await server.refusals_of_databases()
             await self._evictions.begin(server)
-            self.cluster_id = await _id_of(server)
+            self.ids.see([*self.nodes.values(), {} if is_error(info) else facts_in(info)])
 
     async def check_evictions(self) -> None:
         """Record it if the cluster has evicted keys since `inspect`."""
@@ -147,11 +147,9 @@ class Target:
 
     async def losses(self) -> set[str]:
         """An id for each time that the cluster may have lost acknowledged writes, as far as nodes show it."""
-        await self._evictions.refresh()
+        self.ids.see(await self._evictions.refresh())
         runs = {facts["loss_id"] for facts in self.nodes.values() if facts.get("loss_id")}
-        # Nodes that keep nothing on disk come back as another cluster.
-        ids = {facts.get("cluster_id", "") for facts in self.nodes.values()} - {"", self.cluster_id}
-        return runs | ids
+        return runs | self.ids.successors
 
     async def used_databases(self) -> list[int]:
         """The databases that may have keys. One connection asks for all, since a client has many."""
@@ -337,18 +335,6 @@ async def opened(options: Options, warn: Callable[[str], object]) -> AsyncIterat
     async with open_nursery() as nursery:
         yield Target(options, nursery, warn)
         nursery.cancel_scope.cancel()
-
-
-async def _id_of(server: Server) -> str:
-    """The id of the cluster, which a new one takes a moment to agree on; or else that of the node's data."""
-    for pause_s in (*_AGAIN_S, 0):
-        (info,) = await server.read(("INFO",))
-        facts = {} if is_error(info) else facts_in(info)
-        if facts.get("cluster_id") != "":
-            break
-        await trio.sleep(pause_s)
-    found = facts.get("cluster_id") or facts.get("data_id", "")
-    return found if found.isalnum() else ""  # it becomes part of a file's name
 
 
 def _is_temporary(reply: Any) -> bool:
