@@ -2,6 +2,7 @@
 
 import pytest
 
+from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.stories.checker import check, play
 from trio_dynomite.testing.stories.shrinking import shrink
 from trio_dynomite.testing.stories.story import BrokenPromiseError, ImpossibleStepError, Story
@@ -29,7 +30,8 @@ def test_failing_story_shrinks_to_the_step_that_loses_the_keys():
     "steps",
     [
         *("start a1", "kill d1", "explode", "wait", "wait 2s", "cut a1", "cut a1 b1 oneway"),
-        *("write a1 strings", "expect-no-problem a1 node-down"),
+        *("write a1 strings", "expect-no-problem a1 node-down", "expect-problem a1 node_dwn"),
+        *("end; kill a1", "wait -1", "add a2 joins=True", "expect-keys a1 al"),
     ],
 )
 def test_step_that_is_mistyped_or_cannot_happen_is_refused(steps):
@@ -41,6 +43,7 @@ def test_step_that_is_mistyped_or_cannot_happen_is_refused(steps):
     ("steps", "setup", "word"),
     [
         ("expect-no-log a1 peer.dwon", {}, "peer.dwon"),
+        ("expect-no-problem a9", {}, "a9"),
         ("", {"storage": "rocks"}, "rocks"),
         ("", {"racks": {"z": "memory"}}, "z"),
         ("", {"settings": {"repair.grace": 1}}, "repair.grace"),
@@ -49,6 +52,17 @@ def test_step_that_is_mistyped_or_cannot_happen_is_refused(steps):
 def test_unknown_event_storage_rack_or_setting_is_named(steps, setup, word):
     with pytest.raises((AssertionError, ImpossibleStepError), match=repr(word)):
         check(steps, **setup)
+
+
+def test_command_can_have_quoted_words():
+    cluster = SimCluster.started("a1")
+
+    assert cluster.ask("a1", """RPUSH list 'a b' "c" it's ''""", "LRANGE list 0 -1") == [
+        "a b",
+        "c",
+        "it's",
+        "",
+    ]
 
 
 def test_errors_and_stalls_are_recorded_for_the_fault_that_caused_them():

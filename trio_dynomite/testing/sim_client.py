@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -13,7 +14,8 @@ from trio_dynomite.testing.connection import LOST, Connection
 from trio_dynomite.testing.sim_node import SimNode
 
 Command = str | Sequence[str | bytes | int]
-"""`"SET key value"`, or a list of words if one of them has spaces."""
+"""`"SET key 'two words'"`, or a list of words."""
+_WORD = re.compile(r"""'([^']*)'(?!\S)|"([^"]*)"(?!\S)|(\S+)""")
 REPLY_S = 10.0
 """Virtual seconds for which a client waits for a reply."""
 
@@ -89,7 +91,7 @@ class SimClient:
 
 
 def _words(command: Command) -> list[bytes]:
-    words = command.split() if isinstance(command, str) else command
+    words = map("".join, _WORD.findall(command)) if isinstance(command, str) else command
     return [one if isinstance(one, bytes) else str(one).encode(errors="surrogateescape") for one in words]
 
 

@@ -56,6 +56,11 @@ def datacenter_of(name: str) -> str:
     return _DATACENTERS.get(rack_of(name), "dc1")
 
 
+class _Machines(dict[str, Machine]):
+    def __missing__(self, name: str) -> Machine:
+        raise AssertionError(f"there is no node {name!r}; the nodes are: {' '.join(self)}")
+
+
 class SimCluster:
     """Machines with one node each, and the network between them.
 
@@ -72,8 +77,9 @@ class SimCluster:
         seed: int = 1,
         has_core: bool = True,
     ) -> None:
+        assert isinstance(seeds, str | None), 'seeds are names of nodes, such as "a1 b1"'
         self._simulation = Simulation(layout(), seed)
-        self._machines: dict[str, Machine] = {}
+        self._machines = _Machines()
         self._tables: dict[str, NodeSettings] = {}
         self._storage, self._has_core = storage, has_core
         self._changes = {"cluster.seeds": seeds, **settings}

@@ -15,7 +15,7 @@ from trio_dynomite.testing.stories.steps.actions import ACTIONS
 from trio_dynomite.testing.stories.steps.expectations import EXPECTATIONS
 from trio_dynomite.testing.stories.steps.faults import FAULTS
 from trio_dynomite.testing.stories.steps.requests import REQUESTS
-from trio_dynomite.testing.stories.story import ImpossibleStepError, OperatorNeededError, Story
+from trio_dynomite.testing.stories.story import ImpossibleStepError, OperatorNeededError, Story, require
 
 _Step = Callable[..., None]
 
@@ -98,6 +98,7 @@ def begin(story: Story) -> Outcome:
 
 def play(story: Story) -> Outcome:
     """Play a story until its end or its first failure."""
+    require("end" not in story.steps[:-1], "steps follow `end`; give them to `then`")
     outcome = begin(story)
     for step in (*story.steps, "settle"):
         if not outcome.is_over:

@@ -118,7 +118,7 @@ def _may_wait(stage: Stage) -> bool:
     """Whether slots may have moved between the copies that are left, so that none has them."""
     for datacenter in set(map(datacenter_of, stage.members)):
         racks = {rack_of(name) for name in stage.settled_members if datacenter_of(name) == datacenter}
-        if racks <= set(map(rack_of, stage.lost)) and stage.changes > stage.settled_changes:
+        if racks and racks <= set(map(rack_of, stage.lost)) and stage.changes > stage.settled_changes:
             return True
     return False
 

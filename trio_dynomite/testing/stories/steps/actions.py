@@ -12,8 +12,9 @@ from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
 from trio_dynomite.testing.stories.stage import Backup, Stage
 from trio_dynomite.testing.stories.steps.faults import kill, may_get_data, wipe
 from trio_dynomite.testing.stories.steps.names import among, known, running, stopped
-from trio_dynomite.testing.stories.story import require, require_among
+from trio_dynomite.testing.stories.story import ImpossibleStepError, require, require_among
 
+_NO_SEEDS = 'this needs a story with seeds, such as seeds="a1 b1 c1"'
 _OPERATOR_S = 3.0
 """How long an operator waits for a command before going on."""
 
@@ -130,9 +131,13 @@ def _require_other_copies(stage: Stage, names: Collection[str]) -> None:
 
 
 def add(stage: Stage, name: str, *fields: str) -> None:
-    """Set up a machine for a new node with seeds: `add a2 joins=True`, `add a3 replaces='a1'`."""
-    require(name not in stage.storages and stage.strangers.seeds is not None, "it cannot be added")
-    table = {key: literal_eval(value) for key, _, value in [one.partition("=") for one in fields]}
+    """Set up a new node with seeds, without starting it: `add a2 joins=True`, `add a3 replaces='a1'`."""
+    require(name not in stage.storages, "it exists")
+    require(stage.strangers.seeds is not None, _NO_SEEDS)
+    try:
+        table = {key: literal_eval(value) for key, _, value in [one.partition("=") for one in fields]}
+    except (ValueError, SyntaxError):
+        raise ImpossibleStepError("values are written as in Python: joins=True, replaces='a1'") from None
     if "replaces" in table:
         old = among([table["replaces"]], set(stage.members) - stage.leaving, "members")[0]
         _require_other_copies(stage, [old])
@@ -150,7 +155,7 @@ def _leave(stage: Stage, names: list[str]) -> None:
 
 
 def _operator_at(stage: Stage) -> str:
-    require(stage.strangers.seeds is not None, "it has no seeds")
+    require(stage.strangers.seeds is not None, _NO_SEEDS)
     return among([], set(stage.serving) & set(stage.healthy), "there to ask")[0]
 
 
@@ -185,7 +190,7 @@ def forget(stage: Stage, name: str) -> None:
 
 def move(stage: Stage, name: str, host: str, how: str = "") -> None:
     """Give a stopped node with seeds another host. With `void`, the old one does not even refuse."""
-    require(stage.strangers.seeds is not None, "it has no seeds")
+    require(stage.strangers.seeds is not None, _NO_SEEDS)
     require_among(how, ("", "void"))
     stage.cluster.move(stopped(stage, [name])[0], host, leaves_void=bool(how))
     stage.strangers.hosts[name] = host

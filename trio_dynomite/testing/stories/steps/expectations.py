@@ -10,7 +10,7 @@ from trio_dynomite.testing.stories.clients import TAGS
 from trio_dynomite.testing.stories.stage import Stage
 from trio_dynomite.testing.stories.steps.names import among
 from trio_dynomite.testing.stories.steps.requests import ONE
-from trio_dynomite.testing.stories.story import BrokenPromiseError, require
+from trio_dynomite.testing.stories.story import BrokenPromiseError, require, require_among
 
 _READY_S = 10.0
 _CALM_S = 6.0
@@ -36,6 +36,7 @@ def expect_ready(stage: Stage, *names: str) -> None:
 
 def expect_keys(stage: Stage, name: str, share: str, level: str = ONE) -> None:
     """A node becomes ready, and reads `all`, `some` or `none` of the constant keys, whatever was promised."""
+    require_among(share, ("all", "some", "none"))
     stage.cluster.wait_until(lambda: not stage.cluster.why_not_ready(name), _READY_S)
     reads = [f"EXISTS {item.places[0]}" for item in stage.clients.items_at(name, "constant")]
     found = set(stage.cluster.ask_each(name, reads, level))
@@ -63,6 +64,7 @@ def expect_refused(stage: Stage, name: str, *words: str) -> None:
 
 def expect_problem(stage: Stage, name: str, kind: str, *words: str) -> None:
     """`status` shows a problem of this kind, with these words in its text."""
+    require(is_in_source(kind), "there is no such kind of problem")
     problems = stage.cluster.problems(name)
     _expect(kind in problems and " ".join(words) in problems[kind], f"{name} reports {problems}")
 

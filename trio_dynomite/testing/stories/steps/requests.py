@@ -7,13 +7,19 @@ from functools import partial
 from trio_dynomite.testing.stories.clients import TAGS
 from trio_dynomite.testing.stories.stage import Stage
 from trio_dynomite.testing.stories.steps.names import among, number
-from trio_dynomite.testing.stories.story import BrokenPromiseError, OperatorNeededError, require_among
+from trio_dynomite.testing.stories.story import (
+    BrokenPromiseError,
+    OperatorNeededError,
+    require,
+    require_among,
+)
 
 ONE = "DC_ONE"
 
 
 def wait(stage: Stage, seconds: str) -> None:
     """Let time pass."""
+    require(number(seconds) >= 0, "time does not go back")
     stage.wait(number(seconds))
 
 
