@@ -284,7 +284,7 @@ def test_a_pattern_takes_the_values_and_deletions_of_one_application_from_a_conf
         run(source, "MSET a:n 3 b:n 3; DEL a:gone b:gone")
         assert follow() == 1
         (file,) = tmp_path.glob("*/conflicts-*.rdb")
-        done = forking.run("import", "--match", "b:*", "--match", "c:*", str(file), target)
+        done = forking.run("import", "--match", "b:*", str(file), "--match", "c:*", target)
         assert (done.returncode, "no key matches 'c:*'" in done.stderr) == (0, True)
         file.unlink()
         run(source, "INCR b:n")

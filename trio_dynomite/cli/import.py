@@ -27,6 +27,7 @@ cluster cannot be used, or --follow needs --replace, 130 interrupted.
 
 def add_arguments(parser: ArgumentParser) -> None:
     """Add the command's arguments."""
+    parser.parse_args = parser.parse_intermixed_args  # type: ignore[method-assign]
     parser.formatter_class = RawDescriptionHelpFormatter
     parser.epilog = _EXAMPLES
     parser.add_argument(

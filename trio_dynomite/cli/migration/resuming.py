@@ -38,8 +38,9 @@ async def refuse_unknown_values(source: Running, replacer: Replacer) -> None:
     if found:
         head = (
             f"The cluster has other values than the source for {counted(len(found), 'key')}, and no import on"
-            " this machine has recorded which side is newer. Nothing was copied. Add --replace to overwrite"
-            " them with the source's values:"
+            " this machine has recorded which side is newer. Nothing was copied. If applications have moved"
+            " already, first import the keys of the others with --match, without --follow. Add --replace"
+            " to overwrite all with the source's values:"
         )
         raise MigrationError("\n".join([head, *named(found[:SHOWN])]))
 
