@@ -40,7 +40,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         metavar="TARGET",
         nargs="?",
         default=FILE,
-        help="HOST:PORT of any node, a URL (dyno://), or a configuration; default: %(default)s",
+        help=f"HOST:PORT of any node, a URL (dyno://), or a configuration; default: {FILE}",
     )
     parser.add_argument(
         "--follow",
