@@ -11,7 +11,7 @@ import pytest
 from tests.servers import HoldPorts
 from tests.unit.cli.running import Typed
 from trio_dynomite import cli
-from trio_dynomite.cli import _ports
+from trio_dynomite.cli import _parsers, _ports
 from trio_dynomite.config import load
 from trio_dynomite.membership.stored import decode_members
 from trio_dynomite.node.store_factory import folder_of
@@ -153,3 +153,11 @@ def test_init_of_a_single_node_stores_a_member_list_without_peers(typed: Typed) 
     store = restored(folder_of(settings, "node1"), lambda: memory_store(len), "", print)
 
     assert decode_members(store.members, settings.cluster.name) == ("node1", [], b"")
+
+
+@pytest.mark.parametrize("command", _parsers.summaries())
+def test_each_command_prints_its_help(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit, match="0"):
+        _parsers.parser_of(command).parse_args(["--help"])
+
+    assert "usage: " in capsys.readouterr().out
