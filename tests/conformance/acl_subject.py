@@ -86,7 +86,7 @@ class AclSession:
     user: User
     id: int
     resp: int = 2
-    share: None = None
+    is_at_shard_port: bool = False
     pipe: Pipe = field(factory=Pipe)
     subscriptions: Subscriptions = field(factory=Subscriptions)
     is_closing: bool = False
