@@ -56,7 +56,8 @@ def tell(seeds: range) -> int:
     for seed in seeds:
         story, outcome = draw(seed)
         if outcome.failure is not None:
-            sys.stdout.write(f"{_STORY} {seed} fails, and is being shortened: {outcome.failure!r}\n")
+            sys.stdout.write(f"{_STORY} {seed}: {outcome.failure!r}\n{story}\n")
+            sys.stdout.write("Shortening this story, which can take some minutes. Ctrl-C ends that.\n")
             sys.stdout.flush()
             outcome = play(story := shrink(story, outcome.kind))
             lines = [*outcome.stage.cluster.log, f"{_STORY} {seed}: {outcome.failure!r}", str(story), ""]

@@ -64,6 +64,9 @@ def backup(stage: Stage, label: str, *names: str) -> None:
 def restore(stage: Stage, label: str, *names: str) -> None:
     """Give stopped nodes, or running storage servers, their backups of a label."""
     made = stage.backups.get(label, {})
+    require(made, f"no backup has the label {label!r}")
+    for name in known(stage, names) if names else ():
+        require(may_get_data(stage, name), f"{name} is running; stop it first")
     fitting = [
         name for name in made if may_get_data(stage, name) and made[name].storage == stage.storages[name]
     ]

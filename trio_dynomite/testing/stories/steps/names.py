@@ -11,7 +11,9 @@ from trio_dynomite.testing.stories.story import ImpossibleStepError, require
 def among(names: Iterable[str], possible: Collection[str], state: str) -> list[str]:
     """These nodes, or all that are possible. Refuses the step if one is not in that state."""
     chosen = list(names) or sorted(possible)
-    require(chosen and set(chosen) <= set(possible), f"these are {state}: {' '.join(possible) or 'none'}")
+    wrong = " ".join([name for name in chosen if name not in possible]) or "no node"
+    fitting = " ".join(possible) or "none"
+    require(chosen and set(chosen) <= set(possible), f"not possible with {wrong}; {state}: {fitting}")
     return chosen
 
 
