@@ -251,10 +251,11 @@ def copy_data_in_and_out(reader: Reader, source: redis.Redis, target: redis.Redi
     ):
         reader.run(part, more)
         assert target.getdel("old") == b"value", part
-    with reader.running(reader.take("import --follow")) as follower:
-        next(line for line in follower.stdout if line.startswith("The cluster is up to date"))
-        source.set("new", "value")
-        wait_until(lambda: target.get("new"), "the change is copied")
+    for part in ("trio-dynomite import --follow 10.0.0.5:6379 db1:8102", "--prefer-cluster"):
+        with reader.running(reader.take(part)) as follower:
+            next(line for line in follower.stdout if line.startswith("The cluster is up to date"))
+            source.set("new", part)
+            wait_until(lambda part=part: target.get("new") == part.encode(), "the change is copied")
     reader.run("--rdb dump.rdb")
     assert b"greeting" in (reader.path / "dump.rdb").read_bytes()
 

@@ -1,7 +1,6 @@
 """`import --follow` writes a key only if the source has changed it, also after a gap or a second start."""
 
 import os
-import re
 import signal
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
@@ -57,7 +56,11 @@ def check_compared(moved: Any, code: int, last: Any) -> None:
     """After DATA, MOVED and LATER, the cluster has all its own writes, and names what it has not copied."""
     assert run(moved, "MGET count stays both gone") == [b"105", b"2", None, None]
     assert (run(moved, "EXISTS jobs session"), run(moved, "XLEN log")) == (0, 2)
-    assert (code, last["overwrites"], [one["key"] for one in last["conflicts"]]) == (1, [], ["both"])
+    assert (code, last["overwrites"], named_in(last)) == (1, [], ["both"])
+
+
+def named_in(last: Any) -> list[str]:
+    return sorted([one["key"] for one in last["conflicts"]])
 
 
 def load(source: str, cluster: LocalCluster) -> None:
@@ -103,22 +106,21 @@ def test_a_gap_and_a_second_start_copy_only_what_the_source_has_changed(
             wait_until(lambda: not run(moved, "EXISTS gone"), "the deletion has arrived")
             run(source, "RPUSH replayed a; SADD members b a; XADD events 1 f v; XGROUP CREATE events group 0")
             check_compared(moved, *stop(running))
-            (conflicts,) = re.findall(r"1 key that may .* in (\S+\.rdb)", running.finish().stderr)
+            assert "--prefer-source" in running.finish().stderr
         assert (int(facts(source)["sync_full"]) > 1) == (not flags)
 
-        load(conflicts, cluster)
         run(moved, "DEL replayed members events; RPUSH new own")
         run(source, "INCR both; DEL stays; RPUSH new theirs")
-        with forking.running(*words) as running:
+        with forking.running(*words, "--prefer-source", "bo*") as running:
             assert outcome_of(running)["is_complete"]
             code, last = stop(running)
-    assert (code, [one["key"] for one in last["conflicts"]], last["rescued"]) == (1, ["new"], {})
+    assert (code, named_in(last)) == (1, ["new"])
     assert (run(moved, "MGET count both"), run(moved, "LRANGE new 0 -1")) == ([b"105", b"3"], [b"own"])
     assert run(moved, "EXISTS stays jobs session replayed members events") == 0
 
 
 @pytest.mark.parametrize("options", [(), HOSTED], ids=["replica", "events"])
-def test_a_restarted_source_is_followed_back_in_time_unless_it_has_lost_its_data(
+def test_a_crashed_source_takes_back_only_the_keys_that_it_writes_again(
     options: tuple[str, ...], cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
     (port,) = hold_ports(1)
@@ -130,19 +132,20 @@ def test_a_restarted_source_is_followed_back_in_time_unless_it_has_lost_its_data
             run(moved, MOVED)
             running.process.send_signal(signal.SIGSTOP)
         with serving(REDIS, tmp_path, port, *options) as source:
-            run(source, LATER)
+            run(source, f"{LATER}; SET fresh 1")
             running.process.send_signal(signal.SIGCONT)
-            wait_until(lambda: not run(moved, "EXISTS order"), "the cluster has followed")
+            wait_until(lambda: run(moved, "EXISTS fresh"), "the keys are compared")
             run(source, "INCR busy")
             code, last = stop(running)
-            check_compared(moved, code, last)
-            ((file, count),) = last["rescued"].items()
-            assert (run(moved, "GET busy"), count, running.finish().stderr.count(file)) == (b"2", 4, 2)
+            assert (code, named_in(last)) == (1, ["both", "gone", "order", "stays"])
+            assert run(moved, "MGET busy order stays gone") == [b"2", b"paid", b"1", b"1"]
 
-            load(file, cluster)
-            running = stack.enter_context(following(port, cluster))
+            with following(port, cluster, "--prefer-source", "[sg]*") as running:
+                outcome_of(running)
+                assert named_in(stop(running)[1]) == ["both", "order"]
+            running = stack.enter_context(following(port, cluster, "--prefer-cluster", "order"))
             outcome_of(running)
-            assert run(moved, "MGET busy order stays gone") == [b"11", b"paid", b"1", b"1"]
+            assert run(moved, "MGET count order stays gone") == [b"105", b"paid", b"2", None]
         before = contents(cluster["node1"].port, 2)
         with serving(REDIS, tmp_path / "empty", port, *options) as source:
             done = running.finish()
@@ -154,7 +157,7 @@ def test_a_restarted_source_is_followed_back_in_time_unless_it_has_lost_its_data
     assert contents(cluster["node1"].port, 2) == before | {(0, b"first"): (("string", b"1"), 0)}
 
 
-def test_the_last_writes_of_a_demoted_primary_are_rescued_and_those_of_the_cluster_stay(
+def test_the_last_writes_of_a_demoted_primary_stay_in_the_cluster_and_are_named(
     cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
     """Sentinel promotes a replica first, and demotes the old primary seconds later."""
@@ -172,14 +175,8 @@ def test_the_last_writes_of_a_demoted_primary_are_rescued_and_those_of_the_clust
             run(old, f"REPLICAOF {HOST} {new_port}")
             wait_until(lambda: run(moved, "EXISTS other"), "the new primary's key is copied")
             code, last = stop(running)
-    assert (code, run(moved, "MGET count order moved own")) == (0, [b"1", None, b"2", b"1"])
-    (file,) = map(Path, last["rescued"])
-    with serving(REDIS, file.parent, old_port, "--dbfilename", file.name) as rescued:
-        assert (
-            run(rescued, f"MIGRATE {HOST} {cluster['node1'].port} order 0 60000 COPY REPLACE; GET count")
-            == b"11"
-        )
-    assert run(moved, "MGET count order") == [b"1", b"paid"]
+    assert (code, named_in(last)) == (1, ["count", "order"])
+    assert run(moved, "MGET count order moved own") == [b"11", b"paid", b"2", b"1"]
 
 
 def test_a_killed_primary_is_replaced_while_the_other_shard_keeps_its_stream(
@@ -266,33 +263,27 @@ def test_differing_values_of_the_cluster_are_overwritten_only_with_a_record_or_w
     assert {file.stat().st_mode & 0o777 for file in files} == {0o600}
 
 
-def test_a_pattern_takes_the_values_and_deletions_of_one_application_from_a_conflicts_file(
-    cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("has_record", [True, False], ids=["record", "none"])
+def test_patterns_choose_a_side_for_each_application(
+    has_record: bool, cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    (port,), target = hold_ports(1), f"{HOST}:{cluster['node1'].port}"
+    (port,) = hold_ports(1)
 
-    def follow() -> int:
-        with following(port, cluster) as running:
+    def follow(*flags: str) -> int:
+        with following(port, cluster, *flags) as running:
             outcome_of(running)
             return stop(running)[0]
 
     with serving(REDIS, tmp_path, port) as source:
         run(source, "MSET a:n 1 a:gone 1 b:n 1 b:gone 1 stays 1")
-        load(f"{HOST}:{port}", cluster)
+        if has_record:
+            load(f"{HOST}:{port}", cluster)
         run(moved, "MSET a:n 2 a:gone 2 b:n 2 b:gone 2")
         run(source, "MSET a:n 3 b:n 3; DEL a:gone b:gone")
-        assert follow() == 1
-        (file,) = tmp_path.glob("*/conflicts-*.rdb")
-        done = forking.run("import", "--match", "b:*", str(file), "--match", "c:*", target)
-        assert (done.returncode, "no key matches 'c:*'" in done.stderr) == (0, True)
-        file.unlink()
+        assert follow("--prefer-source", "*", "--prefer-cluster", "a:*") == 0
         run(source, "INCR b:n")
         assert follow() == 0
-        assert run(moved, "MGET a:n a:gone b:n b:gone") == [b"2", b"2", b"4", None]
-        run(source, "INCR b:n")
-        assert forking.run("import", "--match", "b:*", f"{HOST}:{port}", target).returncode == 0
-        assert run(moved, "MGET a:n b:n") == [b"2", b"5"]
+        assert run(moved, "MGET a:n a:gone b:n b:gone") == [b"2", b"2", b"4", None if has_record else b"2"]
 
 
 def test_a_user_who_cannot_abort_a_failover_does_not_become_a_replica(
@@ -306,7 +297,7 @@ def test_a_user_who_cannot_abort_a_failover_does_not_become_a_replica(
         assert (running.process.returncode, facts(source)["sync_full"]) == (2, "0")
 
 
-def test_the_keys_that_a_crashed_cluster_has_lost_are_named_even_after_a_clean_restart(
+def test_a_crashed_cluster_gets_lost_keys_again_and_older_ones_are_named_even_after_a_clean_restart(
     tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
     (port,) = hold_ports(1)
@@ -326,11 +317,11 @@ def test_the_keys_that_a_crashed_cluster_has_lost_are_named_even_after_a_clean_r
         load(f"{HOST}:{port}", cluster)
         restart(node.stop)
         assert not node.info("dynomite")["loss_id"]
-        run(source, "INCR count")
+        run(source, "INCR count; SET idle 1")
         load(f"{HOST}:{port}", cluster)
         restart(node.kill)
         restart(node.stop)
         with following(port, cluster) as running:
             outcome_of(running)
             code, last = stop(running)
-    assert (code, [one["key"] for one in last["conflicts"]]) == (1, ["count"])
+        assert (code, named_in(last), node.command("EXISTS", "idle")) == (1, ["count"], 1)

@@ -17,14 +17,18 @@ _BARE_TERMINALS = ("linux", "dumb")
 """Their fonts lack our signs."""
 
 
+def set_up(parser: ArgumentParser, epilog: str) -> None:
+    """End the help with `epilog`, and allow options between the words, as in `where KEY --json FILE`."""
+    parser.parse_args = parser.parse_intermixed_args  # type: ignore[method-assign]
+    parser.formatter_class = RawDescriptionHelpFormatter
+    parser.epilog = epilog
+
+
 def add(
     parser: ArgumentParser, example: str, codes: str = CODES, *, has_file: bool = True, has_at: bool = True
 ) -> None:
     """Add the shared options. `example` and the exit codes end the help."""
-    # `where KEY --json FILE`: options may stand between the words
-    parser.parse_args = parser.parse_intermixed_args  # type: ignore[method-assign]
-    parser.formatter_class = RawDescriptionHelpFormatter
-    parser.epilog = f"example:\n  {example}\n\n{codes}"
+    set_up(parser, f"example:\n  {example}\n\n{codes}")
     if has_file:
         parser.add_argument(
             "file", metavar="FILE", nargs="?", default=FILE, help=f"the configuration; default: {FILE}"

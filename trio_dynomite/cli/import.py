@@ -1,9 +1,9 @@
 """`trio-dynomite import SOURCE [TARGET]`: copy the data of a Redis or Valkey into a cluster."""
 # ruff: noqa: N999 - a module is called as its command is
 
-from argparse import ArgumentParser, Namespace, RawDescriptionHelpFormatter
+from argparse import ArgumentParser, Namespace
 
-from trio_dynomite.cli._options import FILE
+from trio_dynomite.cli._options import FILE, set_up
 
 SUMMARY = "copy the data of a Redis or Valkey, running or in a file, into a cluster"
 _EXAMPLES = """
@@ -21,15 +21,13 @@ start copies only what the source has changed, by a record in ~/.local/state/tri
 
 Exit codes: 0 everything was copied and found equal, 1 some keys were refused or differ, a followed source
 still changes, or --follow has named keys that lack the writes of one side, 2 wrong usage, the source or the
-cluster cannot be used, or --follow needs --replace, 130 interrupted.
+cluster cannot be used, or --follow needs a choice of sides, 130 interrupted.
 """
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     """Add the command's arguments."""
-    parser.parse_args = parser.parse_intermixed_args  # type: ignore[method-assign]
-    parser.formatter_class = RawDescriptionHelpFormatter
-    parser.epilog = _EXAMPLES
+    set_up(parser, _EXAMPLES)
     parser.add_argument(
         "source",
         metavar="SOURCE",
@@ -58,11 +56,18 @@ def add_arguments(parser: ArgumentParser) -> None:
         help="with --follow: overwrite the cluster's keys with the source's, instead of resuming",
     )
     parser.add_argument(
-        "--match",
+        "--prefer-source",
         metavar="PATTERN",
         action="append",
         default=[],
-        help="without --follow: copy only the keys that match, as in SCAN, and no functions; repeatable",
+        help="with --follow: of the keys that it would name at its start, overwrite those that match",
+    )
+    parser.add_argument(
+        "--prefer-cluster",
+        metavar="PATTERN",
+        action="append",
+        default=[],
+        help="the same, but keep the cluster's values; both are repeatable, and the longest pattern counts",
     )
     parser.add_argument(
         "--cut", action="store_true", help="the append-only file may end within a command, as after a crash"

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import json
-import os
 import signal
 import sqlite3
 from argparse import Namespace
-from collections import defaultdict
 from collections.abc import Callable, Sequence
 from contextlib import aclosing, closing
 from functools import partial
@@ -39,7 +37,6 @@ from trio_dynomite.cli.migration.outcome import (
 )
 from trio_dynomite.cli.migration.record import Record, path_of
 from trio_dynomite.cli.migration.resuming import recognize
-from trio_dynomite.cli.migration.saved_keys import has_rescued_keys
 from trio_dynomite.cli.migration.scan import Running
 from trio_dynomite.cli.migration.server import SourceError, now_ms
 from trio_dynomite.client.options import Options
@@ -48,7 +45,6 @@ from trio_dynomite.wording import counted
 
 _MISSING = "So the last changes of the source may be missing in the cluster. Start again to copy them"
 _STOPPING = "Copying the last changes. Another Ctrl-C ends the command without them"
-_DELETED_AT_ONCE = 500
 Print = Callable[[str], object]
 
 
@@ -60,8 +56,11 @@ def run(options: Namespace, print_line: Print, print_error: Print) -> int:
             raise MigrationError(f"{options.source} is a file: only a running server can be followed")
         if (options.scan or options.replace) and not options.follow:
             raise MigrationError("--scan and --replace need --follow: without it, an import always does both")
-        if options.match and options.follow:
-            raise MigrationError("--follow copies all keys, so it cannot be combined with --match")
+        if (options.prefer_source or options.prefer_cluster) and (options.replace or not options.follow):
+            raise MigrationError(
+                "--prefer-source and --prefer-cluster need --follow without --replace: otherwise, all keys"
+                " get the source's values"
+            )
         work = _Import(options, path, print_line, print_error)
         trio.run(work.run)
     except DamagedFile as error:
@@ -100,8 +99,7 @@ class _Import:
         """Run the import. Raises MigrationError and ConfigError."""
         to = self._noted(target_options(self.options.target))
         async with open_nursery() as nursery, target.opened(to, self.print_error) as cluster:
-            patterns = [os.fsencode(pattern) for pattern in self.options.match]
-            copy = Copy(cluster, cluster.put, Sample(max(self.options.sample, 0)), patterns)
+            copy = Copy(cluster, cluster.put, Sample(max(self.options.sample, 0)))
             nursery.start_soon(self._stop_at_signals, nursery.cancel_scope)
             log_every_s = LOG_EVERY_S if self.options.follow else 0.0
             nursery.start_soon(Progress(lambda: self._line(copy), log_every_s, self.move.is_awaited).run)
@@ -115,8 +113,6 @@ class _Import:
                         await cluster.inspect()
                         copy.expected = source.size
                         await (self._follow if self.options.follow else self._from_server)(copy, source)
-                for pattern in sorted({*patterns} - copy.matched):
-                    self.print_error(f"no key matches {os.fsdecode(pattern)!r}")
                 self.is_interrupted = False
             except MigrationError as error:
                 if self.move.feed is None or isinstance(error, SourceError):
@@ -150,10 +146,6 @@ class _Import:
         except (OSError, sqlite3.Error) as error:
             self.print_error(f"{path} cannot be used, so --follow cannot resume from this import: {error}")
             record = Record.at(None)
-        if count := record.settle_conflicts():
-            self.print_error(
-                f"A conflicts file was deleted, so the cluster keeps its {counted(count, 'value')}"
-            )
         await record.forget_flushed(cluster)
         if await record.note_losses(cluster) and self.options.follow and not self.options.replace:
             self.print_error(CLUSTER_LOSS)
@@ -165,8 +157,7 @@ class _Import:
             copy.put = partial(_put, copy.target, record)
             await copy.run(source.pieces())
         # The server of a node also contains the node's own keys, so the counts cannot be compared.
-        is_part = source.is_storage or copy.patterns
-        self._print(await copy.compare(None if is_part else source.databases, source.read))
+        self._print(await copy.compare(None if source.is_storage else source.databases, source.read))
 
     async def _from_file(self, copy: Copy, path: Path) -> None:
         backups, may_be_cut = backups_at(path), self.options.cut
@@ -177,13 +168,8 @@ class _Import:
         ) as items:
             await copy.target.inspect()
             with closing(await self._record(copy.target)) as record:
-                if not has_rescued_keys(
-                    path
-                ):  # those are no values of the source, so --follow must keep them
-                    copy.put = partial(_put, copy.target, record)
+                copy.put = partial(_put, copy.target, record)
                 await copy.run(in_pieces(items))
-                if count := await _delete_gone(copy, record, path):
-                    self.print_error(f"{counted(count, 'key')} that the source no longer has: deleted")
         self._print(await copy.compare(None, None))
 
     async def _follow(self, copy: Copy, source: Running) -> None:
@@ -199,24 +185,6 @@ class _Import:
                     self.print_error(_STOPPING)
                 else:
                     scope.cancel()
-
-
-async def _delete_gone(copy: Copy, record: Record, path: Path) -> int:
-    """Delete the selected keys that a conflicts file stands for, but cannot hold. Returns their number.
-
-    That takes a pattern, since after a crash, they include all keys that only the cluster has."""
-    cluster, gone = copy.target, defaultdict(list)
-    for database, key in record.gone_at_source(path, cluster.now_ms):
-        if copy.selects(key):
-            gone[database].append(key)
-    for database, keys in gone.items():
-        for at in range(0, len(keys), _DELETED_AT_ONCE):
-            async with finishing():
-                await cluster.delete(database, some := keys[at : at + _DELETED_AT_ONCE])
-                for key in some:
-                    if (database, key) not in cluster.refused:
-                        record.put(database, key, None)
-    return sum(map(len, gone.values()))
 
 
 async def _put(cluster: target.Target, record: Record, entries: Sequence[Entry]) -> None:

@@ -16,7 +16,6 @@ from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.outcome import Database, Outcome, ReportedKey
 from trio_dynomite.cli.migration.server import Size
 from trio_dynomite.cli.migration.target import Put, Target
-from trio_dynomite.commands.patterns import matches
 from trio_dynomite.data.databases import name_of, split
 
 _KEYS, _BYTES = 500, 1 << 20
@@ -32,10 +31,6 @@ class Copy:
     target: Target
     put: Put
     sample: Sample
-    patterns: Sequence[bytes] = ()
-    """If there are any, only the keys that match one are copied, and no functions."""
-    matched: set[bytes] = field(factory=set)
-    """The patterns that a key has matched."""
     expected: int = 0
     """The number of keys at the source, as far as it is known."""
     read: int = 0
@@ -55,18 +50,10 @@ class Copy:
                 for entries in batches(await self._keys_of(items)):
                     await self.target.begin(nursery, self.put, entries)
 
-    def selects(self, key: bytes) -> bool:
-        """Whether a key matches one of the `patterns`."""
-        found = {pattern for pattern in self.patterns if matches(pattern, key)}
-        self.matched |= found
-        return bool(found)
-
     async def _keys_of(self, items: Sequence[Item]) -> list[Entry]:
         """The entries to write. Loads libraries, and skips expired keys."""
         entries, now_ms = [], self.target.now_ms
         for item in items:
-            if self.patterns and (isinstance(item, Library) or not self.selects(item.key)):
-                continue
             if isinstance(item, Library):
                 self.libraries += await self.target.load(item)
                 continue

@@ -238,6 +238,8 @@ class Follower:
 
     async def _apply(self, change: Change) -> None:
         """Send a change, now or with the batch, unless a whole copy of its keys includes it, or will."""
+        if change.words[0] not in _EXPIRATIONS:
+            self.shared.replacer.end_doubts(change.written)
         if not self._emptied.isdisjoint(change.keys):
             await self._send()
             await self._copy()

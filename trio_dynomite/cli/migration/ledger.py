@@ -70,6 +70,7 @@ class Ledger:
         """Leave all values to the record, as at a second start."""
         self.save()
         self._memory, self._commands, self._outcomes, self._before = Replay(0), {}, {}, {}
+        self.diverged.clear()
         self._file.execute("DELETE FROM entries")
 
     def get(self, name: bytes) -> Entry | None:

@@ -3,30 +3,38 @@
 from __future__ import annotations
 
 from argparse import Namespace
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import closing
+from itertools import islice
 from math import inf
 
 import trio
 from attrs import define, evolve, field
 
-from trio_dynomite.cli.migration.comparison import Sample, whole_digest
+from trio_dynomite.cli.migration.choices import HOW_TO_CHOOSE, Choices, Side
+from trio_dynomite.cli.migration.comparison import Sample
 from trio_dynomite.cli.migration.copying import Copy
 from trio_dynomite.cli.migration.following import Following
 from trio_dynomite.cli.migration.groups import report_skipped
 from trio_dynomite.cli.migration.ledger import Ledger
 from trio_dynomite.cli.migration.nursery import open_nursery
-from trio_dynomite.cli.migration.outcome import IN_STEP, FollowStatus, Outcome, ReportedKey
+from trio_dynomite.cli.migration.outcome import IN_STEP, FollowStatus, Outcome, ReportedKey, named
 from trio_dynomite.cli.migration.record import Record
-from trio_dynomite.cli.migration.replacing import Replacer
+from trio_dynomite.cli.migration.replacing import CONFLICTS_SHOWN, Replacer
 from trio_dynomite.cli.migration.replica import NoReplicaError
 from trio_dynomite.cli.migration.replication import Replication
-from trio_dynomite.cli.migration.resuming import loss_of, recognize, refuse_unknown_values, remove_deleted
-from trio_dynomite.cli.migration.saved_keys import CONFLICTS, SavedKeys
+from trio_dynomite.cli.migration.resuming import (
+    loss_of,
+    may_be_older,
+    note_reached,
+    recognize,
+    refuse_unknown_values,
+    remove_deleted,
+)
 from trio_dynomite.cli.migration.scan import Running
 from trio_dynomite.cli.migration.server import WITH_EXPIRETIME, GapError, LostError, SourceError
 from trio_dynomite.cli.migration.watching import Watcher
-from trio_dynomite.data.databases import name_of, split
+from trio_dynomite.data.databases import split
 from trio_dynomite.wording import counted
 
 _LAST_S = 10.0
@@ -56,25 +64,18 @@ _LOST = "{}, so it has lost its data, or is another server. "
 _RESTORE = "The cluster has kept its keys. Restore the source first, and only then start again"
 _STAY = "The keys of earlier imports stay as the cluster has them, and are named if it has other values"
 CLUSTER_LOSS = (
-    "The cluster may have lost writes in a crash. All keys are compared, and those that differ from the"
-    " source are named"
+    "The cluster may have lost writes in a crash. The keys that it lacks are copied again, even if an"
+    " application had deleted them. Those with other values than the source's are named"
 )
 _NO_WRITER = "Until then, a lost write can look like the write of another client"
-_ARE_RESCUED = (
-    "The source has restarted or failed over, and the cluster follows it. The cluster's former values of {}"
-    " are in {}. You need that file only if you know that the source has lost writes: it is older than the"
-    " source's later changes"
+_DOUBTED = (
+    "The source may have lost writes, on which applications that have moved may build. So the cluster keeps"
+    " its values of {} until the source writes them again"
 )
-_HAVE_CONFLICTS = (
-    "The source's values of {} that may lack its changes are in {}, except for those that it has deleted."
-    " Choose a side for each key, in this order:\n"
-    "  1. For applications that still use the source, `trio-dynomite import` that file with --match 'PATTERN'"
-    " for their keys. That gives these keys the source's values and deletions, and discards the cluster's"
-    " writes to them.\n"
-    "  2. Then delete that file. All other keys keep the cluster's values, and the source's changes to them"
-    " are dropped.\n"
-    "  3. Start this command again"
-)
+_DECIDED = {
+    Side.SOURCE: "--prefer-source has given the source's values to {}",
+    Side.CLUSTER: "--prefer-cluster has dropped the source's changes to {}",
+}
 _TTL_MS = 100
 """By how much two readings of an expiry time can differ at a server that returns only the time to live."""
 
@@ -116,7 +117,12 @@ class Move:
         tolerance_ms = _TTL_MS * any(server.version < WITH_EXPIRETIME for server in source.servers)
         with closing(Ledger(record)) as ledger:
             replacer = Replacer(
-                copy.target, ledger, self.warn, tolerance_ms, starts_over=self.options.replace
+                copy.target,
+                ledger,
+                self.warn,
+                tolerance_ms,
+                starts_over=self.options.replace,
+                choices=Choices.of(self.options.prefer_source, self.options.prefer_cluster),
             )
             await replacer.note_present_keys()
             if record.is_empty and not self.options.replace:
@@ -128,26 +134,15 @@ class Move:
             try:
                 await self._follow(Following(source, replacer), copy)
             finally:
-                for rescue in replacer.rescues:
-                    self._tell(_ARE_RESCUED, rescue)
                 if replacer.conflicts:
-                    self._save_conflicts(replacer)
+                    self.warn(HOW_TO_CHOOSE)
 
-    def _save_conflicts(self, replacer: Replacer) -> None:
-        """Write the file even if the source has deleted all these keys, so that the user can delete it."""
-        ledger, digests = replacer.ledger, {}
-        saved = SavedKeys(CONFLICTS, ledger.record.folder)
-        saved.create()
-        saved.add(filter(None, (ledger.get(name_of(*place)) for place in replacer.conflicts)))
-        for place in replacer.conflicts:
-            entry = ledger.get(name_of(*place))
-            digests[place] = whole_digest(entry) if entry else None
-        ledger.record.note_conflicts(saved.path, digests)
-        self.warn(_HAVE_CONFLICTS.format(counted(len(digests), "key"), saved.path))
-
-    def _tell(self, text: str, saved: SavedKeys) -> None:
-        if saved.names:
-            self.warn(text.format(counted(len(saved.names), "key"), saved.path))
+    def _tell(self, head: str, places: Collection[tuple[int, bytes]]) -> None:
+        """Name the first of some keys, if there are any. `head` gets their number."""
+        if places:
+            keys = [ReportedKey.of(*place) for place in islice(places, CONFLICTS_SHOWN)]
+            end = ", such as:" if len(keys) < len(places) else ":"
+            self.warn("\n".join([head.format(counted(len(places), "key")) + end, *named(keys)]))
 
     async def _follow(self, shared: Following, copy: Copy) -> None:
         """Follow as a replica if possible, or else by events."""
@@ -184,6 +179,7 @@ class Move:
                     raise
                 is_loss = isinstance(error, _ClusterLossError)
                 self.warn(f"{CLUSTER_LOSS}. {_NO_WRITER}" if is_loss else f"{error}. {_READ_AGAIN}")
+            note_reached(shared.source, shared.replacer)
             await self._find_again(shared.source)
             streaming = feed.drop_broken(is_all=is_loss)
             async with shared.lock:  # the dropped followers finish their batches
@@ -212,14 +208,15 @@ class Move:
     async def _copy_all(self, feed: Replication | Watcher, nursery: trio.Nursery, copy: Copy) -> None:
         """Copy the keys that the source has changed since their last copy. The feed goes on in `nursery`."""
         source, replacer = feed.shared.source, feed.shared.replacer
-        replacer.begin_comparison(source.runs.values())
+        replacer.begin_comparison(may_be_older=may_be_older(source, replacer.ledger.record))
         await feed.copy(nursery, copy)
         await remove_deleted(source, replacer, feed.shared.has_gap)
-        replacer.ledger.record.note_runs(source.runs.values())
-        replacer.is_resuming, replacer.has_baseline = False, True
-        self._tell(_ARE_RESCUED, replacer.rescues[-1])
+        decided = replacer.end_comparison().decided
+        note_reached(source, replacer)
+        for side, head in _DECIDED.items():
+            self._tell(head, [place for place, one in decided.items() if one is side])
         if self.outcome is None:
-            if unchanged := len(replacer.kept) - len(replacer.conflicts.keys() & map(split, replacer.kept)):
+            if unchanged := len({*map(split, replacer.kept)} - replacer.conflicts.keys() - decided.keys()):
                 self.warn(_KEPT.format(counted(unchanged, "key"), replacer.ledger.record.path))
             copy.leave_out(replacer.kept)
             # Before any change is applied, the cluster must equal what was read, however busy the source is.
@@ -233,12 +230,15 @@ class Move:
             began_s = trio.current_time()
             await _catch_up(feed)
         await _check_cluster(feed.shared)
+        self._tell(_DOUBTED, feed.shared.replacer.doubted)
         assert self.outcome is not None
         if not self.may_stop:
             self.report(self.outcome)
         if not self.options.json:
             is_whole = self.outcome.is_complete and not feed.shared.replacer.conflicts
             self.print_line(_UP_TO_DATE if is_whole else _INCOMPLETE)
+        if feed.shared.replacer.conflicts:
+            self.warn(HOW_TO_CHOOSE)
         self.may_stop, self.gaps = True, 0
         while not self.stop.is_set():
             await feed.check()
@@ -264,13 +264,13 @@ class Move:
         await shared.target.check_evictions()
         await shared.target.size(0)  # waits for nodes that are down: they may come back without the writes
         await _check_cluster(shared)
+        note_reached(shared.source, shared.replacer)
         await shared.source.check_replicas()
         # What has arrived since then is later than the end.
         status = evolve(_status(feed), behind_bytes=0, behind_seconds=0.0, silent=[], is_changing=is_changing)
         refusals = ReportedKey.all_of(shared.target.refused)
         overwrites = ReportedKey.all_of(shared.replacer.overwritten)
-        rescued = {one.path: len(one.names) for one in shared.replacer.rescues if one.names}
-        self.report(evolve(status, refusals=refusals, overwrites=overwrites, rescued=rescued))
+        self.report(evolve(status, refusals=refusals, overwrites=overwrites))
 
 
 async def _catch_up(feed: Replication | Watcher) -> None:
@@ -294,6 +294,7 @@ async def _keep_record(shared: Following) -> None:
         async with shared.lock:
             began_s = trio.current_time()
             shared.ledger.save()
+            note_reached(shared.source, shared.replacer)
             took_s = trio.current_time() - began_s
 
 

@@ -92,8 +92,6 @@ class FollowStatus:
     overwrites: list[ReportedKey] = field(factory=list)
     conflicts: list[ReportedKey] = field(factory=list)
     """Keys that have kept the cluster's value, and lack changes of the source."""
-    rescued: dict[str, int] = field(factory=dict)
-    """The files with the values that were replaced after a restart or a failover, and their numbers."""
     silent: list[str] = field(factory=list)
     """The servers whose changes do not arrive."""
     is_changing: bool = False

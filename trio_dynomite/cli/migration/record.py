@@ -27,8 +27,8 @@ TWICE: Digest = (b"twice", 0)
 """Like `UNKNOWN`, for a key that both sides have changed to the same value."""
 LOST: Digest = (b"lost", 0)
 """Like `UNKNOWN`, for a value that the cluster may have lost."""
-REVIVED: Digest = (b"lost", -1)
-"""Like `LOST`, for a key that only the cluster has: it may have lost the deletion."""
+AFTER_LOSS: Digest = (b"after loss", 0)
+"""Like `UNKNOWN`, for a key that was `LOST`, and of which the cluster had another value than the source."""
 _PAGE = 1000
 _BUSY_S = 30.0
 _SOON_MS = 60_000
@@ -39,13 +39,16 @@ CREATE TABLE IF NOT EXISTS sources (id INTEGER PRIMARY KEY, runs);
 CREATE TABLE IF NOT EXISTS nodes (run_id PRIMARY KEY, flushes);
 CREATE TABLE IF NOT EXISTS marks (mark PRIMARY KEY);
 CREATE TABLE IF NOT EXISTS losses (id PRIMARY KEY);
-CREATE TABLE IF NOT EXISTS conflicts (db, key, digest, expires_ms, file, PRIMARY KEY (db, key));
+CREATE TABLE IF NOT EXISTS offsets (history PRIMARY KEY, reached);
 """
 _PUT = """
 INSERT INTO copied VALUES (?, ?, ?, ?, ?) ON CONFLICT (db, key) DO UPDATE
 SET digest = excluded.digest, expires_ms = excluded.expires_ms, source = coalesce(excluded.source, source)
 """
 """A key from a file keeps the running source that it had."""
+_PUT_OFFSET = """
+INSERT INTO offsets VALUES (?, ?) ON CONFLICT (history) DO UPDATE SET reached = max(reached, excluded.reached)
+"""
 
 
 def path_of(ids: ClusterIds) -> Path | None:
@@ -74,7 +77,7 @@ class Record:
     path: Path | None = None
     """Where the file is, unless it is a temporary one."""
     runs: set[str] = field(factory=set)
-    """The `Running.runs` of the present source when all its keys were last copied."""
+    """The `Running.runs` of the present source when it was last known to have all that was copied."""
     source: int | None = None
     """The number of the running source that is copied now."""
     _unsaved: dict[tuple[int, bytes], Digest | None] = field(factory=dict)
@@ -93,11 +96,6 @@ class Record:
             file.close()
             raise
         return cls(file, path)
-
-    @property
-    def folder(self) -> Path | None:
-        """The folder of `path`."""
-        return self.path.parent if self.path else None
 
     def close(self) -> None:
         """Save and close."""
@@ -175,34 +173,14 @@ class Record:
             yield [key for (key,) in rows]
             first = rows[-1][0] + b"\0"
 
-    def note_conflicts(self, file: str, digests: Mapping[tuple[int, bytes], Digest | None]) -> None:
-        """Note the source's values of keys that lack its changes, and the file in `folder` that has them."""
-        rows = [(*place, *(digest or (None, None)), Path(file).name) for place, digest in digests.items()]
+    def offsets(self) -> dict[str, int]:
+        """How far each history of a source was copied, by its replication id."""
+        return dict(self._file.execute("SELECT * FROM offsets"))
+
+    def note_offsets(self, offsets: Iterable[tuple[str, int]]) -> None:
+        """Add to `offsets`."""
         with self._file:
-            self._file.executemany("REPLACE INTO conflicts VALUES (?, ?, ?, ?, ?)", rows)
-
-    def gone_at_source(self, file: Path, at_ms: int) -> list[tuple[int, bytes]]:
-        """The keys of a conflicts file that the source had deleted, or whose value there has expired."""
-        query = (
-            "SELECT db, key FROM conflicts WHERE file = ? AND (digest IS NULL OR expires_ms BETWEEN 1 AND ?)"
-        )
-        return self._file.execute(query, (file.name, at_ms)).fetchall()
-
-    def settle_conflicts(self) -> int:
-        """Count the values in conflicts files that the user has deleted as copied. Returns their number."""
-        count = 0
-        for (file,) in self._file.execute("SELECT DISTINCT file FROM conflicts").fetchall():
-            if self.folder is None or (self.folder / file).exists():
-                continue
-            query = "SELECT db, key, digest, expires_ms FROM conflicts WHERE file = ?"
-            for database, key, digest, expires_ms in self._file.execute(query, (file,)).fetchall():
-                if self.get(database, key) in (UNKNOWN, TWICE, LOST, REVIVED):  # no import has replaced it
-                    self.put(database, key, digest and (digest, expires_ms))
-                    count += 1
-            self.save()
-            with self._file:
-                self._file.execute("DELETE FROM conflicts WHERE file = ?", (file,))
-        return count
+            self._file.executemany(_PUT_OFFSET, offsets)
 
     async def new_losses(self, target: Target) -> set[str]:
         """The `Target.losses` that are not noted yet. Keeps the cluster's latest ids, for `path_of`."""
@@ -222,15 +200,15 @@ class Record:
         self.save()
         if is_affected := bool(losses) and not self.is_empty:
             with self._file:
-                self._file.execute("UPDATE copied SET digest = ?, expires_ms = ? WHERE expires_ms >= 0", LOST)
-                self._file.execute("DELETE FROM conflicts")
+                self._file.execute("UPDATE copied SET digest = ?, expires_ms = ?", LOST)
+            # The cluster may also have lost the deletions of keys.
             add = (
                 "INSERT OR IGNORE INTO copied VALUES (?, ?, ?, ?, coalesce(?, (SELECT max(id) FROM sources)))"
             )
             for database in await target.used_databases():
                 async for keys in target.keys(database):
                     with self._file:
-                        self._file.executemany(add, [(database, key, *REVIVED, self.source) for key in keys])
+                        self._file.executemany(add, [(database, key, *LOST, self.source) for key in keys])
         with self._file:
             self._file.executemany("REPLACE INTO losses VALUES (?)", [(one,) for one in losses])
         return is_affected

@@ -6,8 +6,9 @@ of an earlier import.
 A value that the import cannot have left there (`ledger.py`) was written by another client. A script returns
 the value that it replaces, so that no write can come in between.
 
-A comparison has no commands to merge. If only the source has changed a key, the key follows it, whether the
-source has gone on or back. If both sides have changed it, it keeps the cluster's value and is named.
+A comparison has no commands to merge, so it changes a key only if that drops no write: the source has changed
+it, the cluster has not, and the source cannot have gone back. Every other key that differs is a conflict. It
+keeps the cluster's value and is named, until the user chooses a side (`choices.py`).
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from typing import Any
 from attrs import define, field
 
 from trio_dynomite.cli.migration.changes import DRIFT_MS
+from trio_dynomite.cli.migration.choices import Choices, Side
 from trio_dynomite.cli.migration.comparison import (
     Digest,
     has_expiring_fields,
@@ -33,9 +35,8 @@ from trio_dynomite.cli.migration.large import LARGE_BYTES
 from trio_dynomite.cli.migration.ledger import Ledger
 from trio_dynomite.cli.migration.nursery import finishing
 from trio_dynomite.cli.migration.outcome import SHOWN, ReportedKey, named
-from trio_dynomite.cli.migration.record import LOST, REVIVED, TWICE, UNKNOWN
+from trio_dynomite.cli.migration.record import AFTER_LOSS, LOST, TWICE, UNKNOWN
 from trio_dynomite.cli.migration.removals import without
-from trio_dynomite.cli.migration.saved_keys import RESCUED, SavedKeys
 from trio_dynomite.cli.migration.target import Target
 from trio_dynomite.client.errors import ClientError
 from trio_dynomite.commands.dump.export import Request
@@ -53,15 +54,17 @@ _SWAP_SAME = _SWAP.replace("#ARGV > 0", "redis.sha1hex(held[1] or '') == ARGV[1]
 """Like `_SWAP`, if the key's DUMP has the hash in the first argument."""
 _SWAPPED_BYTES = 1 << 20
 """From this size on, a value is written in pieces after the check, since the script would block a node."""
-_CONFLICTS_SHOWN = 10
+CONFLICTS_SHOWN = 10
 """How many conflicts are named at once. They can be many, and must not bury the keys that lose a write."""
 _WRITTEN = "{} although another client had written it in the cluster"
-_BOTH = "both sides have changed it, so it lacks the source's {}"
-_TWICE = "both sides have changed it to the same value, so it may count two writes as one"
-_AFTER_LOSS = {
-    LOST: "it differs from the source, and the cluster may have lost the source's {}",
-    REVIVED: "an application has written it in the cluster, or the cluster has lost the source's {}",
+_CONFLICTS = {
+    UNKNOWN: "both sides have changed it, so it lacks the source's {}",
+    TWICE: "both sides have changed it to the same value, so it may count two writes as one",
+    AFTER_LOSS: "an application has written it in the cluster, or the cluster has lost the source's {}",
 }
+"""The reasons, by what the record has for such a key."""
+_OLDER = "the source has changed or deleted it, or has lost its last writes in a restart or a failover"
+"""The reason of a conflict that ends when the source writes the key again. The record keeps its last copy."""
 _UNREADABLE = "{} although the cluster does not show whether another client had written it"
 
 
@@ -80,14 +83,13 @@ class Replacer:
     """Whether the source's values replace what the cluster has at the start, whatever the record says."""
     present: dict[bytes, Digest | None] = field(factory=dict)
     """The keys that the cluster had before, and that are not replaced yet. A digest allows that."""
+    choices: Choices = field(factory=Choices)
     is_resuming: bool = True
     """Whether all keys are being read, at the start or after a gap."""
     kept: set[bytes] = field(factory=set)
     """The keys that were left alone then, since the source had not changed them after an earlier import."""
-    has_restarted: bool = False
-    """Whether the source had restarted or failed over when they were last read."""
-    rescues: list[SavedKeys] = field(factory=list)
-    """For each reading of all keys, the replaced values that the source may have lost."""
+    may_be_older: bool = False
+    """Whether the source that is being read may have lost writes that were copied."""
     has_baseline: bool = False
     """Whether the source was copied before, so that a key without a last copy is new on both sides."""
     has_commands: bool = True
@@ -95,13 +97,28 @@ class Replacer:
     conflicts: dict[tuple[int, bytes], str] = field(factory=dict)
     """The keys that have kept the cluster's value although the source's has changed, with the reason."""
 
-    def begin_comparison(self, runs: Iterable[str]) -> None:
-        """Prepare to be given all keys of a source, which has these `Running.runs`."""
-        record = self.ledger.record
-        self.is_resuming, self.has_restarted = True, record.runs != set(runs)
-        self.rescues.append(SavedKeys(RESCUED, record.folder))
+    def begin_comparison(self, *, may_be_older: bool) -> None:
+        """Prepare to be given all keys of a source."""
+        self.is_resuming, self.may_be_older = True, may_be_older
         self.ledger.save()
         self.ledger.begin_scan()
+
+    def end_comparison(self) -> Choices:
+        """Go on with single changes. Returns the user's choices, which do not cover later conflicts."""
+        choices, self.choices = self.choices, Choices()
+        self.is_resuming, self.has_baseline = False, True
+        return choices
+
+    @property
+    def doubted(self) -> dict[tuple[int, bytes], str]:
+        """The `conflicts` of keys whose value at the source may be older than their last copy."""
+        return {place: why for place, why in self.conflicts.items() if why == _OLDER}
+
+    def end_doubts(self, names: Iterable[bytes]) -> None:
+        """Let keys follow the source again, as when it has written them: its values are then in use."""
+        for place in map(split, names) if self.conflicts else ():
+            if self.conflicts.get(place) == _OLDER:
+                del self.conflicts[place]
 
     async def note_present_keys(self) -> None:
         """Note the keys that the cluster has before the copy."""
@@ -117,7 +134,7 @@ class Replacer:
         """After the cluster has lost writes, prepare to compare all keys without their last copies."""
         self.ledger.forget()
         await self.ledger.record.note_losses(self.target)
-        self.starts_over, self.present = False, {}
+        self.starts_over, self.present, self.conflicts = False, {}, {}
         await self.note_present_keys()
 
     def _earlier(self, name: bytes) -> Digest | None:
@@ -195,14 +212,10 @@ class Replacer:
         rest: list[bytes] = []
         guards: dict[bytes, str] = {}
         again: dict[bytes, Entry | None] = {}
-        replaced: list[Entry] = []
         for key, held in (await self.read_all(database, list(values))).items():
             name, entry = name_of(database, key), values[key]
             if await self._stays(name, held, entry, was_sent=key in sent):
-                self._note(database, key, entry)
                 continue
-            if isinstance(held, Entry) and self._may_be_lost(name) and not self._is_among(held, [entry]):
-                replaced.append(held)
             self.check(database, key, held, entry)
             command = ("DEL", key) if entry is None else (*_restore(entry), "REPLACE")
             if entry and len(entry.payload) >= (LARGE_BYTES if held is None else _SWAPPED_BYTES):
@@ -212,8 +225,6 @@ class Replacer:
                 swaps[key] = ("EVAL", _SWAP_SAME, 1, key, guards[key], *command)
             else:
                 swaps[key] = swap([key], command)
-        if replaced:
-            self.rescues[-1].add(replaced)
         repeats = self.target.repeats
         for key, reply in zip(swaps, await self.target.execute(database, list(swaps.values())), strict=True):
             if isinstance(reply, ClientError):  # too large for one command, or scripts are forbidden
@@ -240,47 +251,64 @@ class Replacer:
             return False
         return self.is_resuming or not self.has_commands or name in self.present
 
-    def _may_be_lost(self, name: bytes) -> bool:
-        """Whether the source may have lost a key's last copy. A `present` key can be compared much later."""
-        if not (self.is_resuming or name in self.present) or not self._is_compared(name):
-            return False
-        return self.has_restarted
-
     async def _stays(
         self, name: bytes, held: Entry | ClientError | None, new: Entry | None, *, was_sent: bool
     ) -> bool:
         """Whether the cluster's value must not be replaced. Names the key if it then lacks a change."""
+        database, key = place = split(name)
         if new is None and (held is None or self._is_renewed(name, held)):
+            self._note(database, key, None)
             return True
         if not self._is_compared(name):
-            return new is None and isinstance(held, Entry) and await self._subtract(held)
-        database, key = split(name)
-        if database not in self.target.databases:
+            if stays := new is None and isinstance(held, Entry) and await self._subtract(held):
+                self._note(database, key, None)
+            return stays
+        mark = self._conflict_of(name, held, new, was_sent=was_sent)
+        if not (mark or self._may_go_back(held, new)):
             return False
-        earlier = self._earlier(name)
-        why, mark = (_AFTER_LOSS[earlier], earlier) if earlier in _AFTER_LOSS else (_BOTH, UNKNOWN)
-        if not isinstance(held, ClientError):
-            if self._is_own(name, held, []):
-                return False
-            if self._is_among(held, [new]):
-                if was_sent or not (held and self._may_hide_a_write(held, earlier)):
-                    return False
-                why, mark = _TWICE, TWICE
-        why = why.format("changes" if new else "deletion")
-        self._name(self.conflicts, database, key, why, _CONFLICTS_SHOWN)
-        if earlier in _AFTER_LOSS:  # it may have been named before the loss was known
-            self.conflicts[database, key] = why
-        self.ledger.diverged[name] = mark
+        side = self.choices.decide(database, key)
+        if side is Side.SOURCE:
+            return False
         if self.is_resuming:
             self.kept.add(name)
+        if side is None and mark is None:
+            self.conflicts.setdefault(place, _OLDER)
+            self.present[name] = None  # the ledger lacks the source's value, so it cannot run its commands
+            return True
+        self.end_doubts([name])
+        if side is None and mark is not None:
+            why = _CONFLICTS[mark].format("changes" if new else "deletion")
+            self._name(self.conflicts, database, key, why, CONFLICTS_SHOWN)
+            self.ledger.diverged[name] = mark
+        self._note(database, key, new)
         return True
+
+    def _conflict_of(
+        self, name: bytes, held: Entry | ClientError | None, new: Entry | None, *, was_sent: bool
+    ) -> Digest | None:
+        """What to record of a key that the source has changed, if the cluster has changed it as well."""
+        earlier = self._earlier(name)
+        if split(name)[0] not in self.target.databases:
+            return None
+        if not isinstance(held, ClientError):
+            if self._is_own(name, held, []):
+                return None
+            if self._is_among(held, [new]):
+                return TWICE if held and not was_sent and self._may_hide_a_write(held, earlier) else None
+        return AFTER_LOSS if earlier in (LOST, AFTER_LOSS) else UNKNOWN
+
+    def _may_go_back(self, held: Entry | ClientError | None, new: Entry | None) -> bool:
+        """Whether the source's value may be older than its last copy, on which moved applications build."""
+        if not isinstance(held, Entry) or self._is_among(held, [new]):
+            return False
+        return (self.is_resuming and self.may_be_older) or self.conflicts.get(split(held.name)) == _OLDER
 
     def _may_hide_a_write(self, held: Entry, earlier: Digest | None) -> bool:
         """Whether a value that both sides have, and no last copy was, can count two writes as one."""
         if earlier is None:
             is_written = self.has_baseline and not self.ledger.is_in_doubt(held.name)
         else:
-            is_written = earlier not in (UNKNOWN, LOST, REVIVED) and not has_expiring_fields(earlier)
+            is_written = earlier not in (UNKNOWN, LOST, AFTER_LOSS) and not has_expiring_fields(earlier)
         return is_written and (earlier == TWICE or may_count_writes(held))
 
     async def _subtract(self, held: Entry) -> bool:
@@ -324,6 +352,8 @@ class Replacer:
         own: Iterable[Entry | None] = (),
     ) -> None:
         """Report a key that changes from `held` to `new`, unless `held` is in the ledger or in `own`."""
+        if (database, key) in self.choices.decided:
+            return
         if isinstance(held, ClientError):
             if database not in self.target.databases:
                 return
@@ -339,6 +369,8 @@ class Replacer:
         earlier = self._earlier(name)
         if self._is_among(held, chain(others, [] if earlier else self.ledger.possible(name))):
             return True
+        if earlier == LOST and held is None:
+            return True  # to leave it absent would lose the only value that is left
         if earlier and self.ledger.record.is_of_another_source(*split(name)):
             return False  # this source has not changed that value, but never had it, or has lost it
         known = earlier or self.present.get(name)
@@ -364,6 +396,7 @@ class Replacer:
                 self.warn("More such keys are counted in the status line, and listed at the end")
 
     def _note(self, database: int, key: bytes, entry: Entry | None) -> None:
+        self.end_doubts([name_of(database, key)])
         self.ledger.put(name_of(database, key), entry)
         if entry is not None:
             self.target.note(entry, "")

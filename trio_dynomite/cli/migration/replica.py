@@ -329,6 +329,7 @@ class Replica:
                 data, self._rest = self._rest or await server.receive(), b""
                 self.spool.put(data)
                 self.received += len(data)
+                self.server.offsets[self.history] = self.received
                 self.news.set()
             nursery.cancel_scope.cancel()
 

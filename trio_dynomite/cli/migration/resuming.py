@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from trio_dynomite.cli.migration.choices import HOW_TO_CHOOSE
 from trio_dynomite.cli.migration.comparison import is_alike
 from trio_dynomite.cli.migration.entries import Entry
-from trio_dynomite.cli.migration.outcome import SHOWN, ReportedKey, named
+from trio_dynomite.cli.migration.outcome import ReportedKey, named
 from trio_dynomite.cli.migration.record import Record
 from trio_dynomite.cli.migration.replacing import Replacer
 from trio_dynomite.cli.migration.scan import Running
@@ -22,10 +23,11 @@ _AT_ONCE = 100
 
 
 async def refuse_unknown_values(source: Running, replacer: Replacer) -> None:
-    """Raise MigrationError if the cluster has other values than the source."""
+    """Raise MigrationError if the cluster has other values than the source, and no side is chosen."""
     found, target = [], replacer.target
     for database in sorted(source.databases.keys() & set(target.databases)):
         keys = [key for at, key in map(split, replacer.present) if at == database]
+        keys = [key for key in keys if replacer.choices.side_of(key) is None]
         for at in range(0, len(keys), _AT_ONCE):
             entries = await source.read(database, keys[at : at + _AT_ONCE])
             held = await replacer.read_all(database, [entry.key for entry in entries])
@@ -38,11 +40,25 @@ async def refuse_unknown_values(source: Running, replacer: Replacer) -> None:
     if found:
         head = (
             f"The cluster has other values than the source for {counted(len(found), 'key')}, and no import on"
-            " this machine has recorded which side is newer. Nothing was copied. If applications have moved"
-            " already, first import the keys of the others with --match, without --follow. Add --replace"
-            " to overwrite all with the source's values:"
+            " this machine has recorded which side is newer. Nothing was copied."
         )
-        raise MigrationError("\n".join([head, *named(found[:SHOWN])]))
+        end = f"{HOW_TO_CHOOSE}. Add --replace instead if the cluster's values are from a rehearsal"
+        raise MigrationError("\n".join([head, *named(found), end]))
+
+
+def may_be_older(source: Running, record: Record) -> bool:
+    """Whether a source may have lost writes that were copied."""
+    offsets = record.offsets()
+    return any(server.may_have_lost(offsets) for server, run in source.runs.items() if run not in record.runs)
+
+
+def note_reached(source: Running, replacer: Replacer) -> None:
+    """Record how far a source was copied, unless a second start must doubt it again."""
+    record = replacer.ledger.record
+    if not (replacer.is_resuming or replacer.doubted):
+        record.note_offsets(source.offsets)
+        if record.runs != set(source.runs.values()):
+            record.note_runs(source.runs.values())
 
 
 async def loss_of(source: Running, runs: set[str], sample: Mapping[int, list[bytes]]) -> str:

@@ -130,6 +130,11 @@ class Running:
         return found
 
     @property
+    def offsets(self) -> list[tuple[str, int]]:
+        """The `Server.offsets` of all servers that it has had."""
+        return [pair for server in self._connections.values() for pair in server.offsets.items()]
+
+    @property
     def size(self) -> int:
         """The number of keys."""
         return sum([size.keys for size in self.databases.values()])
@@ -141,6 +146,8 @@ class Running:
             server.note_replicas(server.facts)
             if server.run != self.runs[server]:
                 raise GapError(f"{server.name} has restarted or failed over")
+            if history := server.facts.get("master_replid"):
+                server.offsets[history] = int(server.facts["master_repl_offset"])
 
     async def check_replicas(self) -> None:
         """Raise SourceError if a replica may have taken over. Sentinel tells the old primary much later."""

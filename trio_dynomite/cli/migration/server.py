@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import hiredis
@@ -85,6 +85,8 @@ class Server:
     """The sizes of the databases that are not empty."""
     is_storage: bool = False
     """Whether a node of trio-dynomite uses this server as its storage."""
+    offsets: dict[str, int] = field(factory=dict)
+    """The last offset that was read of each history that it has had, by replication id."""
     _replicas_s: dict[str, float] = field(factory=dict)
     """When it last listed each of its real replicas."""
     _stream: trio.abc.Stream | None = None
@@ -308,6 +310,15 @@ class Server:
         A primary's own replication id would also change with its first replica."""
         history = "master_replid" if self.facts.get("role") == "slave" else "master_replid2"
         return f"{self.facts.get('run_id')}:{self.facts.get(history)}"
+
+    def may_have_lost(self, offsets: Mapping[str, int]) -> bool:
+        """Whether a new `run` may lack writes that were read from earlier ones, up to these `offsets`."""
+        facts = self.facts
+        former = facts.get("master_replid2", "")
+        if former in offsets:  # it was a replica, or has loaded a snapshot
+            return int(facts["second_repl_offset"]) <= offsets[former]
+        is_restarted = facts.get("role") == "master" and not former.strip("0")
+        return not (is_restarted and facts.get("aof_enabled") == "1")
 
     @property
     def is_dynomite(self) -> bool:

@@ -179,6 +179,7 @@ class Watcher:
         for at in range(0, len(keys), _AT_ONCE):
             values = await source.read_now(server, database, keys[at : at + _AT_ONCE])
             await source.check_runs(source.servers if None in values.values() else [server])
+            self.shared.replacer.end_doubts([one.name for one in values.values() if isinstance(one, Entry)])
             await self._write(database, values)
 
     async def _write(self, database: int, items: dict[bytes, Entry | Unreadable | None]) -> None:

@@ -10,12 +10,12 @@ import trio
 from trio.testing import MockClock
 
 from tests.unit.cli.migration.test_removals import after
+from trio_dynomite.cli.migration.choices import Choices, Side
 from trio_dynomite.cli.migration.comparison import whole_digest
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.events import Subscriber
 from trio_dynomite.cli.migration.following import Following
 from trio_dynomite.cli.migration.ledger import Ledger
-from trio_dynomite.cli.migration.moving import Move
 from trio_dynomite.cli.migration.record import Record
 from trio_dynomite.cli.migration.replacing import Replacer
 from trio_dynomite.cli.migration.scan import Running
@@ -35,9 +35,11 @@ class OneKey(Target):
 
     held: Entry | None
     loss_ids: set[str]
+    has_written = False
     databases = (0,)
 
     async def attempt(self, database: int, requests: Sequence[Any]) -> list[Any]:
+        self.has_written |= any("REPLACE" in words or "DEL" in words for words in requests)
         shown = [self.held and self.held.payload, 0]
         return [ResponseError("BUSYKEY") if words[0] == "RESTORE" else shown for words in requests]
 
@@ -55,7 +57,9 @@ class OneKey(Target):
 def start(tmp_path: Path) -> Callable[..., bool]:
     """Compares the key that these commands leave on each side. Returns whether it is named."""
 
-    async def compare(source: str, cluster: str, loss: str, number: int) -> bool:
+    async def compare(
+        source: str, cluster: str, loss: str, number: int, is_older: bool, choices: Any
+    ) -> bool:
         async with trio.open_nursery() as nursery:
             target = OneKey(Options(seeds=(("host", 1),)), nursery, print)
             target.held, target.loss_ids = entry(cluster), {loss} - {""}
@@ -63,17 +67,20 @@ def start(tmp_path: Path) -> Callable[..., bool]:
                 record = ledger.record
                 record.source = number
                 record.put(0, b"other", whole_digest(entry("SET k other")))
-                record.settle_conflicts()
                 await record.note_losses(target)
-                replacer = Replacer(target, ledger, print, has_baseline=len(starts) > 1)
+                replacer = Replacer(target, ledger, print, has_baseline=len(starts) > 1, choices=choices)
+                replacer.begin_comparison(may_be_older=is_older)
                 await replacer.replace(0, {b"k": entry(source)})
-                if replacer.conflicts:
-                    Move(None, print, print, print)._save_conflicts(replacer)
+        assert not replacer.overwritten
+        run.has_written = target.has_written
         return bool(replacer.conflicts)
 
-    def run(source: str, cluster: str, loss: str = "", number: int = 1) -> bool:
+    def run(
+        source: str, cluster: str, loss: str = "", number: int = 1, is_older: bool = False, side: Any = None
+    ) -> bool:
         starts.append(source)
-        return trio.run(compare, source, cluster, loss, number)
+        choices = Choices([(b"*", side)] if side else [])
+        return trio.run(compare, source, cluster, loss, number, is_older, choices)
 
     starts: list[str] = []
     return run
@@ -105,7 +112,7 @@ def test_the_same_change_on_both_sides_is_named_if_it_may_count(
     ("source", "cluster", "is_named"),
     [
         ("SET k 2", "SET k 1", True),
-        ("SET k 2", "", True),
+        ("SET k 2", "", False),
         ("", "SET k 1", True),
         ("SET k 2", "SET k 2", False),
     ],
@@ -119,16 +126,40 @@ def test_a_key_that_differs_is_named_after_a_loss_in_the_cluster(
     assert [start(source, cluster, "new loss"), start(source, cluster, "new loss")] == [is_named, is_named]
 
 
+def test_a_key_that_a_crashed_cluster_lacks_is_copied_again_but_only_once(start: Any) -> None:
+    start("SET k 1", "SET k 1")
+    assert (start("SET k 1", "", "loss"), start.has_written) == (False, True)
+    assert (start("SET k 1", "", "loss"), start.has_written) == (False, False)
+
+
+@pytest.mark.parametrize("source", ["SET k 1", ""], ids=["older", "absent"])
+def test_a_source_that_may_have_lost_writes_takes_no_copied_value_back(source: str, start: Any) -> None:
+    start("SET k 2", "SET k 2")
+    assert (start(source, "SET k 2", is_older=True), start.has_written) == (True, False)
+    assert (start(source, "SET k 2", is_older=True, side=Side.SOURCE), start.has_written) == (False, True)
+
+
 @pytest.mark.parametrize("source", ["SET k 2", "SET k 7", ""], ids=["changed", "equal", "deleted"])
-def test_deleting_the_conflicts_file_keeps_the_value_of_the_cluster(
-    source: str, start: Callable[..., bool], tmp_path: Path
+def test_preferring_the_cluster_keeps_its_value_until_the_source_changes_again(
+    source: str, start: Any
 ) -> None:
     start("SET k 1", "SET k 1")
     assert start(source, "SET k 7")
-    (file,) = tmp_path.glob("conflicts-*.rdb")
-    file.unlink()
+    assert (start(source, "SET k 7", side=Side.CLUSTER), start.has_written) == (False, False)
     assert not start(source, "SET k 7")
-    assert start("SET k 3", "SET k 8"), "a later change of the source is a new conflict"
+    assert start("SET k 3", "SET k 8")
+
+
+def test_preferring_the_source_leaves_a_key_that_only_the_cluster_has_changed(start: Any) -> None:
+    start("SET k 1", "SET k 1")
+    assert (start("SET k 1", "SET k 7", side=Side.SOURCE), start.has_written) == (False, False)
+    assert (start("SET k 2", "SET k 7", side=Side.SOURCE), start.has_written) == (False, True)
+
+
+def test_the_longest_pattern_chooses_the_side() -> None:
+    choices = Choices.of(source=["*", "a:old:*", "b*"], cluster=["a:*", "*b"])
+    sides = [choices.side_of(key) for key in (b"c", b"a:1", b"a:old:1", b"b")]
+    assert sides == [Side.SOURCE, Side.CLUSTER, Side.SOURCE, Side.CLUSTER]
 
 
 def test_a_source_that_has_lost_its_data_does_not_overwrite_its_former_values(

@@ -99,3 +99,21 @@ def test_the_run_of_a_server_changes_when_it_may_have_lost_writes(
     before: dict[str, str], change: dict[str, str], is_same: bool
 ) -> None:
     assert (shard(1, before, "").run == shard(1, before | change, "").run) == is_same
+
+
+@pytest.mark.parametrize(
+    ("facts", "may_have_lost"),
+    [
+        (RESTARTED, True),
+        (RESTARTED | {"aof_enabled": "1"}, False),
+        (PROMOTED | {"second_repl_offset": "101"}, False),
+        (PROMOTED | {"second_repl_offset": "100", "aof_enabled": "1"}, True),
+        (PROMOTED | {"master_replid2": "unknown", "aof_enabled": "1"}, True),
+        (FIRST | {"role": "slave", "aof_enabled": "1"}, True),
+    ],
+    ids=["snapshot", "append-only file", "promoted", "promoted too early", "of another primary", "demoted"],
+)
+def test_a_new_run_may_have_lost_writes_unless_the_server_shows_that_it_has_them(
+    facts: dict[str, str], may_have_lost: bool
+) -> None:
+    assert shard(1, facts, "").may_have_lost({"history": 100}) == may_have_lost
