@@ -27,31 +27,33 @@ def test_failing_story_shrinks_to_the_step_that_loses_the_keys():
 
 
 @pytest.mark.parametrize(
-    "steps",
+    ("steps", "words"),
     [
-        *("start a1", "kill d1", "explode", "wait", "wait 2s", "cut a1", "cut a1 b1 oneway"),
-        *("write a1 strings", "expect-no-problem a1 node-down", "expect-problem a1 node_dwn"),
-        *("end; kill a1", "wait -1", "add a2 joins=True", "expect-keys a1 al"),
+        ("start a1", r"step 1, 'start a1': it needs nodes that are stopped \(now: none\), not a1"),
+        ("kill a1; expect-problem a1 node_down", r"running \(now: b1 c1\)"),
+        ("expect-info a1 tombstone 0", "did you mean 'tombstones'"),
     ],
 )
-def test_step_that_is_mistyped_or_cannot_happen_is_refused(steps):
-    with pytest.raises(ImpossibleStepError):
+def test_step_that_cannot_happen_now_is_refused(steps, words):
+    with pytest.raises(ImpossibleStepError, match=words):
         check(steps)
 
 
-@pytest.mark.parametrize(
-    ("steps", "setup", "word"),
-    [
-        ("expect-no-log a1 peer.dwon", {}, "peer.dwon"),
-        ("expect-no-problem a9", {}, "a9"),
-        ("", {"storage": "rocks"}, "rocks"),
-        ("", {"racks": {"z": "memory"}}, "z"),
-        ("", {"settings": {"repair.grace": 1}}, "repair.grace"),
-    ],
-)
-def test_unknown_event_storage_rack_or_setting_is_named(steps, setup, word):
-    with pytest.raises((AssertionError, ImpossibleStepError), match=repr(word)):
-        check(steps, **setup)
+def test_loss_by_a_restore_names_the_step_that_excuses_it_and_explains_the_key():
+    steps = "backup old; write; kill; restore old"
+    with pytest.raises(BrokenPromiseError, match=r"If `restore old` .* `allow-loss` after it.\n.*hash tag"):
+        check(steps)
+
+    check(f"{steps}; allow-loss")
+
+
+def test_further_steps_are_proofread_with_the_names_so_far_before_any_is_played():
+    story = check("backup old; edit a1 a2 b1 c1; end")
+
+    with pytest.raises(ImpossibleStepError, match="step 6, 'kill a3'"):
+        story.then("start a2; restore old a1; kill a3")
+
+    assert story.played[-1] == "end"
 
 
 def test_command_can_have_quoted_words():

@@ -4,8 +4,9 @@ FORM is `long`, `short`, or `full` for a long storm with 16384 slots instead of 
 breaks a guarantee is printed with its log. The last line says how long the replicas took to converge after
 the last fault, in simulated seconds.
 
-The kind `story` also has operators' actions and lost data. A story that fails is shortened, and printed as
-Python. Otherwise, the last lines show the errors and stalls of clients after each kind of step.
+The kind `story` also has operators' actions and lost data. A story that fails is printed whole, as Python,
+and again after it was shortened, which takes minutes. Otherwise, the last lines show the errors and stalls of
+clients after each kind of step.
 """
 
 import sys

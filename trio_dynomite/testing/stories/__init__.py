@@ -7,5 +7,6 @@ The checker asks three questions:
 3. Does the cluster recover without an operator once the faults have ended (`recovery.py`)?
 
 It also records the errors and stalls after each step (`impacts.py`). `steps/` has the words of a story.
+`proofreading.py` checks a whole story before `checker.py` plays it.
 `generator.py` draws stories within the documented limits (`limits.py`), and `shrinking.py` shortens them.
 """

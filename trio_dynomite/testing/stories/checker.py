@@ -2,31 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from inspect import signature
-from types import MappingProxyType
+import re
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.testing.stories.recovery import settle
+from trio_dynomite.testing.stories.clients import KEY_LEGEND
+from trio_dynomite.testing.stories.proofreading import Proofreader, proofread, proofread_options
 from trio_dynomite.testing.stories.stage import Stage
-from trio_dynomite.testing.stories.steps.actions import ACTIONS
-from trio_dynomite.testing.stories.steps.expectations import EXPECTATIONS
-from trio_dynomite.testing.stories.steps.faults import FAULTS
-from trio_dynomite.testing.stories.steps.requests import REQUESTS
-from trio_dynomite.testing.stories.story import ImpossibleStepError, OperatorNeededError, Story, require
+from trio_dynomite.testing.stories.story import (
+    BrokenPromiseError,
+    ImpossibleStepError,
+    OperatorNeededError,
+    Story,
+)
+from trio_dynomite.testing.stories.vocabulary import STEPS, STRIKES
 
-_Step = Callable[..., None]
-
-
-def _by_word(functions: Iterable[_Step]) -> Mapping[str, _Step]:
-    return MappingProxyType({one.__name__.strip("_").replace("_", "-"): one for one in functions})
-
-
-_STRIKES = _by_word([*FAULTS, *ACTIONS, settle])
-STEPS = _by_word([*REQUESTS, *_STRIKES.values(), *EXPECTATIONS])
-"""The words of a story."""
+_LOSSES = ("absent", "stale", "undeleted", "torn")
+"""The kinds of failure that `allow-loss` excuses."""
+_REPLACE_DATA = ("restore", "wipe", "lose", "change-storage")
 
 
 @define(eq=False)
@@ -51,25 +46,24 @@ class Outcome:
         """Whether no more steps can follow."""
         return bool(self.failure or self.waits_for)
 
+    def proofread(self, steps: Sequence[str]) -> None:
+        """Raise ImpossibleStepError if these further steps have a mistake."""
+        stage = self.stage
+        reader = Proofreader(list(stage.storages), list(stage.backups), stage.strangers.seeds is not None)
+        reader.read(steps, len(self.played))
+
     def play(self, step: str) -> None:
-        """Play one more step. Raises ImpossibleStepError."""
-        word, *arguments = step.split()
-        if word not in STEPS:
-            raise ImpossibleStepError(f"{word!r} is no step; the steps are: {', '.join(STEPS)}")
-        stage, parameters = self.stage, signature(STEPS[word])
-        try:
-            parameters.bind(stage, *arguments)
-        except TypeError as mistake:
-            raise ImpossibleStepError(f"{step!r}: {mistake}. {STEPS[word].__doc__}") from None
+        """Play one more step that was proofread. Raises ImpossibleStepError if it makes no sense now."""
+        stage, (word, *arguments) = self.stage, step.split()
         impacts, line = list(stage.impacts), len(stage.cluster.log)
-        stage.impacts += impacts[-1].followed_by(word) if word in _STRIKES else []
+        stage.impacts += impacts[-1].followed_by(word) if word in STRIKES else []
         stage.cluster.log.append(f"{stage.cluster.now_s:9.4f} STEP {step}")
         try:
             STEPS[word](stage, *arguments)
         except ImpossibleStepError as refusal:
             stage.impacts = impacts
             del stage.cluster.log[line]
-            raise ImpossibleStepError(f"{step!r}: {refusal}") from None
+            raise ImpossibleStepError(f"step {len(self.played) + 1}, {step!r}: {refusal}") from None
         except OperatorNeededError as reason:
             self.waits_for = str(reason)
         except Exception as failure:
@@ -78,17 +72,31 @@ class Outcome:
 
     def then(self, steps: str) -> Outcome:
         """Go on after `end`, and fail as `check` does. No `settle` follows unless the steps have one."""
-        for step in Story(steps).steps:
+        self.proofread(further := Story(steps).steps)
+        for step in further:
             if self.failure is None:
                 self.play(step)
         if self.failure is not None:
+            if isinstance(self.failure, BrokenPromiseError):
+                self.failure.args = ("\n".join([str(self.failure), *self._explanations()]),)
             self.failure.add_note("\n".join([*self.stage.cluster.log[-60:], f"after {self.played}"]))
             raise self.failure
         return self
 
+    def _explanations(self) -> list[str]:
+        """What the writer of the story needs to know about a broken promise."""
+        lines, unexcused = [], ""
+        for step in self.played:
+            if (word := step.split()[0]) in (*_REPLACE_DATA, "allow-loss", "accept-loss"):
+                unexcused = step if word in _REPLACE_DATA else ""
+        if unexcused and self.kind in _LOSSES and not self.stage.story.has_limits:
+            lines.append(f"If `{unexcused}` is meant to lose writes, put the step `allow-loss` after it.")
+        return lines + [KEY_LEGEND] * bool(re.search(r"dc\d:", str(self.failure)))
+
 
 def begin(story: Story) -> Outcome:
-    """Set up the cluster of a story, and start it unless the story does."""
+    """Proofread a story, set up its cluster, and start that unless the story does."""
+    proofread(story)
     outcome = Outcome(Stage.of(story))
     if not story.is_cold:
         outcome.play("settle")
@@ -98,7 +106,6 @@ def begin(story: Story) -> Outcome:
 
 def play(story: Story) -> Outcome:
     """Play a story until its end or its first failure."""
-    require("end" not in story.steps[:-1], "steps follow `end`; give them to `then`")
     outcome = begin(story)
     for step in (*story.steps, "settle"):
         if not outcome.is_over:
@@ -108,4 +115,5 @@ def play(story: Story) -> Outcome:
 
 def check(steps: str | Iterable[str], **setup: Any) -> Outcome:
     """Fail unless a story keeps all promises: `check("write; kill a1", storage="memory")`."""
+    proofread_options(setup)
     return play(Story(steps, **setup)).then("")

@@ -20,6 +20,12 @@ from trio_dynomite.testing.stories.story import BrokenPromiseError
 TAGS = tuple([f"{{{number}}}" for number in (701, 695, 325, 1459, 1676, 481, 0, 1, 2, 3)])
 DIVIDING_TOKENS = (1375429731, 1383429731, 1387429731)
 """With murmur and 64 slots, the first six tags share a slot, which these tokens divide."""
+KEY_LEGEND = (
+    "The checker's clients have made the keys. In {695}dc1:s, the hash tag {695} chooses the slot, dc1 is the"
+    " datacenter that uses the key, and the letter is its kind: c is a constant that is written once, s a"
+    " string, h a hash (with the field), n a counter (with the increment), and l and r a pair that"
+    " transactions write together. Each write stores a new number, and None means absent."
+)
 _LISTING = "return redis.call('KEYS', ARGV[1])"
 _CANNOT_LIST = "list keys"
 """Scripts say so with a storage server, and with four racks or more."""
@@ -152,7 +158,7 @@ class Clients:
             is_evicted = self.may_be_evicted and None in values
             is_torn = item.kind == "pair" and values[0] != values[1]
             if is_torn and not (item.may_be_torn or is_evicted):
-                raise BrokenPromiseError("torn", f"{node} reads {item.places} as {values}")
+                raise BrokenPromiseError("torn", f"{node} reads the pair {item.places} as {values}")
             item.may_be_torn &= is_torn or not self.is_settled
 
         self._send(node, item.commands("GET"), level, replied, on_end)
@@ -201,9 +207,8 @@ class Clients:
         if not found:
             values = [write.value for write in allowed]
             kind = "undeleted" if not any(values) else "absent" if fits(Write(None, 0)) else "stale"
-            raise BrokenPromiseError(
-                kind, f"{node} reads {register.name} as {shown}, and not one of {values}"
-            )
+            seen = f"{node} reads the {item.kind} {register.name} as {shown}"
+            raise BrokenPromiseError(kind, f"{seen}, but the acknowledged writes allow only {values}")
         if len(found) == 1 and found[0].value and item.kind != "constant" and self._may_confirm(item):
             self._confirm(item, register, found[0])  # reads never go back
         return found[0]
@@ -243,7 +248,9 @@ def _result_of(error: str) -> Result:
 
 def _bits(counter: Item, value: int) -> list[str | None]:
     if not 0 <= value < 1 << len(counter.registers):
-        raise BrokenPromiseError("repeated", f"{counter.places[0]} is {value}, more than all increments")
+        raise BrokenPromiseError(
+            "repeated", f"the counter {counter.places[0]} is {value}, above all increments"
+        )
     return ["1" if value >> at & 1 else None for at in range(len(counter.registers))]
 
 

@@ -42,6 +42,7 @@ def draw(seed: int) -> tuple[Story, Outcome]:
         if outcome.is_over:
             break
         with suppress(ImpossibleStepError):
+            outcome.proofread([step])
             outcome.play(step)
     story = evolve(story, steps=outcome.played)
     if not outcome.is_over:

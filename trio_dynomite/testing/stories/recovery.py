@@ -6,6 +6,7 @@ from collections import Counter
 from contextlib import suppress
 from math import inf
 
+from trio_dynomite.testing.mistakes import mistakes_in
 from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
 from trio_dynomite.testing.stories.impacts import CALM, Impact
 from trio_dynomite.testing.stories.limits import MEETING_S
@@ -18,14 +19,6 @@ _LOOK_S = 0.25
 _RESTART_S = 3.0
 _FOUNDING_S = 5.0
 """A new cluster with seeds gets its id within this time."""
-_MISTAKES = (
-    "command.failed",
-    "digest.drifted",
-    "peer.protocol_error",
-    "broke the peer protocol",
-    "name_taken",
-)
-"""Log texts that no fault may cause."""
 _INCIDENTS = ("requests_fail", "writes_discarded", "disk_lost_data", "server_lost_data", "range_lost")
 _HARMLESS = (*_INCIDENTS, "seeds_unmet", "seeds_silent", "loss_accepted")
 """Warnings that tell of the past, or of a file that could be better."""
@@ -42,7 +35,11 @@ def settle(stage: Stage) -> None:
         if stage.cluster.now_s > end_s:
             raise OperatorNeededError(reason) if _may_wait(stage) else BrokenPromiseError("stuck", reason)
         stage.wait(_LOOK_S)
-        if stage.cluster.now_s > rebalance_s and _has_small_new_rack(stage):
+        if (
+            stage.cluster.now_s > rebalance_s
+            and stage.strangers.seeds is not None
+            and _has_small_new_rack(stage)
+        ):
             rebalance_s += _RESTART_S
             with suppress(ImpossibleStepError):
                 actions.rebalance(stage)
@@ -124,7 +121,7 @@ def _may_wait(stage: Stage) -> bool:
 
 
 def _note_settled(stage: Stage) -> None:
-    if mistakes := [line for line in stage.cluster.log if any([text in line for text in _MISTAKES])]:
+    if mistakes := mistakes_in(stage.cluster.log, "name_taken"):
         raise BrokenPromiseError("logged", mistakes[0])
     stage.settled_members, stage.settled_changes = list(stage.members), stage.changes
     if (

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import random
-import re
 from collections.abc import Callable, Iterable
 from functools import partial
 from math import inf
@@ -17,7 +16,7 @@ from trio_dynomite.testing.stories.clients import Clients, OnEnd
 from trio_dynomite.testing.stories.history import Copy, History
 from trio_dynomite.testing.stories.impacts import SEVERAL, Impact
 from trio_dynomite.testing.stories.limits import MEETING_S, Strangers
-from trio_dynomite.testing.stories.story import BrokenPromiseError, Story, require, require_among
+from trio_dynomite.testing.stories.story import BrokenPromiseError, Story, require
 
 Request = Callable[[OnEnd], None]
 """Sends a request."""
@@ -95,10 +94,6 @@ class Stage:
             has_two_racks=lambda datacenter: 2 in map(len, stage._racks(datacenter)),
             on_reply=stage._count,
         )
-        for rack in story.racks:
-            require_among(
-                rack, sorted(set(re.findall(r"\b([a-z])\d", " ".join([story.nodes, *story.steps]))))
-            )
         for name in cluster.nodes:
             stage.enrol(name)
         stage.settled_members = list(stage.members)

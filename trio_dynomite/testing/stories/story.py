@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 
 from attrs import field, frozen
 
@@ -53,16 +53,11 @@ class BrokenPromiseError(AssertionError):
 
 
 class ImpossibleStepError(Exception):
-    """A step that makes no sense now, or that the manual forbids. Nothing has happened."""
+    """A mistake in a story, or a step that is impossible now or that the manual forbids. It is not played."""
 
 
 class OperatorNeededError(Exception):
     """The cluster waits for an operator, as the manual says that it may. The story ends."""
-
-
-def require_among(word: str, words: Collection[str]) -> None:
-    """Refuse a step with a mistyped word."""
-    require(word in words, f"{word!r} is none of {', '.join(filter(None, words))}")
 
 
 def require(condition: object, what: str) -> None:

@@ -10,21 +10,19 @@ from trio_dynomite.data.effect import pack_record, unpack_record
 from trio_dynomite.data.merge import merge
 from trio_dynomite.data.record import Record
 from trio_dynomite.testing.contents import contents, record_on
+from trio_dynomite.testing.mistakes import mistakes_in
 from trio_dynomite.testing.replicas import differences
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.testing.storms.soundness import unsound
 from trio_dynomite.testing.storms.workload import Workload
 
-_MISTAKES = ("command.failed", "digest.drifted", "peer.protocol_error", "broke the peer protocol")
-"""Log texts that no fault may cause."""
-
 
 def verdict(simulation: Simulation, workload: Workload) -> list[str]:
     """Every broken guarantee as text; empty if all were kept."""
     return [
         *workload.faults,
-        *[note for note in simulation.notes if any(mistake in note for mistake in _MISTAKES)],
+        *mistakes_in(simulation.notes),
         *_diverged(simulation),
         *_unsound(simulation),
         *_lost_or_resurrected(simulation, workload),

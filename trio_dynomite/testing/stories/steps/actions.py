@@ -3,35 +3,43 @@
 from __future__ import annotations
 
 from ast import literal_eval
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from contextlib import suppress
-from typing import Any, get_args
+from typing import Any, Literal
 
 from trio_dynomite.testing.machine import Storage
 from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
 from trio_dynomite.testing.stories.stage import Backup, Stage
+from trio_dynomite.testing.stories.steps.arguments import (
+    Field,
+    Label,
+    ListedNode,
+    NewLabel,
+    NewNode,
+    Node,
+    Weight,
+)
 from trio_dynomite.testing.stories.steps.faults import kill, may_get_data, wipe
 from trio_dynomite.testing.stories.steps.names import among, known, running, stopped
-from trio_dynomite.testing.stories.story import ImpossibleStepError, require, require_among
+from trio_dynomite.testing.stories.story import require
 
-_NO_SEEDS = 'this needs a story with seeds, such as seeds="a1 b1 c1"'
 _OPERATOR_S = 3.0
 """How long an operator waits for a command before going on."""
 
 
-def start(stage: Stage, *names: str) -> None:
+def start(stage: Stage, *names: Node) -> None:
     """Start stopped nodes."""
     chosen = stopped(stage, names)
     stage.require_within_limits(set(chosen) <= set(stage.members), "it has left the cluster")
     stage.start(chosen)
 
 
-def stop(stage: Stage, *names: str) -> None:
+def stop(stage: Stage, *names: Node) -> None:
     """Stop nodes in order."""
     stage.end(running(stage, names), is_orderly=True)
 
 
-def restart(stage: Stage, *names: str) -> None:
+def restart(stage: Stage, *names: Node) -> None:
     """Kill nodes, and start them at once."""
     require(not stage.story.has_limits, "the start may be impossible after the kill")
     chosen = running(stage, names)
@@ -39,33 +47,32 @@ def restart(stage: Stage, *names: str) -> None:
     start(stage, *chosen)
 
 
-def drain(stage: Stage, name: str) -> None:
+def drain(stage: Stage, name: Node) -> None:
     """Let the others serve a node's keys."""
     stage.drained.update(among([name], stage.serving, "serving"))
     stage.cluster.admin(name, "/api/drain", within_s=_OPERATOR_S)
 
 
-def undrain(stage: Stage, name: str) -> None:
+def undrain(stage: Stage, name: Node) -> None:
     """Let a drained node serve again."""
     stage.drained.difference_update(among([name], stage.drained - stage.paused, "drained"))
     stage.cluster.admin(name, "/api/state", state="NORMAL")
 
 
-def backup(stage: Stage, label: str, *names: str) -> None:
+def backup(stage: Stage, label: NewLabel, *names: Node) -> None:
     """Back up running nodes under a label, or stopped ones that are named: `backup monday a1`."""
     there = [*stage.serving, *(stage.stopped if names and not stage.story.has_limits else ())]
     able = [name for name in there if stage.storages[name] not in ("memory", "rocksdb")]
-    for name in among(names, able, "able to back up"):
+    for name in among(names, able, "serving, with other storage than memory or rocksdb"):
         copy = stage.snapshots[name] = stage.history.copy(name)
         made = Backup(stage.cluster.back_up(name), copy, stage.settled_changes, stage.storages[name])
         stage.backups.setdefault(label, {})[name] = made
 
 
-def restore(stage: Stage, label: str, *names: str) -> None:
-    """Give stopped nodes, or running storage servers, their backups of a label."""
+def restore(stage: Stage, label: Label, *names: Node) -> None:
+    """Give stopped nodes, or running storage servers, their backups of a label: `restore monday a1`."""
     made = stage.backups.get(label, {})
-    require(made, f"no backup has the label {label!r}")
-    for name in known(stage, names) if names else ():
+    for name in names:
         require(may_get_data(stage, name), f"{name} is running; stop it first")
     fitting = [
         name for name in made if may_get_data(stage, name) and made[name].storage == stage.storages[name]
@@ -94,17 +101,22 @@ def _can_be_put_back(stage: Stage, made: Backup) -> bool:
     return newest > stage.left and made.changes == stage.changes
 
 
-def set_(stage: Stage, setting: str, value: str, *names: str) -> None:
-    """Change a setting in the files: `set cluster.seeds a1,b1`, `set nodes.a2.tokens (31,)`."""
-    parsed: Any = value.replace(",", " ")
+def value_of(text: str) -> Any:
+    """The value of a `set` step: a literal of Python, or else words with commas for spaces."""
     with suppress(ValueError, SyntaxError):
-        parsed = literal_eval(value)
+        return literal_eval(text)
+    return text.replace(",", " ")
+
+
+def set_(stage: Stage, setting: str, value: str, *names: Node) -> None:
+    """Change a setting in the files: `set cluster.seeds a1,b1`, `set nodes.a2.tokens (31,)`."""
+    parsed = value_of(value)
     stage.cluster.configure({setting: parsed}, on=" ".join(known(stage, names)))
     if setting == "cluster.seeds":
         stage.strangers.seeds = None if parsed is None else parsed.split()
 
 
-def edit(stage: Stage, *names: str) -> None:
+def edit(stage: Stage, *names: ListedNode) -> None:
     """List these nodes in all files, which take effect at a start. Deleted nodes that run go on."""
     deleted = [name for name in stage.members if name not in names]
     stage.require_within_limits(stage.story.seeds is None, "it has seeds")
@@ -133,14 +145,14 @@ def _require_other_copies(stage: Stage, names: Collection[str]) -> None:
         )
 
 
-def add(stage: Stage, name: str, *fields: str) -> None:
+def table_of(fields: Iterable[str]) -> dict[str, Any]:
+    """The keys and values of an `add` step."""
+    return {key: literal_eval(value) for key, _, value in [one.partition("=") for one in fields]}
+
+
+def add(stage: Stage, name: NewNode, *fields: Field) -> None:
     """Set up a new node with seeds, without starting it: `add a2 joins=True`, `add a3 replaces='a1'`."""
-    require(name not in stage.storages, "it exists")
-    require(stage.strangers.seeds is not None, _NO_SEEDS)
-    try:
-        table = {key: literal_eval(value) for key, _, value in [one.partition("=") for one in fields]}
-    except (ValueError, SyntaxError):
-        raise ImpossibleStepError("values are written as in Python: joins=True, replaces='a1'") from None
+    table = table_of(fields)
     if "replaces" in table:
         old = among([table["replaces"]], set(stage.members) - stage.leaving, "members")[0]
         _require_other_copies(stage, [old])
@@ -158,11 +170,10 @@ def _leave(stage: Stage, names: list[str]) -> None:
 
 
 def _operator_at(stage: Stage) -> str:
-    require(stage.strangers.seeds is not None, _NO_SEEDS)
     return among([], set(stage.serving) & set(stage.healthy), "there to ask")[0]
 
 
-def remove(stage: Stage, *names: str) -> None:
+def remove(stage: Stage, *names: Node) -> None:
     """Let nodes hand their slots over. `settle` stops them if they have none left."""
     chosen, at = among(names, set(stage.members) - stage.leaving, "members"), _operator_at(stage)
     staying = set(stage.settled_members) & set(stage.members) - stage.leaving - set(chosen)
@@ -172,14 +183,14 @@ def remove(stage: Stage, *names: str) -> None:
     stage.cluster.admin(at, "/api/plan", remove=",".join(chosen), whole_racks=True, within_s=_OPERATOR_S)
 
 
-def rebalance(stage: Stage, *weights: str) -> None:
+def rebalance(stage: Stage, *weights: Weight) -> None:
     """Make the shares equal, or give nodes other weights: `rebalance a1=3`."""
     at = _operator_at(stage)
     stage.change_ring()
     stage.cluster.admin(at, "/api/plan", rebalance=True, weights=",".join(weights), within_s=_OPERATOR_S)
 
 
-def forget(stage: Stage, name: str) -> None:
+def forget(stage: Stage, name: Node) -> None:
     """`CLUSTER FORGET` of a stopped node. The cluster may refuse that."""
     among([name], stage.stopped, "stopped members")
     at = _operator_at(stage)
@@ -191,10 +202,8 @@ def forget(stage: Stage, name: str) -> None:
         stage.lose(name, None)
 
 
-def move(stage: Stage, name: str, host: str, how: str = "") -> None:
+def move(stage: Stage, name: Node, host: str, how: Literal["", "void"] = "") -> None:
     """Give a stopped node with seeds another host. With `void`, the old one does not even refuse."""
-    require(stage.strangers.seeds is not None, _NO_SEEDS)
-    require_among(how, ("", "void"))
     stage.cluster.move(stopped(stage, [name])[0], host, leaves_void=bool(how))
     stage.strangers.hosts[name] = host
 
@@ -221,7 +230,7 @@ def allow_loss(stage: Stage) -> None:
     stage.allow_torn()
 
 
-def accept_loss(stage: Stage, name: str) -> None:
+def accept_loss(stage: Stage, name: Node) -> None:
     """Restart a node with `storage.accept_loss`, once. That is an `allow-loss`, too."""
     stop(stage, name)
     allow_loss(stage)
@@ -230,10 +239,8 @@ def accept_loss(stage: Stage, name: str) -> None:
     stage.cluster.configure({"storage.accept_loss": False}, on=name)
 
 
-def change_storage(stage: Stage, name: str, storage: Any, how: str = "") -> None:
+def change_storage(stage: Stage, name: Node, storage: Storage, how: Literal["", "in-place"] = "") -> None:
     """As `wipe`, and give the node another kind of storage. With `in-place`, its directory stays."""
-    require_among(storage, get_args(Storage))
-    require_among(how, ("", "in-place"))
     if how != "in-place":
         wipe(stage, name)
     stage.give_storage(stopped(stage, [name])[0], storage)

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from functools import partial
+from typing import Literal
 
+from trio_dynomite.config.kinds import did_you_mean
 from trio_dynomite.testing.sim_client import ErrorReply
-from trio_dynomite.testing.spelling import is_in_source
 from trio_dynomite.testing.stories.clients import TAGS
 from trio_dynomite.testing.stories.stage import Stage
-from trio_dynomite.testing.stories.steps.names import among
+from trio_dynomite.testing.stories.steps.arguments import Event, Level, Node, Problem
+from trio_dynomite.testing.stories.steps.names import among, running
 from trio_dynomite.testing.stories.steps.requests import ONE
-from trio_dynomite.testing.stories.story import BrokenPromiseError, require, require_among
+from trio_dynomite.testing.stories.story import BrokenPromiseError, require
 
 _READY_S = 10.0
 _CALM_S = 6.0
@@ -22,7 +24,7 @@ def _expect(condition: object, otherwise: str) -> None:
         raise BrokenPromiseError("unexpected", otherwise)
 
 
-def expect_ready(stage: Stage, *names: str) -> None:
+def expect_ready(stage: Stage, *names: Node) -> None:
     """These nodes become ready. From that moment, they serve the constant keys at `DC_ONE`."""
     cluster, end_s = stage.cluster, stage.cluster.now_s + _READY_S
     for name in among(names, cluster.running, "running"):
@@ -34,70 +36,70 @@ def expect_ready(stage: Stage, *names: str) -> None:
         _expect(not any(errors), f"{name} is ready, but answers {set(errors)}")
 
 
-def expect_keys(stage: Stage, name: str, share: str, level: str = ONE) -> None:
+def expect_keys(stage: Stage, name: Node, share: Literal["all", "some", "none"], level: Level = ONE) -> None:
     """A node becomes ready, and reads `all`, `some` or `none` of the constant keys, whatever was promised."""
-    require_among(share, ("all", "some", "none"))
+    running(stage, [name])
     stage.cluster.wait_until(lambda: not stage.cluster.why_not_ready(name), _READY_S)
     reads = [f"EXISTS {item.places[0]}" for item in stage.clients.items_at(name, "constant")]
     found = set(stage.cluster.ask_each(name, reads, level))
     _expect(found == {"all": {1}, "some": {0, 1}, "none": {0}}[share], f"{name} answers EXISTS with {found}")
 
 
-def expect_info(stage: Stage, name: str, field: str, value: str = "") -> None:
+def expect_info(stage: Stage, name: Node, field: str, value: str = "") -> None:
     """A field of `INFO` has this value: `expect-info a1 tombstones_collected 16`."""
-    found = stage.cluster.info(name)[field]
+    accepting = list(filter(stage.cluster.accepts_clients, stage.cluster.running))
+    fields = stage.cluster.info(*among([name], accepting, "accepting clients"))
+    require(field in fields, f"INFO has no field {field!r}{did_you_mean(field, fields)}")
+    found = fields[field]
     _expect(found == value, f"{name} has {field}:{found}")
 
 
-def expect_waiting(stage: Stage, name: str, *words: str) -> None:
+def expect_waiting(stage: Stage, name: Node, *words: str) -> None:
     """A node is not ready, and its reason has these words: `expect-waiting a1 do not answer (b1)`."""
     reason = stage.cluster.why_not_ready(*among([name], stage.cluster.running, "running"))
     _expect(reason and " ".join(words) in reason, f"{name} waits for: {reason or 'nothing'}")
 
 
-def expect_refused(stage: Stage, name: str, *words: str) -> None:
+def expect_refused(stage: Stage, name: Node, *words: str) -> None:
     """A node refuses all quorum reads, with errors that have these words."""
     items = stage.clients.items_at(*among([name], stage.cluster.running, "running"), "constant", "string")
     errors = set(stage.send_all([partial(stage.clients.read, name, item) for item in items]))
     _expect(all([error and " ".join(words) in error for error in errors]), f"{name} answers {errors}")
 
 
-def expect_problem(stage: Stage, name: str, kind: str, *words: str) -> None:
+def expect_problem(stage: Stage, name: Node, kind: Problem, *words: str) -> None:
     """`status` shows a problem of this kind, with these words in its text."""
-    require(is_in_source(kind), "there is no such kind of problem")
-    problems = stage.cluster.problems(name)
+    problems = stage.cluster.problems(*running(stage, [name]))
     _expect(kind in problems and " ".join(words) in problems[kind], f"{name} reports {problems}")
 
 
-def expect_no_problem(stage: Stage, name: str, *kinds: str) -> None:
+def expect_no_problem(stage: Stage, name: Node, *kinds: Problem) -> None:
     """`status` shows no problem of these kinds, or none at all."""
-    require(all(map(is_in_source, kinds)), "there is no such kind of problem")
-    problems = stage.cluster.problems(name)
+    problems = stage.cluster.problems(*running(stage, [name]))
     _expect(problems.keys().isdisjoint(kinds or problems), f"{name} reports {problems}")
 
 
-def expect_log(stage: Stage, name: str, event: str) -> None:
+def expect_log(stage: Stage, name: Node, event: Event) -> None:
     """A node has logged this event."""
     _expect(stage.cluster.logged(event, name), f"{name} has not logged {event}")
 
 
-def expect_no_log(stage: Stage, name: str, event: str) -> None:
+def expect_no_log(stage: Stage, name: Node, event: Event) -> None:
     """A node has never logged this event."""
     _expect(not stage.cluster.logged(event, name), f"{name} has logged {event}")
 
 
-def expect_members(stage: Stage, name: str, *members: str) -> None:
+def expect_members(stage: Stage, name: Node, *members: Node) -> None:
     """`status` lists these nodes, and no others."""
-    known = [node["name"] for node in stage.cluster.status(name)["nodes"]]
+    known = [node["name"] for node in stage.cluster.status(*running(stage, [name]))["nodes"]]
     _expect(sorted(known) == sorted(members), f"{name} knows {known}")
 
 
-def expect_true_status(stage: Stage, name: str) -> None:
+def expect_true_status(stage: Stage, name: Node) -> None:
     """After a calm while, a node serves just the keys that its `status` calls readable."""
     cluster = stage.cluster
-    require(
-        stage.story.settings.get("consistency.read") == "DC_QUORUM", "status would speak of another level"
-    )
+    level = stage.story.settings.get("consistency.read")
+    require(level == "DC_QUORUM", 'it needs settings={"consistency.read": "DC_QUORUM"}')
     require(not (stage.cut or stage.outdated or stage.full), "status sees only the links of its own node")
     among([name], stage.serving, "serving")
     stage.wait(_CALM_S)

@@ -1,19 +1,19 @@
-"""The arguments of a step: nodes and numbers."""
+"""The nodes of a step, which must be in a certain state."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
 from trio_dynomite.testing.stories.stage import Stage
-from trio_dynomite.testing.stories.story import ImpossibleStepError, require
+from trio_dynomite.testing.stories.story import require
 
 
 def among(names: Iterable[str], possible: Collection[str], state: str) -> list[str]:
     """These nodes, or all that are possible. Refuses the step if one is not in that state."""
     chosen = list(names) or sorted(possible)
-    wrong = " ".join([name for name in chosen if name not in possible]) or "no node"
-    fitting = " ".join(possible) or "none"
-    require(chosen and set(chosen) <= set(possible), f"not possible with {wrong}; {state}: {fitting}")
+    require(chosen, f"it needs nodes that are {state}, and there are none now")
+    wrong = " ".join([name for name in chosen if name not in possible])
+    require(not wrong, f"it needs nodes that are {state} (now: {' '.join(possible) or 'none'}), not {wrong}")
     return chosen
 
 
@@ -30,12 +30,4 @@ def stopped(stage: Stage, names: Iterable[str]) -> list[str]:
 
 def known(stage: Stage, names: Iterable[str]) -> list[str]:
     """These nodes, or all."""
-    return among(names, stage.storages, "the nodes")
-
-
-def number(text: str) -> float:
-    """A number of seconds."""
-    try:
-        return float(text)
-    except ValueError:
-        raise ImpossibleStepError(f"{text!r} is no number") from None
+    return among(names, stage.storages, "known")
