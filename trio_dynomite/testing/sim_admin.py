@@ -31,7 +31,8 @@ def observer_of(node: SimNode) -> Observer:
 
 def post(node: SimNode, path: str, fields: Mapping[str, object], within_s: float) -> dict[str, Any]:
     """Send a POST request, and return the JSON of the reply. A refusal or a timeout has the field `error`."""
-    (endpoint,) = [one for part in ENDPOINTS.values() for one in part if one.changes and one.path == path]
+    endpoints = {one.path: one for part in ENDPOINTS.values() for one in part if one.changes}
+    assert path in endpoints, f"the paths that take a POST are: {' '.join(endpoints)}"
     observer = observer_of(node)
     site = Site(AdminTask(observer, partial(drain, node.engine, observer.turn)))
 
@@ -40,7 +41,7 @@ def post(node: SimNode, path: str, fields: Mapping[str, object], within_s: float
 
     async def answer() -> dict[str, Any]:
         try:
-            response = await endpoint.answer(site, Request({"type": "http"}, receive))
+            response = await endpoints[path].answer(site, Request({"type": "http"}, receive))
         except RefusedError as refusal:
             return {"error": str(refusal)}
         return dict(msgspec.json.decode(response.body))

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from itertools import permutations
+from itertools import product
 from types import MappingProxyType
 from typing import Any, Self
 
@@ -104,6 +104,7 @@ class SimCluster:
 
     def wait(self, seconds: float) -> None:
         """Let time pass."""
+        assert seconds >= 0, f"time cannot go back by {-seconds} s"
         self._simulation.run_for(seconds)
 
     def wait_until(
@@ -130,6 +131,7 @@ class SimCluster:
 
     def connect(self, node: str, level: str | None = QUORUM) -> SimClient:
         """Open a connection with this consistency level; with None, that of the node's file."""
+        assert level is None or level in Level.__members__, f"the levels are: {' '.join(Level.__members__)}"
         return SimClient(self._node(node), level)
 
     def ask(
@@ -227,7 +229,7 @@ class SimCluster:
 
     def move(self, node: str, host: str, *, leaves_void: bool = False) -> None:
         """Give a stopped node another host. The old one refuses connections, or is a silent void."""
-        self._simulation.move(node, host, leaves_void=leaves_void)
+        self._simulation.move(self._node(node).name, host, leaves_void=leaves_void)
         self._tables[node] = evolve(self._tables[node], host=host)
 
     # Faults
@@ -250,7 +252,7 @@ class SimCluster:
 
     def wipe(self, nodes: str, *, storage: Storage | None = None, keeps_members: bool = False) -> None:
         """Delete the data and the directories of stopped nodes. They may get another kind of storage."""
-        for name in nodes.split():
+        for name in self._names(nodes):
             machine = self._machines[name]
             assert not machine.node.is_up, f"{name} still runs"
             machine.storage = storage or machine.storage
@@ -260,18 +262,18 @@ class SimCluster:
 
     def lose_data(self, nodes: str) -> None:
         """Damage the snapshots of stopped nodes, or empty storage servers. Their directories stay."""
-        for name in nodes.split():
+        for name in self._names(nodes):
             self._machines[name].restore(None)
 
     def fill_storage(self, nodes: str, *, after_writes: float = 0) -> None:
         """Let RocksDB or the storage server refuse writes after so many more; `inf` makes room again."""
-        for name in nodes.split():
+        for name in self._names(nodes):
             self._machines[name].space.writes_left = after_writes
 
     def crowd_storage(self, nodes: str, fullness: float = 0.95) -> None:
         """Let a storage server use this part of its `maxmemory`, or RocksDB's disk fall below
         `storage.reserve`. Both still store what peers send. 0 makes room again."""
-        for name in nodes.split():
+        for name in self._names(nodes):
             self._machines[name].space.is_low = fullness > 0
             if (server := self._node(name).server) is not None:
                 server.max_memory = int(server.used_memory / fullness) if fullness else 0
@@ -303,7 +305,7 @@ class SimCluster:
 
     def redirect(self, host: str, node: str) -> None:
         """Let a host lead to a node that does not announce it, as an alias or a stale name does."""
-        self._simulation.hosts[host] = node
+        self._simulation.hosts[host] = self._node(node).name
 
     def lose_seeds(self, nodes: str) -> None:
         """Let the registry from which these nodes read their seeds list none."""
@@ -312,21 +314,24 @@ class SimCluster:
 
     def isolate(self, nodes: str) -> None:
         """Cut these nodes off from all others until `heal`. Clients still reach them."""
-        self._simulation.isolate(nodes.split())
+        assert nodes, "name the nodes to cut off"
+        self._simulation.isolate(self._names(nodes))
 
     def cut(self, sources: str, targets: str, *, is_one_way: bool = False) -> None:
         """Let no data pass between these nodes until `heal`."""
-        for source, target in _pairs(sources, targets, is_one_way=is_one_way):
+        pairs = self._pairs(sources, targets, is_one_way=is_one_way)
+        assert pairs, f"a link needs two different nodes, not {sources!r} and {targets!r}"
+        for source, target in pairs:
             self._simulation.network.cut(source, target)
 
     def delay(self, sources: str, targets: str, seconds: float, *, is_one_way: bool = False) -> None:
         """Let data between these nodes take so much longer, also after `heal`."""
-        pairs = _pairs(sources, targets, is_one_way=is_one_way)
+        pairs = self._pairs(sources, targets, is_one_way=is_one_way)
         self._simulation.network.distances |= dict.fromkeys(pairs, seconds)
 
     def reset_connections(self, nodes: str) -> None:
         """Break all connections between these nodes once."""
-        for one, other in permutations(nodes.split(), 2):
+        for one, other in self._pairs(nodes, nodes, is_one_way=True):
             self._simulation.reset_connections(one, other)
 
     def heal(self) -> None:
@@ -385,8 +390,9 @@ class SimCluster:
     def metric(self, node: str, sample: str) -> float:
         """The value of a metric, without its prefix: `metric("a1", 'failed_total{error="TIMEOUT"}')`."""
         lines = sim_admin.observer_of(self._node(node)).metrics().decode().splitlines()
-        (found,) = [line for line in lines if line.startswith(f"trio_dynomite_{sample}")]
-        return float(found.split()[-1])
+        found = [line for line in lines if line.startswith(f"trio_dynomite_{sample}")]
+        assert len(found) == 1, f"{len(found)} samples begin with {sample!r}, not one: {found[:5]}"
+        return float(found[0].split()[-1])
 
     def info(self, node: str, section: str = "everything") -> dict[str, str]:
         """The fields of `INFO`."""
@@ -426,11 +432,20 @@ class SimCluster:
     def _node(self, name: str) -> SimNode:
         return self._machines[name].node
 
+    def _names(self, names: str, default: Iterable[str] = ()) -> list[str]:
+        """Every argument that names nodes passes here, so that no fault misses its node silently."""
+        assert isinstance(names, str), f'name nodes in one string, such as "a1 b1", not {names!r}'
+        return [self._node(name).name for name in names.split() or default]
+
+    def _pairs(self, sources: str, targets: str, *, is_one_way: bool) -> list[tuple[str, str]]:
+        pairs = [pair for pair in product(self._names(sources), self._names(targets)) if pair[0] != pair[1]]
+        return pairs if is_one_way else pairs + [(target, source) for source, target in pairs]
+
     def _nodes(self, names: str) -> list[SimNode]:
-        return [self._node(name) for name in names.split() or self._machines]
+        return list(map(self._node, self._names(names, self._machines)))
 
     def _running(self, names: str) -> list[Machine]:
-        machines = [self._machines[name] for name in names.split() or self.running]
+        machines = [self._machines[name] for name in self._names(names, self.running)]
         assert all([one.node.is_up for one in machines]), f"not all of {names} run"
         return machines
 
@@ -462,8 +477,3 @@ def _changed(file: Settings, place: str, key: str, value: Any) -> Settings:
     elif (place, key) == ("access", "users"):  # {"shop": "on >secret"}
         value = tuple([UserSettings(name=name, rules=tuple(value[name].encode().split())) for name in value])
     return evolve(file, **{place: evolve(getattr(file, place), **{key: value})})
-
-
-def _pairs(sources: str, targets: str, *, is_one_way: bool) -> list[tuple[str, str]]:
-    pairs = [(source, target) for source in sources.split() for target in targets.split() if source != target]
-    return pairs if is_one_way else pairs + [(target, source) for source, target in pairs]

@@ -90,7 +90,14 @@ class Outcome:
             if (word := step.split()[0]) in (*_REPLACE_DATA, "allow-loss", "accept-loss"):
                 unexcused = step if word in _REPLACE_DATA else ""
         if unexcused and self.kind in _LOSSES and not self.stage.story.has_limits:
-            lines.append(f"If `{unexcused}` is meant to lose writes, put the step `allow-loss` after it.")
+            lines.append(
+                f"If docs/guarantees.md lets `{unexcused}` lose writes, put the step `allow-loss` after it."
+                " Otherwise, this is a bug."
+            )
+        if self.kind == "refused":
+            lines.append(
+                "Requests may fail just after a fault: `wait 1.5` first, or use `try-write`, `try-read`."
+            )
         return lines + [KEY_LEGEND] * bool(re.search(r"dc\d:", str(self.failure)))
 
 
