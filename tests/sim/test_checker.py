@@ -41,7 +41,7 @@ def test_step_that_cannot_happen_now_is_refused(steps, words):
 
 def test_loss_by_a_restore_names_the_step_that_excuses_it_and_explains_the_key():
     steps = "backup old; write; kill; restore old"
-    with pytest.raises(BrokenPromiseError, match=r"If `restore old` .* `allow-loss` after it.\n.*hash tag"):
+    with pytest.raises(BrokenPromiseError, match=r"`restore old` .* `allow-loss` after it.*\n.*hash tag"):
         check(steps)
 
     check(f"{steps}; allow-loss")
@@ -73,3 +73,7 @@ def test_errors_and_stalls_are_recorded_for_the_fault_that_caused_them():
     calm, hang = outcome.stage.impacts[-2:]
     assert (calm.requests > 0, calm.errors.total(), calm.stall_s < 0.1) == (True, 0, True)
     assert (hang.cause, hang.stall_s > 0.5) == ("pause", True)
+
+
+def test_each_of_several_problems_of_one_kind_can_be_expected():
+    check("kill a1 b1; wait 3; expect-problem c1 node_down a1; expect-problem c1 node_down b1; end")

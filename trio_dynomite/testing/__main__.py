@@ -17,6 +17,7 @@ from trio_dynomite.testing.stories.checker import play
 from trio_dynomite.testing.stories.generator import draw
 from trio_dynomite.testing.stories.impacts import Impact, table
 from trio_dynomite.testing.stories.shrinking import shrink
+from trio_dynomite.testing.stories.story import Story
 from trio_dynomite.testing.storms.forms import LONG, SHORT, Form
 from trio_dynomite.testing.storms.kinds import STORMS
 from trio_dynomite.testing.storms.small_ring import small_ring
@@ -58,9 +59,7 @@ def tell(seeds: range) -> int:
         story, outcome = draw(seed)
         if outcome.failure is not None:
             sys.stdout.write(f"{_STORY} {seed}: {outcome.failure!r}\n{story}\n")
-            sys.stdout.write("Shortening this story, which can take some minutes. Ctrl-C ends that.\n")
-            sys.stdout.flush()
-            outcome = play(story := shrink(story, outcome.kind))
+            outcome = play(story := _shortened(story, outcome.kind))
             lines = [*outcome.stage.cluster.log, f"{_STORY} {seed}: {outcome.failure!r}", str(story), ""]
             sys.stdout.write("\n".join(lines))
             return 1
@@ -70,6 +69,22 @@ def tell(seeds: range) -> int:
         sys.stdout.flush()
     sys.stdout.write("\n".join([*table(impacts), ""]))
     return 0
+
+
+def _shortened(story: Story, kind: str) -> Story:
+    found = [story]
+
+    def note(shorter: Story) -> None:
+        found.append(shorter)
+        sys.stdout.write(f"  {len(shorter.steps)} steps\n")
+        sys.stdout.flush()
+
+    sys.stdout.write("Shortening this story, which can take some minutes. Ctrl-C ends that.\n")
+    sys.stdout.flush()
+    try:
+        return shrink(story, kind, tell=note)
+    except KeyboardInterrupt:
+        return found[-1]
 
 
 def run(seeds: range, kind: type[Storm], form: Form) -> int:

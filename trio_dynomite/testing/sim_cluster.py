@@ -370,8 +370,11 @@ class SimCluster:
         return sim_admin.run(self._node(node), sim_admin.observer_of(self._node(node)).document, REPLY_S)
 
     def problems(self, node: str) -> dict[str, str]:
-        """The text of each kind of problem in `status`."""
-        return {problem["kind"]: problem["text"] for problem in self.status(node)["problems"]}
+        """The texts of each kind of problem in `status`, with "; " between them."""
+        texts: dict[str, list[str]] = {}
+        for problem in self.status(node)["problems"]:
+            texts.setdefault(problem["kind"], []).append(problem["text"])
+        return {kind: "; ".join(each) for kind, each in texts.items()}
 
     def where(self, node: str, key: str) -> dict[str, Any]:
         """A key's range in the node's datacenter, as `where` shows it: `leader`, `replicas` and more."""

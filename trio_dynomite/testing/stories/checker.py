@@ -96,7 +96,7 @@ class Outcome:
             )
         if self.kind == "refused":
             lines.append(
-                "Requests may fail just after a fault: `wait 1.5` first, or use `try-write`, `try-read`."
+                "Without a quorum, use `try-write` or `try-read`. Just after a fault, `wait 1.5` first."
             )
         return lines + [KEY_LEGEND] * bool(re.search(r"dc\d:", str(self.failure)))
 

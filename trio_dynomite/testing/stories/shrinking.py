@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from attrs import evolve
@@ -11,14 +11,17 @@ from trio_dynomite.testing.stories.checker import play
 from trio_dynomite.testing.stories.story import ImpossibleStepError, Story
 
 
-def shrink(story: Story, kind: str, plays_max: int = 200) -> Story:
-    """The shortest story found that fails with this kind. It drops large parts first, then single steps."""
+def shrink(story: Story, kind: str, plays_max: int = 200, tell: Callable[[Story], object] = id) -> Story:
+    """The shortest story found that fails with this kind. It drops large parts first, then single steps.
+
+    `tell` gets each shorter one."""
     size, plays = max(len(story.steps) // 2, 1), 0
     while size and plays < plays_max:
         before, at = story, len(story.steps)
         while at > 0 and plays < plays_max:
             start = max(at - size, 0)
-            story = _failing(evolve(story, steps=story.steps[:start] + story.steps[at:]), kind) or story
+            if shorter := _failing(evolve(story, steps=story.steps[:start] + story.steps[at:]), kind):
+                tell(story := shorter)
             at, plays = min(start, len(story.steps)), plays + 1
         size = size // 2 if size > 1 or story == before else 1
     for simpler in _simpler_setups(story):

@@ -70,7 +70,8 @@ def expect_refused(stage: Stage, name: Node, *words: str) -> None:
 def expect_problem(stage: Stage, name: Node, kind: Problem, *words: str) -> None:
     """`status` shows a problem of this kind, with these words in its text."""
     problems = stage.cluster.problems(*running(stage, [name]))
-    _expect(kind in problems and " ".join(words) in problems[kind], f"{name} reports {problems}")
+    seen = f"{name} reports {problems}, and no {' '.join([kind, *words])}"
+    _expect(kind in problems and " ".join(words) in problems[kind], seen)
 
 
 def expect_no_problem(stage: Stage, name: Node, *kinds: Problem) -> None:

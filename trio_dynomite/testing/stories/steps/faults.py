@@ -43,6 +43,7 @@ def isolate(stage: Stage, *names: Node) -> None:
 
 def cut(stage: Stage, source: Node, target: Node, way: Literal["", "one-way"] = "") -> None:
     """Cut one link; `cut a1 b1 one-way` only from the first node to the second."""
+    require(source != target, "a link needs two different nodes")
     stage.cut.update([source, target])
     stage.cluster.cut(source, target, is_one_way=way == "one-way")
 
