@@ -126,26 +126,30 @@ def test_a_crashed_source_takes_back_only_the_keys_that_it_writes_again(
     (port,) = hold_ports(1)
     with ExitStack() as stack:
         with serving(REDIS, tmp_path, port, *options) as source:
-            run(source, f"{DATA}; SET busy 1; SAVE; INCRBY busy 10; SET order paid")
+            run(
+                source,
+                f"{DATA}; SET busy 1; RPUSH queue job; SAVE; INCRBY busy 10; SET order paid; LPOP queue",
+            )
             running = stack.enter_context(following(port, cluster))
             outcome_of(running)
             run(moved, MOVED)
             running.process.send_signal(signal.SIGSTOP)
         with serving(REDIS, tmp_path, port, *options) as source:
-            run(source, f"{LATER}; SET fresh 1")
+            run(source, LATER)
             running.process.send_signal(signal.SIGCONT)
-            wait_until(lambda: run(moved, "EXISTS fresh"), "the keys are compared")
+            wait_until(lambda: run(source, "INCR fresh") and run(moved, "EXISTS fresh"), "the comparison")
             run(source, "INCR busy")
             code, last = stop(running)
-            assert (code, named_in(last)) == (1, ["both", "gone", "order", "stays"])
+            assert (code, named_in(last)) == (1, ["both", "gone", "order", "queue", "stays"])
             assert run(moved, "MGET busy order stays gone") == [b"2", b"paid", b"1", b"1"]
 
             with following(port, cluster, "--prefer-source", "[sg]*") as running:
                 outcome_of(running)
-                assert named_in(stop(running)[1]) == ["both", "order"]
-            running = stack.enter_context(following(port, cluster, "--prefer-cluster", "order"))
+                assert named_in(stop(running)[1]) == ["both", "order", "queue"]
+            running = stack.enter_context(following(port, cluster, "--prefer-cluster", "[oq]*"))
             outcome_of(running)
             assert run(moved, "MGET count order stays gone") == [b"105", b"paid", b"2", None]
+            assert not run(moved, "EXISTS queue")
         before = contents(cluster["node1"].port, 2)
         with serving(REDIS, tmp_path / "empty", port, *options) as source:
             done = running.finish()
@@ -169,11 +173,11 @@ def test_the_last_writes_of_a_demoted_primary_stay_in_the_cluster_and_are_named(
         with following(old_port, cluster) as running:
             outcome_of(running)
             run(moved, "INCR moved; SET own 1")
-            run(new, "REPLICAOF NO ONE; SET other 1")
+            run(new, "REPLICAOF NO ONE")
             run(old, "INCRBY count 10; SET order paid")
             wait_until(lambda: run(moved, "EXISTS order"), "the copy")
             run(old, f"REPLICAOF {HOST} {new_port}")
-            wait_until(lambda: run(moved, "EXISTS other"), "the new primary's key is copied")
+            wait_until(lambda: run(new, "INCR other") and run(moved, "EXISTS other"), "its key is copied")
             code, last = stop(running)
     assert (code, named_in(last)) == (1, ["count", "order"])
     assert run(moved, "MGET count order moved own") == [b"11", b"paid", b"2", b"1"]
@@ -284,6 +288,24 @@ def test_patterns_choose_a_side_for_each_application(
         run(source, "INCR b:n")
         assert follow() == 0
         assert run(moved, "MGET a:n a:gone b:n b:gone") == [b"2", b"2", b"4", None if has_record else b"2"]
+
+
+def test_the_position_of_a_group_follows_although_it_causes_no_event(
+    cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts
+) -> None:
+    (port,), read = hold_ports(1), "XREADGROUP GROUP workers one STREAMS log >"
+    with serving(REDIS, tmp_path, port, *HOSTED) as source:
+        run(source, f"XGROUP CREATE log workers 0 MKSTREAM; {read}; XADD log 1 f v")
+        with following(port, cluster) as running:
+            outcome_of(running)
+            run(source, read)
+            wait_until(lambda: run(moved, "XPENDING log workers")[0], "the entry is pending")
+            run(source, "XACK log workers 1")
+            wait_until(lambda: not run(moved, "XPENDING log workers")[0], "it is acknowledged")
+            run(source, read)
+            assert not run(moved, read)
+            run(moved, "XADD log 2 f v")
+            assert stop(running)[0] == 0
 
 
 def test_a_user_who_cannot_abort_a_failover_does_not_become_a_replica(

@@ -63,7 +63,7 @@ _CONFLICTS = {
     AFTER_LOSS: "an application has written it in the cluster, or the cluster has lost the source's {}",
 }
 """The reasons, by what the record has for such a key."""
-_OLDER = "the source has changed or deleted it, or has lost its last writes in a restart or a failover"
+_OLDER = "the source has changed it, or has lost its last writes in a restart or a failover"
 """The reason of a conflict that ends when the source writes the key again. The record keeps its last copy."""
 _UNREADABLE = "{} although the cluster does not show whether another client had written it"
 
@@ -172,7 +172,9 @@ class Replacer:
                 if earlier and entry:
                     self.kept.add(name)
                 self._note(database, key, entry)
-            elif entry and last is None and not earlier and len(entry.payload) < LARGE_BYTES:
+            elif (
+                entry and not (last or earlier or self._is_doubted(name)) and len(entry.payload) < LARGE_BYTES
+            ):
                 new.append(entry)
             else:
                 changed[key] = entry
@@ -264,7 +266,10 @@ class Replacer:
                 self._note(database, key, None)
             return stays
         mark = self._conflict_of(name, held, new, was_sent=was_sent)
-        if not (mark or self._may_go_back(held, new)):
+        if mark and new and not self.has_commands and self._is_among(self.ledger.get(name), [new]):
+            self._note(database, key, new)  # consumers of a stream have only been seen again
+            return True
+        if not (mark or self._may_go_back(name, held, new)):
             return False
         side = self.choices.decide(database, key)
         if side is Side.SOURCE:
@@ -297,11 +302,16 @@ class Replacer:
                 return TWICE if held and not was_sent and self._may_hide_a_write(held, earlier) else None
         return AFTER_LOSS if earlier in (LOST, AFTER_LOSS) else UNKNOWN
 
-    def _may_go_back(self, held: Entry | ClientError | None, new: Entry | None) -> bool:
-        """Whether the source's value may be older than its last copy, on which moved applications build."""
-        if not isinstance(held, Entry) or self._is_among(held, [new]):
+    def _is_doubted(self, name: bytes) -> bool:
+        return (self.is_resuming and self.may_be_older) or self.conflicts.get(split(name)) == _OLDER
+
+    def _may_go_back(self, name: bytes, held: Entry | ClientError | None, new: Entry | None) -> bool:
+        """Whether the source may have an older state than the cluster, on which moved applications build.
+
+        That includes a key that the cluster lacks: the source may have lost its deletion."""
+        if isinstance(held, ClientError) or self._is_among(held, [new]):
             return False
-        return (self.is_resuming and self.may_be_older) or self.conflicts.get(split(held.name)) == _OLDER
+        return self._is_doubted(name) and (held is not None or self._earlier(name) != LOST)
 
     def _may_hide_a_write(self, held: Entry, earlier: Digest | None) -> bool:
         """Whether a value that both sides have, and no last copy was, can count two writes as one."""

@@ -1,7 +1,7 @@
 """Follow a source that accepts no replica: scan it, and copy each key again after a key-space event.
 
-Some changes cause no event, and events are lost while the connection is broken. So all keys are compared with
-the ledger again after a gap, after a flush, and at the end.
+Some changes cause no event, and events are lost while the connection is broken. So streams are polled
+(`polling.py`), and all keys are compared with the ledger again after a gap, after a flush, and at the end.
 """
 
 from __future__ import annotations
@@ -17,11 +17,12 @@ from trio_dynomite.cli.migration.copying import Copy
 from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
 from trio_dynomite.cli.migration.events import Subscriber
 from trio_dynomite.cli.migration.following import Following
+from trio_dynomite.cli.migration.polling import StreamPoller
 from trio_dynomite.cli.migration.server import PATIENCE_S, SILENT_S, Server, facts_in, is_error
 from trio_dynomite.errors import MigrationError
 
 _AT_ONCE = 100
-_LOOK_S, _PAUSE_MAX_S, _COUNT_S = 0.01, 1.0, 1.0
+_LOOK_S, _POLL_S, _PAUSE_MAX_S, _COUNT_S = 0.01, 0.05, 1.0, 1.0
 _FRESH_S = 0.5
 """If the last confirmed moment is older, events may be under way."""
 _OF_DATABASES = ("cmdstat_flushall", "cmdstat_flushdb", "cmdstat_swapdb")
@@ -37,6 +38,7 @@ class Watcher:
     _marks: dict[Server, dict[str, str]] = field(factory=dict)
     """The fields of each server's INFO commandstats at the last look."""
     _looked_s: float = -inf
+    _streams: StreamPoller = field(factory=StreamPoller)
     _copied_s: float = -inf
     """The cluster has all changes whose events were sent before this time."""
     _must_scan: bool = False
@@ -102,6 +104,7 @@ class Watcher:
             await server.inspect()
         async for items in source.scan():
             await source.check_runs(source.servers)
+            self._streams.note(items)
             yield [item for item in items if ledger.see(item.database, item.key)]
 
     async def run(self) -> None:
@@ -115,10 +118,13 @@ class Watcher:
             if self._is_scanning:
                 await self._compare_all()
                 self._is_scanning = False
+            for subscriber in self._subscribers if self._streams.groups else ():
+                await self._copy_places(subscriber.server, await self._streams.changed(subscriber.server))
             await self._copy_changed()
             self._copied_s = max(self._copied_s, heard_s)
             # A large key that changes all the time must not keep the source busy with DUMP.
-            await trio.sleep(min(max(trio.current_time() - began_s, _LOOK_S), _PAUSE_MAX_S))
+            least_s = _POLL_S if self._streams.groups else _LOOK_S
+            await trio.sleep(min(max(trio.current_time() - began_s, least_s), _PAUSE_MAX_S))
 
     async def check(self) -> None:
         """Raise GapError if the events of a server are missed."""
@@ -168,18 +174,28 @@ class Watcher:
 
     async def _copy_changed(self) -> None:
         for subscriber in self._subscribers:
-            taken = sorted(subscriber.take())
-            self._taken = sum([len(key) or 1 for _, key in taken])
-            for database, places in groupby(taken, lambda place: place[0]):
-                await self._copy(subscriber.server, database, [key for _, key in places])
-            self._taken = 0
+            await self._copy_places(subscriber.server, sorted(subscriber.take()), are_written=True)
 
-    async def _copy(self, server: Server, database: int, keys: Sequence[bytes]) -> None:
+    async def _copy_places(
+        self, server: Server, places: Sequence[tuple[int, bytes]], *, are_written: bool = False
+    ) -> None:
+        self._taken = sum([len(key) or 1 for _, key in places])
+        for database, some in groupby(places, lambda place: place[0]):
+            await self._copy(server, database, [key for _, key in some], are_written=are_written)
+        self._taken = 0
+
+    async def _copy(
+        self, server: Server, database: int, keys: Sequence[bytes], *, are_written: bool = False
+    ) -> None:
         source = self.shared.source
         for at in range(0, len(keys), _AT_ONCE):
             values = await source.read_now(server, database, keys[at : at + _AT_ONCE])
             await source.check_runs(source.servers if None in values.values() else [server])
-            self.shared.replacer.end_doubts([one.name for one in values.values() if isinstance(one, Entry)])
+            self._streams.note(values.values())
+            if are_written:
+                self.shared.replacer.end_doubts(
+                    [one.name for one in values.values() if isinstance(one, Entry)]
+                )
             await self._write(database, values)
 
     async def _write(self, database: int, items: dict[bytes, Entry | Unreadable | None]) -> None:

@@ -132,11 +132,17 @@ def test_a_key_that_a_crashed_cluster_lacks_is_copied_again_but_only_once(start:
     assert (start("SET k 1", "", "loss"), start.has_written) == (False, False)
 
 
-@pytest.mark.parametrize("source", ["SET k 1", ""], ids=["older", "absent"])
-def test_a_source_that_may_have_lost_writes_takes_no_copied_value_back(source: str, start: Any) -> None:
-    start("SET k 2", "SET k 2")
-    assert (start(source, "SET k 2", is_older=True), start.has_written) == (True, False)
-    assert (start(source, "SET k 2", is_older=True, side=Side.SOURCE), start.has_written) == (False, True)
+@pytest.mark.parametrize(
+    ("source", "copied"),
+    [("SET k 1", "SET k 2"), ("", "SET k 2"), ("SET k 1", "")],
+    ids=["older", "absent", "revived"],
+)
+def test_a_source_that_may_have_lost_writes_takes_no_copied_change_back(
+    source: str, copied: str, start: Any
+) -> None:
+    start(copied, copied)
+    assert (start(source, copied, is_older=True), start.has_written) == (True, False)
+    assert (start(source, copied, is_older=True, side=Side.SOURCE), start.has_written) == (False, True)
 
 
 @pytest.mark.parametrize("source", ["SET k 2", "SET k 7", ""], ids=["changed", "equal", "deleted"])
