@@ -44,7 +44,7 @@ _MESSAGE_MAX = 1 << 20
 _FORKING = threading.Lock()
 """Two threads must not get each other's process."""
 _IMPORTED = """streams cli.launch.command_line cli.launch.commands cli.launch.foreground node.lifecycle
-    node.reload node.storage_session coordinator.remote.fetching storage.snapshotter storage.rocksdb.backups
+    node.reload node.storage_session coordinator.remote.backend storage.snapshotter storage.rocksdb.backups
     storage.rocksdb.store storage.redis.driver server.memcached.service network.seeds.asking admin.application
     admin.metrics topology.describe cli.launch.restore cli.migration.command cli.migration.exporting"""
 _COMPILED = "native.core native.poll native.expiry native.merging native.views native.lua"

@@ -10,7 +10,6 @@ TANGLES = {
     "cli._nodes": 2,
     "client.client": 6,
     "client.core": 10,
-    "coordinator.remote.fetching": 2,
     "network.hub.hub": 2,
     "cluster.peers.roster": 14,
     "cluster.repair.anti_entropy": 4,

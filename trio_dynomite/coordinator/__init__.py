@@ -11,16 +11,17 @@ Read `engine.py` and `execute.py` first, then the folders in the order of a requ
 * `remote/`: nodes whose records are on a storage server.
 
 `Engine` makes these parts. Each receives what it needs, and submits commands through `requests/router.py`;
-only `remote/` knows the engine itself. These things happen in one place only:
+only the backends (`requests/backend.py`) know the engine itself. These things happen in one place only:
 
 * `execute.py`: a command runs in Python, also within a script or transaction.
 * `forwarding/group.py`: requests go to another node. `final_reply` decides whether a write without a reply
   may have happened.
+* `Forwarder.hold`: a request waits on this node, for a disk, a storage server, a lent key or a long value.
 * `forwarding/serving.py`: requests of other nodes are accepted or refused.
 * `replication/unsettled.py`: records wait until their writes are settled. Whatever sends records to a peer
   calls `hold_keys` or `hold_page`; a call between nodes sets `reads_records`.
 * `loans/spanning.py`: a request is sent to the borrower.
 * `loans/recalls.py`: a command waits for a lent key. Whatever reads or writes a key without
-  `Engine.submit_to` asks `are_free`.
+  `Engine.dispatch_to` asks `are_free`.
 * `moves/voting.py`: the plan of the ring gets its next version.
 """

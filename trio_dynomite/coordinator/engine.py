@@ -63,6 +63,7 @@ from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.replication.verdicts import Verdicts
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
+from trio_dynomite.coordinator.requests.backend import Backend
 from trio_dynomite.coordinator.requests.internal_commands import script_of, uses_of
 from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.coordinator.routing.edits import Edits, awaited_formers
@@ -160,6 +161,10 @@ class Engine:
     messages: HeldMessages = field(factory=HeldMessages)
     counters: Counters = field(init=False)
     expiry: Expiry = field(init=False)
+    backend: Backend = field(init=False)
+    submit: Callable[[Row, list[bytes], Caller], bytes | None] = field(init=False)
+    submit_to: Callable[[Route, Row, list[bytes], Caller], bytes | None] = field(init=False)
+    """Both as in `Router`. They are the backend's; with records in memory, a request saves that call."""
 
     def __attrs_post_init__(self) -> None:
         roster = self.roster
@@ -212,7 +217,12 @@ class Engine:
             self.node, self.turn, self.table, self.broadcasts, self.parking
         )
         self.store.on_expired, self.store.written_ms = self._expired, self._written_ms
+        self.backend, self.submit, self.submit_to = Backend(self), self.dispatch, self.dispatch_to
         roster.coordinator = self
+
+    def use(self, backend: Backend) -> None:
+        """Give all requests to this backend first. Call it before the first turn."""
+        self.backend, self.submit, self.submit_to = backend, backend.submit, backend.submit_to
 
     def _make_loans(self) -> None:
         post = Post(self.roster, self.table, self.executor, self.sender, self.deadlines)
@@ -265,6 +275,7 @@ class Engine:
 
     def tick(self) -> None:
         """Do the periodic work. Called a few times a second, inside a turn."""
+        self.backend.tick()  # a request that it lets go must not time out first
         self.deadlines.tick(self.turn.mono_s)
         if self.store.expires_actively and self.roster.has_served:
             self.expiry.tick()
@@ -328,7 +339,7 @@ class Engine:
 
     # Commands
 
-    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def dispatch(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command with the right number of arguments. Return the reply, or None if it comes later."""
         if row.has_one_key:
             return self.submit_to(self.table.of_key(args[row.first]), row, args, caller)
@@ -357,20 +368,12 @@ class Engine:
         """As in `Router`."""
         return self.spanning.is_possible
 
-    def may_wait_for_storage(self, row: Row, args: list[bytes]) -> bool:
-        """As in `Router`."""
-        return self.may_wait_for_disk(row, args)
-
-    def may_wait_for_disk(self, row: Row, args: list[bytes]) -> bool:
-        """Whether a request may be held here for records or elements that its arguments do not name."""
-        return False
-
     def are_free(self, keys: list[bytes]) -> bool:
         """As in `Router`."""
         return self.recalls.are_free(keys)
 
-    def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        """Route a command whose keys all belong to `route`."""
+    def dispatch_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Run or forward a command whose keys all belong to `route`, and whose records are here."""
         if row.write:
             if row.waits_if is not None and row.waits_if(args):
                 return self.long_restores.submit(route, row, args, caller)
@@ -483,6 +486,8 @@ class Engine:
             self.routes_changed()
             self.roster.state_changed()
             self.on_state(state)
+        if state is NodeState.NORMAL:
+            self.backend.serve()
 
     def routes_changed(self, peer: Peer | None = None) -> None:
         """Update all routes; or those of a peer that connected, disconnected or changed its state."""
@@ -620,6 +625,7 @@ class Engine:
         self.routes_changed()
         self.doubts.ring_changed()
         self.unconfirmed.ring_changed()
+        self.backend.ring_changed(held)
 
     def adopt(self, nodes: list[Node]) -> None:
         """Use these nodes as the members of the cluster; this node is one of them.

@@ -53,9 +53,7 @@ class LongRestores:
         forwarder = self.forwarder
         if not route.is_ready or (caller.lanes and caller.lanes.hold(route)):
             return forwarder.submit(route, row, args, caller)
-        request = forwarder.hold(route, row, args, caller)
-        if request.lane is not None:
-            request.lane.waits_here += (request,)
+        request = forwarder.hold(route, row, args, caller, goes_first=True)
         if not self._building:
             forwarder.turn.soon(self._slice)
         self._building.append((request, decode_in_steps(forwarder.router.keyspace, args[3])))

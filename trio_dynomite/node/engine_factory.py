@@ -1,7 +1,6 @@
 """Make the engine of a node from the settings, with its peers and members, but without sockets."""
 
 from collections.abc import Callable
-from functools import partial
 
 from attrs import evolve
 
@@ -97,12 +96,13 @@ def build_engine(
         Broadcasts(neighbours),
         log,
     )
-    engine = _kind(store, settings)(
+    engine = _kind(store)(
         roster,
         make_routes(view, node, peers, keyspace),
         Deadlines(settings.timeouts.request, roster),
         Load(settings.limits.requests_in_flight, settings.limits.request_bytes),
     )
+    _add_backend(engine, settings)
     known = {member.name: Member.of(member, 0) for member in members}
     known[name] = Member.of(node, now_ms)
     roster.members = Members(roster, known, engine.adopt, engine.moves.follow)
@@ -120,21 +120,27 @@ def build_engine(
     return engine
 
 
-def _kind(store: Store, settings: Settings) -> Callable[..., Engine]:
-    """Return the class for the engine over `store`. Other classes than `Engine` are imported if needed."""
-    if not store.capabilities.is_remote:
-        if store.capabilities.is_in_memory:
-            return Engine
-        from trio_dynomite.coordinator.disk_engine import DiskEngine
-
-        return DiskEngine
+def _kind(store: Store) -> type[Engine]:
     if store.capabilities.has_stamps:
-        from trio_dynomite.coordinator.remote.fetching import FetchingEngine
-
-        return partial(FetchingEngine, warm_up_s=settings.memcached.warm_up)
+        return Engine
     from trio_dynomite.node.passthrough.engine import PassthroughEngine
 
     return PassthroughEngine
+
+
+def _add_backend(engine: Engine, settings: Settings) -> None:
+    """Give the engine the backend for its store. Each is imported only if it is needed."""
+    store, able = engine.store, engine.store.capabilities
+    if able.is_remote and able.has_stamps:
+        from trio_dynomite.coordinator.remote.backend import ServerBackend
+        from trio_dynomite.storage.remote.store import RemoteStore
+
+        assert isinstance(store, RemoteStore)
+        engine.use(ServerBackend(engine, store, settings.memcached.warm_up))
+    elif not (able.is_remote or able.is_in_memory):
+        from trio_dynomite.coordinator.disk_backend import DiskBackend
+
+        engine.use(DiskBackend(engine))
 
 
 def _roster_settings(

@@ -309,7 +309,7 @@ def _prepare(
             return None
         if row.more_keys is not None:
             return None  # the core fetches, recalls and compares only the keys that a request names
-        if server.engine.may_wait_for_disk(row, args):
+        if server.engine.backend.may_hold_for_more(row, args):
             return None
         may_compare = not row.write and (session is None or session.read_level)
         if may_compare and (row is TRY_READING or script_of(server.engine.keyspace, row, args)):

@@ -57,7 +57,7 @@ class Forward(Request):
     tried: list[Peer] = field(factory=list, init=False)
     """The peers that were asked since it last waited."""
     steps: int = field(default=0, init=False)
-    """How far it came before it last waited for the disk (`disk_engine.py`)."""
+    """How far it came before it last waited for the disk (`disk_backend.py`)."""
     _group: Group | None = field(default=None, init=False)
     """Its attempt on another node, while there is one."""
     _refused_by: Peer | None = field(default=None, init=False)
@@ -174,8 +174,14 @@ class Forward(Request):
             return self.forwarder.router.submit(self.row, self.args, self)
         return self.forwarder.router.submit_to(self.route, self.row, self.args, self)
 
+    def keep_place(self) -> None:
+        """Let the later requests of its lane wait while it is held."""
+        if self.lane is not None:
+            self.is_ordered = True
+            self.lane.sent(None)
+
     def resume(self) -> None:
-        """Go on: the records are here."""
+        """Go on: what it was held for is here."""
         if self.is_waiting and self.lane is not None:
             self.lane.came_back(self)
         elif self.row.write and self.forwarder.turn.mono_s >= self.deadline_s:
@@ -351,15 +357,20 @@ class Forwarder:
             self.wait(route, row, args, caller)
         return full
 
-    def hold(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> Forward:
-        """Make a request wait on this node, until `resume`, while its records are fetched."""
+    def hold(self, route: Route, row: Row, args: list[bytes], caller: Caller, *, goes_first: bool) -> Forward:
+        """Make a request wait on this node until `resume`: for a disk, a storage server, a lent key, other
+        replicas or a long value. Then it is submitted again.
+
+        `goes_first`: no later request of its lane overtakes it, even one that is in the lane already."""
         if isinstance(caller, Forward) and caller.args is args:
             request = caller
         else:
             request = self._request_of(route, row, args, caller, blocks=not row.has_one_key)
-        if request.lane is not None and row.write:
-            request.is_ordered = True
-            request.lane.sent(None)
+        if (lane := request.lane) is not None:
+            if goes_first:
+                lane.waits_here += (request,)
+            if row.write:
+                request.keep_place()
         return request
 
     def _request_of(

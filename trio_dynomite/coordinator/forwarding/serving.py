@@ -148,7 +148,7 @@ class Serving:
             may_wait = bool(keys) and (row.more_keys is not None or not router.are_free(keys))
             is_lent = may_wait and router.table.of_key(keys[0]).is_ready
             is_long = row.waits_if is not None and row.waits_if(args)
-            if is_lent or is_long or router.may_wait_for_storage(row, args):
+            if is_lent or is_long or router.backend.may_hold(row, args):
                 answer.lanes = _lanes_of(answer.acceptor, answer.lane, stays=True)
         return answer.lanes
 

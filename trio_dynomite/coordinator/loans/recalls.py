@@ -126,10 +126,8 @@ class Recalls:
         keys = [key for key in keys if of_key(key) is route]  # the others are copies (`multi_key/gather.py`)
         if self.are_free(keys):
             return False
-        request = self.forwarder.hold(route, row, args, caller)
+        request = self.forwarder.hold(route, row, args, caller, goes_first=route.is_ready)
         if route.is_ready:
-            if request.lane is not None:
-                request.lane.waits_here += (request,)
             self._wait(route, keys, request.resume, request.lane)
         else:
             self._ask_primary(route, request)
@@ -139,7 +137,7 @@ class Recalls:
         self, route: Route, row: Row, args: list[bytes], keys: list[bytes], caller: Caller
     ) -> None:
         """Repeat a quorum read of `keys` that has met a loan, which this node may not know."""
-        request = self.forwarder.hold(route, row, args, caller)
+        request = self.forwarder.hold(route, row, args, caller, goes_first=False)
         if route.is_ready:
             self.recall(keys, request.resume)
         else:

@@ -29,16 +29,18 @@ from trio_dynomite.storage.servers.handshake import failed, packed
 from trio_dynomite.storage.servers.pipe import LOST
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.remote.fetching import FetchingEngine
+    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
 
+Fetch = Callable[[list[bytes]], None]
+"""Submits the request again when the records of these keys are here."""
 _SEVERAL = 2
 _NO_MORE = error("NOREPLICAS this node has just stopped serving these keys; try again")
 _IS_BESIDE = b":1\r\n"
 
 
-def refuse(engine: FetchingEngine, row: Row, args: list[bytes]) -> bytes | None:
+def refuse(engine: Engine, row: Row, args: list[bytes]) -> bytes | None:
     """Return why this node cannot run such a command, whichever node is primary; None if it can."""
     store = engine.store
     if not isinstance(store, ListedStore) or row.name not in store.module_commands:
@@ -57,22 +59,19 @@ def refuse(engine: FetchingEngine, row: Row, args: list[bytes]) -> bytes | None:
     return None if refusal is None else error(refusal)
 
 
-def submit_to(
-    engine: FetchingEngine, route: Route, row: Row, args: list[bytes], caller: Caller
+def run(
+    engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller, fetch: Fetch
 ) -> bytes | None:
-    """Route a command whose keys all belong to `route`."""
-    is_held = (lanes := caller.lanes) and lanes.hold_command(route, row)
-    if is_held or not (route.is_ready if row.write else route.serves):
-        return engine.elsewhere(route, row, args, caller)
+    """Run a command whose keys all belong to `route`, which this node serves."""
     refusal = refuse(engine, row, args) or engine.load.over_limit()
     if refusal is not None:
         return refusal
     if only_reads(row, args):
-        return _read(engine, route, row, args, caller)
-    return _write(engine, route, row, args, caller)
+        return _read(engine, route, row, args, caller, fetch)
+    return _write(engine, route, row, args, caller, fetch)
 
 
-def ask_here(engine: FetchingEngine, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+def ask_here(engine: Engine, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
     """Let this node's server answer a command without keys."""
     refusal = refuse(engine, row, args) or engine.load.over_limit()
     if refusal is None:
@@ -80,7 +79,9 @@ def ask_here(engine: FetchingEngine, row: Row, args: list[bytes], caller: Caller
     return refusal
 
 
-def _write(engine: FetchingEngine, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+def _write(
+    engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller, fetch: Fetch
+) -> bytes | None:
     if engine.eviction.is_limited and (full := engine.disk.refusal(row, args)) is not None:
         return full
     store = _store_of(engine)
@@ -94,23 +95,25 @@ def _write(engine: FetchingEngine, route: Route, row: Row, args: list[bytes], ca
         return nothing_done(reason or "the level cannot be reached")
     missing = store.missing(row.keys(args))
     if missing:
-        engine.hold(store, route, row, args, caller, missing)
+        fetch(missing)
     else:
         ModuleWrite.start(engine, store, route, row, args, caller)
     return None
 
 
-def _read(engine: FetchingEngine, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+def _read(
+    engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller, fetch: Fetch
+) -> bytes | None:
     store, keys = _store_of(engine), list(dict.fromkeys(row.keys(args)))
     awaited = [key for key in keys if store.is_awaited(key)]
     if awaited:
-        engine.hold(store, route, row, args, caller, awaited)
+        fetch(awaited)
         return None
     ModuleRead.start(engine, route, row, args, caller, keys)
     return None
 
 
-def _store_of(engine: FetchingEngine) -> ListedStore:
+def _store_of(engine: Engine) -> ListedStore:
     store = engine.store
     assert isinstance(store, ListedStore)
     return store
@@ -120,7 +123,7 @@ def _store_of(engine: FetchingEngine) -> ListedStore:
 class ModuleRead(Request):
     """A read that this node's server is answering."""
 
-    engine: FetchingEngine = field(kw_only=True)
+    engine: Engine = field(kw_only=True)
     store: ListedStore = field(kw_only=True)
     keys: list[bytes] = field(kw_only=True)
     seen: int = 0
@@ -132,7 +135,7 @@ class ModuleRead(Request):
     @classmethod
     def start(
         cls,
-        engine: FetchingEngine,
+        engine: Engine,
         route: Route | None,
         row: Row,
         args: list[bytes],

@@ -62,7 +62,7 @@ class Lane:
     """Ordered requests without a reply."""
     waiting: deque[Waiting] = field(factory=deque)
     waits_here: tuple[Waiting, ...] = ()
-    """Requests that wait for a loan to end, a long value, or several keys. No later one overtakes them."""
+    """The held requests that no later one overtakes (`Forwarder.hold`)."""
     alone_until: int | None = None
     """After the ring has changed: the order of its last request that may need the borrower now."""
     _is_broken: bool = False

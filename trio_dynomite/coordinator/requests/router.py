@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
+    from trio_dynomite.coordinator.requests.backend import Backend
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.model import Level
@@ -27,13 +28,11 @@ class Router(Protocol):
     executor: Executor
     turn: Turn
     deadlines: Deadlines
+    backend: Backend
 
     @property
     def may_borrow(self) -> bool:
         """Whether requests may use keys of several primaries: all members know loans."""
-
-    def may_wait_for_storage(self, row: Row, args: list[bytes]) -> bool:
-        """Whether a request may be held here for its records, so that later ones could overtake it."""
 
     def are_free(self, keys: list[bytes]) -> bool:
         """Whether no loan keeps commands away from these keys on this node."""

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from trio_dynomite.native.clients import Route as Native
 
 VERIFIED = -2
-"""In `Route.acks`: the level compares digests, which `submit_to` leaves to `VerifiedWrite`."""
+"""In `Route.acks`: the level compares digests, which `dispatch_to` leaves to `VerifiedWrite`."""
 UNREACHABLE = -1
 HELD_FOR_ALL_S = 0.001
 """How long a batch waits for slow replicas when a faster one is ready."""

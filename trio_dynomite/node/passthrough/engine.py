@@ -143,7 +143,7 @@ class PassthroughEngine(Engine):
         peers = [peer for peer in self.roster.peers.values() if peer.state is not NodeState.STANDBY]
         return any([peer.is_neighbour and not (peer.synced or peer.was_refused) for peer in peers])
 
-    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def dispatch(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command."""
         if row.has_one_key:
             return self.submit_to(self.table.of_key(args[row.first]), row, args, caller)
@@ -183,7 +183,7 @@ class PassthroughEngine(Engine):
         lanes = caller.lanes
         return all([route.serves and not (lanes and lanes.hold(route)) for route in routes])
 
-    def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def dispatch_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command whose keys all belong to `route`."""
         if row.write:
             if route.is_ready and not ((lanes := caller.lanes) and lanes.hold(route)):

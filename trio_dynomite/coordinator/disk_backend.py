@@ -1,4 +1,4 @@
-"""The engine of a node on RocksDB. It lets scripts and SORT wait for what they find only as they run.
+"""The backend of a node on RocksDB. It lets scripts and SORT wait for what they find only as they run.
 
 Whoever submits a request has asked `Store.when_here` for what its arguments name. Here, a script asks again
 before each of its commands. If something is missing, the script is stopped and undone, and waits in its
@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.commands.keys.sort import lookups
-from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.forwarding.forward import Forward
 from trio_dynomite.coordinator.multi_key.atomic import reads_more_keys
+from trio_dynomite.coordinator.requests.backend import Backend
 from trio_dynomite.coordinator.requests.internal_commands import is_script, uses_of
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.data.uses import Guess, Uses
@@ -30,6 +30,7 @@ from trio_dynomite.storage.rocksdb.store import RocksStore
 
 if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
+    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -89,70 +90,74 @@ class _Run:
 
 
 @define(eq=False)
-class DiskEngine(Engine):
-    """An engine whose store reads records from a disk."""
+class DiskBackend(Backend):
+    """Holds the requests of one node that find more on its disk than they name."""
 
+    engine: Engine
     _fetcher: Fetcher = field(init=False)
     _held: dict[_Run, Forward] = field(factory=dict, init=False)
     _is_sorting: bool = field(default=False, init=False)
 
     def __attrs_post_init__(self) -> None:
-        Engine.__attrs_post_init__(self)
-        assert isinstance(self.store, RocksStore)
-        self._fetcher = fetcher = self.store.fetcher
-        fetcher.draw, fetcher.is_finding = self.keyspace.rng.randrange, self._is_finding
+        assert isinstance(self.engine.store, RocksStore)
+        self._fetcher = fetcher = self.engine.store.fetcher
+        fetcher.draw, fetcher.is_finding = self.engine.keyspace.rng.randrange, self._is_finding
 
     def _is_finding(self) -> bool:
-        scripts = self.keyspace.scripts
+        scripts = self.engine.keyspace.scripts
         return self._is_sorting or (scripts is not None and scripts.is_running)
 
-    def may_wait_for_disk(self, row: Row, args: list[bytes]) -> bool:
-        """As in `Engine`. If SORT needs several routes, `multi_key/gather.py` fetches its keys."""
+    def may_hold(self, row: Row, args: list[bytes]) -> bool:
+        """As in `Backend`. What a request names was fetched before it was submitted."""
+        return self.may_hold_for_more(row, args)
+
+    def may_hold_for_more(self, row: Row, args: list[bytes]) -> bool:
+        """As in `Backend`. If SORT needs several routes, `multi_key/gather.py` fetches its keys."""
         if row.has_one_key or not self._fetcher.careful:
             return False
         if row.more_keys is None:
             return is_script(row, args)
-        return len(self.table.of_keys(row.keys(args))) == 1 and not reads_more_keys(self, row, args)
+        engine = self.engine
+        return len(engine.table.of_keys(row.keys(args))) == 1 and not reads_more_keys(engine, row, args)
 
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command to `route`, and hold it if it lacks something there."""
         if row.has_one_key:
-            return Engine.submit_to(self, route, row, args, caller)
-        if not (self.may_wait_for_disk(row, args) and self._may_hold(route, row, caller)):
+            return self.engine.dispatch_to(route, row, args, caller)
+        if not (self.may_hold_for_more(row, args) and self._can_wait(route, row, caller)):
             return self._submit_now(route, row, args, caller)
         passed = caller.steps if isinstance(caller, Forward) and caller.args is args else 0
         self._fetcher.careful -= not passed
-        until_s = self.read_mono_s() + _RUN_MAX_S if row.more_keys is None else inf
-        run = _Run(self.keyspace, self._go_on, passed, lambda: self.read_mono_s() > until_s)
+        engine = self.engine
+        until_s = engine.read_mono_s() + _RUN_MAX_S if row.more_keys is None else inf
+        run = _Run(engine.keyspace, self._go_on, passed, lambda: engine.read_mono_s() > until_s)
         if row.more_keys is None:
             reply = self._try_script(run, route, row, args, caller)
             if not run.is_stopped:
                 return reply
         elif run.has_lookups(row, args):
             return self._submit_now(route, row, args, caller)
-        self._held[run] = request = self.forwarder.hold(route, row, args, caller)
+        self._held[run] = request = engine.forwarder.hold(route, row, args, caller, goes_first=True)
         request.steps = run.steps
-        if request.lane is not None:
-            request.lane.waits_here += (request,)  # later ones may be in the lane already
         return None
 
     def _submit_now(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         before, self._is_sorting = self._is_sorting, row.more_keys is not None
         try:
-            return Engine.submit_to(self, route, row, args, caller)
+            return self.engine.dispatch_to(route, row, args, caller)
         finally:
             self._is_sorting = before
 
     def _try_script(
         self, run: _Run, route: Route, row: Row, args: list[bytes], caller: Caller
     ) -> bytes | None:
-        self.keyspace.scripts.must_stop = run.must_stop
+        self.engine.keyspace.scripts.must_stop = run.must_stop
         try:
-            return Engine.submit_to(self, route, row, args, caller)
+            return self.engine.dispatch_to(route, row, args, caller)
         finally:
-            self.keyspace.scripts.must_stop = None
+            self.engine.keyspace.scripts.must_stop = None
 
-    def _may_hold(self, route: Route, row: Row, caller: Caller) -> bool:
+    def _can_wait(self, route: Route, row: Row, caller: Caller) -> bool:
         """Whether a request would run here now, and could wait without losing its place or its time."""
         lanes = caller.lanes
         if row.write:
@@ -162,19 +167,17 @@ class DiskEngine(Engine):
         is_next = is_next and not (lanes and lanes.hold_command(route, row))
         has_deadline = lanes is not None and row.write and lanes.until_ms != inf
         is_late = isinstance(caller, Request) and self._is_late(caller)
-        return is_next and not (has_deadline or is_late or self.load.is_high)
+        return is_next and not (has_deadline or is_late or self.engine.load.is_high)
 
     def _is_late(self, request: Request) -> bool:
-        limit_s = self.turn.mono_s + _PATIENCE * self.deadlines.request_timeout_s
+        limit_s = self.engine.turn.mono_s + _PATIENCE * self.engine.deadlines.request_timeout_s
         return 0 < request.deadline_s < limit_s
 
     def _go_on(self, run: _Run) -> None:
-        request = self._held.pop(run, None)
-        if request is not None and request.is_waiting:
-            self.written_keys.run_late(request.waiter, request.resume)
+        if (request := self._held.pop(run, None)) is not None:
+            self.engine.written_keys.resume(request)
 
     def tick(self) -> None:
-        """Do the periodic work, and run the requests that would time out if they waited on."""
+        """Run the requests that would time out if they waited on."""
         for run in [run for run, request in self._held.items() if self._is_late(request)]:
             self._go_on(run)
-        Engine.tick(self)

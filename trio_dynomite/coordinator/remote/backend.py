@@ -1,0 +1,198 @@
+"""The backend of a node whose records are on a storage server: it fetches them before a command runs.
+
+All missing records of a turn are requested together. Requests on one key keep their order, since its record
+arrives for all of them at once. Later requests of a client wait for one on several keys, for one with a
+hash tag, and for a write of another node, which may have to go back undone.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, TypeGuard
+
+from attrs import define, field
+
+from trio_dynomite.commands.row import Gather, Row
+from trio_dynomite.coordinator.forwarding.forward import Forward
+from trio_dynomite.coordinator.remote import modules
+from trio_dynomite.coordinator.remote.cache_warmup import CacheWarmup
+from trio_dynomite.coordinator.remote.eviction import ServerEviction
+from trio_dynomite.coordinator.remote.read_through import is_passable, read_through
+from trio_dynomite.coordinator.requests.backend import Backend
+from trio_dynomite.coordinator.requests.internal_commands import SPAN
+from trio_dynomite.coordinator.requests.request import over_limit
+from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.replies import error
+from trio_dynomite.storage.redis.room import Room
+from trio_dynomite.storage.remote.listed import ListedStore
+from trio_dynomite.storage.remote.store import RemoteStore
+from trio_dynomite.storage.remote.unlisted import UnlistedStore
+
+if TYPE_CHECKING:
+    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.requests.request import Caller
+    from trio_dynomite.coordinator.routing.routes import Route
+
+_PLAIN_SET = 3
+"""Number of arguments of a SET without options."""
+
+
+@define(eq=False)
+class ServerBackend(Backend):
+    """Holds the requests of one node until their records have come from its server."""
+
+    engine: Engine
+    store: RemoteStore
+    warm_up_s: float
+    """For how long other replicas are asked for keys that a restarted server has lost; 0: never."""
+    warmup: CacheWarmup = field(init=False)
+    eviction: ServerEviction | None = field(init=False, default=None)
+
+    def __attrs_post_init__(self) -> None:
+        engine, store = self.engine, self.store
+        store.observe = engine.keyspace.clock.observe
+        self._note_datacenters()
+        self.warmup = CacheWarmup(store, engine.turn, engine.replica, engine.log, self.warm_up_s)
+        if isinstance(store, ListedStore) and isinstance(store.room, Room):
+            self.eviction = ServerEviction(engine, store, store.room)
+
+    def serve(self) -> None:
+        """Start the warm-up of the cache, the first time."""
+        self.warmup.begin()
+
+    def ring_changed(self, before: set[int]) -> None:
+        """Tell a cache which slots have moved: no sync corrects what it still has of them."""
+        engine = self.engine
+        self._note_datacenters()
+        if isinstance(self.store, UnlistedStore) and engine.roster.has_served:
+            self.store.change_slots(before, engine.replica.own_slots(), engine.keyspace.clock.next())
+
+    def _note_datacenters(self) -> None:
+        self.store.has_other_datacenter = any([route.remote for route in self.engine.table.routes])
+
+    def tick(self) -> None:
+        """Do the periodic work."""
+        self.warmup.tick()
+        if self.eviction is not None:
+            self.eviction.tick()
+
+    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Route a command. Commands of modules without keys go to this node's server."""
+        if row.is_module and not row.keys(args):
+            return modules.ask_here(self.engine, row, args, caller)
+        fetches_itself = row.blocking is not None or row.gather is not Gather.NO
+        if fetches_itself and (refusal := self.store.refusal(row.keys(args))) is not None:
+            return error(refusal)  # or the server would end the connection
+        return self.engine.dispatch(row, args, caller)
+
+    def may_hold(self, row: Row, args: list[bytes]) -> bool:
+        """As in `Backend`. A read of one key may be overtaken, except on that key."""
+        if (row.has_one_key and not row.write) or row is SPAN:
+            return False
+        keys = row.keys(args)
+        return row.more_keys is not None or bool(self.store.missing(keys)) or self.warmup.may_hold(keys)
+
+    def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Route a command to `route`, after fetching the records that are missing."""
+        engine = self.engine
+        if row.has_one_key and args[row.first] in self.store.cache.young and not self.warmup.is_on:
+            return engine.dispatch_to(route, row, args, caller)  # most of all requests
+        if row.waits_if is not None and row.waits_if(args):
+            return engine.long_restores.submit(route, row, args, caller)
+        is_held = (lanes := caller.lanes) and lanes.hold_command(route, row)
+        is_here = route.is_ready if row.write else route.serves
+        if is_held or not is_here:
+            if is_here and lanes and lanes.of(route).waits_here and not row.is_module:
+                self._fetch_ahead(route, row, args, caller)
+            return engine.elsewhere(route, row, args, caller)
+        missing = [] if row.is_module else self._missing(row, args)
+        if not (missing or row.is_module):
+            return self._submit_cached(route, row, args, caller)
+        if engine.lent and engine.recalls.holds(route, row, args, caller):
+            return None  # before the server can get it
+        if row.is_module:
+            return modules.run(
+                engine, route, row, args, caller, partial(self._fetch, route, row, args, caller)
+            )
+        return self._submit_cold(route, row, args, caller, missing)
+
+    def _fetch_ahead(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> None:
+        """Fetch the keys of a request that waits for another. Otherwise, each would cost a round trip."""
+        store, keys = self.store, row.keys(args)
+        ask = partial(self.warmup.ask_ahead, route, row, keys, caller)
+        if not (missing := store.missing(keys)):
+            ask()
+        elif store.refusal(missing) is None and not _may_pass(store, row, args, caller):
+            store.fetch(missing, ask, is_ahead=True)
+
+    def _submit_cached(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Handle a command whose records are in memory. A cold cache may have to ask other replicas."""
+        if not (self.warmup.is_on and self.warmup.holds(route, row, args, caller)):
+            return self.engine.dispatch_to(route, row, args, caller)
+        request = self._hold(route, row, args, caller)
+        self.warmup.ask(route, request, partial(self.engine.written_keys.resume, request))
+        return None
+
+    def _submit_cold(
+        self, route: Route, row: Row, args: list[bytes], caller: Caller, missing: list[bytes]
+    ) -> bytes | None:
+        """Handle a command whose records are not all in memory."""
+        engine, store = self.engine, self.store
+        if (refusal := store.refusal(missing)) is not None:
+            return error(refusal)
+        if row.name == "set" and len(args) == _PLAIN_SET and _may_overwrite(store, args[1]):
+            reply = engine.dispatch_to(route, row, args, caller)
+            store.overwritten(args[1])
+            return reply
+        if (full := over_limit(engine.load, caller)) is not None:
+            return full
+        if _may_pass(store, row, args, caller):
+            read_through(engine, store, row, args, caller)
+        else:
+            self._fetch(route, row, args, caller, missing)
+        return None
+
+    def _missing(self, row: Row, args: list[bytes]) -> list[bytes]:
+        """Return the keys that must be fetched next: the command's own, then those that they lead to."""
+        missing = self.store.missing(row.keys(args))
+        if missing or row.more_keys is None:
+            return missing
+        try:
+            return self.store.missing(row.more_keys(self.engine.keyspace, args))
+        except CommandError:
+            return []  # which the command will say, too
+
+    def _fetch(self, route: Route, row: Row, args: list[bytes], caller: Caller, missing: list[bytes]) -> None:
+        """Submit a request again when the records of these keys are here."""
+        request, keys = self._hold(route, row, args, caller), row.keys(args)
+        if row.more_keys is not None and not self.store.missing(keys):
+            keys = row.all_keys(self.engine.keyspace, args)
+        resume = partial(self.engine.written_keys.resume, request)
+        self.store.fetch([*keys, *missing], resume)  # it keeps the others
+
+    def _hold(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> Forward:
+        goes_first = self._goes_first(row, args, caller)
+        request = self.engine.forwarder.hold(route, row, args, caller, goes_first=goes_first)
+        if goes_first and row.has_one_key and not request.is_ordered:
+            request.keep_place()
+        return request
+
+    def _goes_first(self, row: Row, args: list[bytes], caller: Caller) -> bool:
+        """Whether later requests of its client must wait for a held one."""
+        if not row.has_one_key:
+            return True
+        # A request that has waited before is submitted without its lanes.
+        lane = caller.lane if isinstance(caller, Forward) and caller.args is args else None
+        lanes = caller.lanes if lane is None else lane.client
+        stays = row.write and lanes is not None and lanes.stays
+        return stays or self.engine.table.view.partitioner.may_have_tag(args[row.first])
+
+
+def _may_overwrite(store: RemoteStore, key: bytes) -> TypeGuard[ListedStore]:
+    return isinstance(store, ListedStore) and store.may_overwrite(key)
+
+
+def _may_pass(store: RemoteStore, row: Row, args: list[bytes], caller: Caller) -> TypeGuard[ListedStore]:
+    """Whether the server answers a read of an uncached key itself."""
+    is_plain = is_passable(row, args) and not caller.read_level
+    return is_plain and isinstance(store, ListedStore) and store.may_pass(args[row.first])

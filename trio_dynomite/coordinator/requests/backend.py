@@ -1,0 +1,58 @@
+"""What a node's kind of storage adds to the way of a request.
+
+The engine gives each request to its backend first. The backend answers it, has `Forwarder.hold` keep it until
+its records are here, or dispatches it: then the engine routes and runs it as if all records were in memory.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol
+
+from attrs import define
+
+if TYPE_CHECKING:
+    from trio_dynomite.commands.row import Row
+    from trio_dynomite.coordinator.requests.request import Caller
+    from trio_dynomite.coordinator.routing.routes import Route
+
+
+class Dispatcher(Protocol):
+    """Routes and runs the requests that need not wait for storage."""
+
+    def dispatch(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Find the routes of a command, and submit it or its parts to these."""
+
+    def dispatch_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Run or forward a command whose keys all belong to `route`."""
+
+
+@define(eq=False)
+class Backend:
+    """The backend for records in memory, which adds nothing. The others change what they need."""
+
+    engine: Dispatcher
+
+    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """As in `Router`."""
+        return self.engine.dispatch(row, args, caller)
+
+    def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """As in `Router`."""
+        return self.engine.dispatch_to(route, row, args, caller)
+
+    def may_hold(self, row: Row, args: list[bytes]) -> bool:
+        """Whether a request may be held here for its records, so that later ones could overtake it."""
+        return False
+
+    def may_hold_for_more(self, row: Row, args: list[bytes]) -> bool:
+        """Whether it may be held for records that its arguments do not name. The native core cannot do so."""
+        return False
+
+    def tick(self) -> None:
+        """Do the periodic work."""
+
+    def serve(self) -> None:
+        """The node's state has become NORMAL."""
+
+    def ring_changed(self, before: set[int]) -> None:
+        """The node has new routes. `before`: the slots that it had."""
