@@ -17,7 +17,7 @@ PURE_PARTS = {
 }
 PURE_MODULES = {
     *("cli.launch.backoff", "cli.launch.exits", "cli.launch.welcome", "node.engine_factory"),
-    *("node.passthrough.engine", "node.passthrough.outcomes", "node.passthrough.store"),
+    *("node.passthrough.backend", "node.passthrough.outcomes", "node.passthrough.store"),
 }
 NOT_PURE = {
     "cluster.hints.folder": "the files of hints",

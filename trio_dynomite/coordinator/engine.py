@@ -111,6 +111,7 @@ class Engine:
     deadlines: Deadlines
     load: Load
     """Counts the requests that wait."""
+    repair: AntiEntropy
     node: Node = field(init=False)
     own: OwnState = field(init=False)
     turn: Turn = field(init=False)
@@ -145,7 +146,6 @@ class Engine:
     common: Common = field(init=False)
     acknowledgements: Acknowledgements = field(init=False)
     eviction: Eviction = field(init=False)
-    repair: AntiEntropy = field(init=False)
     moves: Moves = field(init=False)
     disk: FullDisk = field(init=False)
     memory: FullMemory = field(init=False)
@@ -197,7 +197,6 @@ class Engine:
         self.quorums = Quorums(comparing, self.executor, self.forwarder, self.long_replies, self.messages)
         self.common = Common(self.broadcasts, self.keyspace.clock)
         self.common.topics[TERMS] = Topic(self.terms.written, self.terms.merge)
-        self.repair = AntiEntropy(roster)
         self.repair.tombstones.on_emptied = self._emptied
         self.moves = Moves(roster, self.table, self.repair.handoff, self.doubts)
         garbage = EarlyCollection(roster, self.table, self.repair.tombstones, self.terms)
@@ -353,7 +352,7 @@ class Engine:
 
     def submit_joint(self, row: Row, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
         """As in `Router`."""
-        return self.spanning.submit(row, args, caller, script)
+        return self.backend.joint_refusal or self.spanning.submit(row, args, caller, script)
 
     def may_span(self, request: Request) -> bool:
         """As in `Router`."""
@@ -551,6 +550,8 @@ class Engine:
 
     def needs_agreement_of(self, peer: Peer) -> bool:
         """As in `Coordinator`."""
+        if self.backend.relies_on_hints:
+            return True  # even a drained peer may have hints, which come before its answer
         is_near = not self.roster.is_far(peer)
         return self.own.has_all_data and (
             (is_near and self.roster.holdings.is_behind)

@@ -1,6 +1,7 @@
 """Make the engine of a node from the settings, with its peers and members, but without sockets."""
 
 from collections.abc import Callable
+from functools import partial
 
 from attrs import evolve
 
@@ -14,6 +15,7 @@ from trio_dynomite.cluster.peers.peer import make_peer
 from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.cluster.peers.roster import Roster
 from trio_dynomite.cluster.peers.settings import RosterSettings
+from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.config import Gossip, Settings
 from trio_dynomite.config.kinds import PRIMARIES
@@ -96,13 +98,7 @@ def build_engine(
         Broadcasts(neighbours),
         log,
     )
-    engine = _kind(store)(
-        roster,
-        make_routes(view, node, peers, keyspace),
-        Deadlines(settings.timeouts.request, roster),
-        Load(settings.limits.requests_in_flight, settings.limits.request_bytes),
-    )
-    _add_backend(engine, settings)
+    engine = _make_engine(roster, settings)
     known = {member.name: Member.of(member, 0) for member in members}
     known[name] = Member.of(node, now_ms)
     roster.members = Members(roster, known, engine.adopt, engine.moves.follow)
@@ -120,27 +116,36 @@ def build_engine(
     return engine
 
 
-def _kind(store: Store) -> type[Engine]:
-    if store.capabilities.has_stamps:
-        return Engine
-    from trio_dynomite.node.passthrough.engine import PassthroughEngine
+def _make_engine(roster: Roster, settings: Settings) -> Engine:
+    """Make the engine, with the backend for its store. Each backend is imported only if it is needed."""
+    store, able = roster.store, roster.store.capabilities
+    make = partial(
+        Engine,
+        roster,
+        make_routes(roster.own.view, roster.node, roster.peers, roster.keyspace),
+        Deadlines(settings.timeouts.request, roster),
+        Load(settings.limits.requests_in_flight, settings.limits.request_bytes),
+    )
+    if not able.has_stamps:
+        from trio_dynomite.node.passthrough.backend import NoRepair, PlainCache
+        from trio_dynomite.node.passthrough.store import PassthroughStore
 
-    return PassthroughEngine
-
-
-def _add_backend(engine: Engine, settings: Settings) -> None:
-    """Give the engine the backend for its store. Each is imported only if it is needed."""
-    store, able = engine.store, engine.store.capabilities
-    if able.is_remote and able.has_stamps:
+        assert isinstance(store, PassthroughStore)
+        engine = make(NoRepair(roster))
+        engine.use(PlainCache(engine, store))
+        return engine
+    engine = make(AntiEntropy(roster))
+    if able.is_remote:
         from trio_dynomite.coordinator.remote.backend import ServerBackend
         from trio_dynomite.storage.remote.store import RemoteStore
 
         assert isinstance(store, RemoteStore)
         engine.use(ServerBackend(engine, store, settings.memcached.warm_up))
-    elif not (able.is_remote or able.is_in_memory):
+    elif not able.is_in_memory:
         from trio_dynomite.coordinator.disk_backend import DiskBackend
 
         engine.use(DiskBackend(engine))
+    return engine
 
 
 def _roster_settings(

@@ -6,7 +6,7 @@ its records are here, or dispatches it: then the engine routes and runs it as if
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, ClassVar, Protocol
 
 from attrs import define
 
@@ -31,6 +31,10 @@ class Backend:
     """The backend for records in memory, which adds nothing. The others change what they need."""
 
     engine: Dispatcher
+    joint_refusal: ClassVar[bytes | None] = None
+    """The error for transactions, if the storage cannot run them."""
+    relies_on_hints: ClassVar[bool] = False
+    """Whether only hints bring a replica the writes that it has missed."""
 
     def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """As in `Router`."""

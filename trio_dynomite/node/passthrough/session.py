@@ -15,7 +15,7 @@ from attrs import define, field
 from trio_dynomite.commands.row import OTHER_WRITE, Row
 from trio_dynomite.commands.table import QUICK
 from trio_dynomite.data.databases import MARK
-from trio_dynomite.node.passthrough.engine import PassthroughEngine
+from trio_dynomite.node.passthrough.backend import PlainCache
 from trio_dynomite.node.passthrough.outcomes import builds, probe
 from trio_dynomite.node.passthrough.store import ERRORS
 from trio_dynomite.protocol.replies import error
@@ -63,7 +63,7 @@ class Group(Place):
     """Commands that the server runs one after the other."""
 
     client: PassthroughSession = field(kw_only=True)
-    engine: PassthroughEngine = field(kw_only=True)
+    cache: PlainCache = field(kw_only=True)
     size: int = field(kw_only=True)
     replicated: Sequence[Replicated] = field(kw_only=True)
     flushes: int = field(kw_only=True)
@@ -71,32 +71,30 @@ class Group(Place):
     def __init__(
         self,
         client: PassthroughSession,
-        engine: PassthroughEngine,
+        cache: PlainCache,
         size: int,
         replicated: Sequence[Replicated],
         requests: int,
     ) -> None:
         # Written out because it runs for every request. The queue may read any field of a place.
-        self.client, self.engine, self.size, self.replicated = client, engine, size, replicated
-        self.flushes = engine.passthrough.flushes
+        self.client, self.cache, self.size, self.replicated = client, cache, size, replicated
+        self.flushes = cache.store.flushes
         self.reply = self.batch = self.reading = self.then = self.messages = None
         self.is_blocked = self.is_unheard = self.writes = False
         self.session, self.need, self.failure, self.rows = client, 0, b"", ()
-        self.promised, self.requests, self.asked_s = _NONE, requests, engine.turn.mono_s
+        self.promised, self.requests, self.asked_s = _NONE, requests, cache.turn.mono_s
 
     def replied_one(self, reply: Any) -> None:
         """Take the reply to a single command."""
         if self.replicated or reply is LOST or reply[0] in ERRORS:
             self.replied(LOST if reply is LOST else [reply])
             return
-        engine = self.engine
-        engine.load.end(self.size)
+        self.cache.load.end(self.size)
         self._answer(reply)
 
     def replied(self, replies: Any) -> None:
         """Take all replies. If the server is lost, this session of the node ends."""
-        engine = self.engine
-        engine.load.end(self.size)
+        self.cache.load.end(self.size)
         if replies is LOST:
             return
         if self.replicated:
@@ -108,12 +106,12 @@ class Group(Place):
 
     def _replicate(self, replies: list[bytes]) -> None:
         """Send the writes to the other replicas, and remove the replies about keys."""
-        engine, is_flushed = self.engine, self.flushes != self.engine.passthrough.flushes
+        cache, is_flushed = self.cache, self.flushes != self.cache.store.flushes
         for replicated in self.replicated:
             reply = replies[replicated.at]
             if reply[0] not in ERRORS and not is_flushed:
                 found = replies[replicated.at - len(replicated.keys) : replicated.at]
-                engine.pass_on(
+                cache.pass_on(
                     replicated.route, replicated.row, replicated.args, reply, replicated.keys, found
                 )
         for replicated in reversed(self.replicated):
@@ -124,7 +122,7 @@ class Group(Place):
         client = self.client
         if client.hears_at_once(self):
             client.server.statistics.durations.late.append(
-                (self.engine.turn.mono_s - self.asked_s, self.requests)
+                (self.cache.turn.mono_s - self.asked_s, self.requests)
             )
             client.pipe.write(reply)
         else:
@@ -134,7 +132,7 @@ class Group(Place):
     def _count_errors(self, replies: list[bytes]) -> None:
         for reply in replies:
             if reply[0] in ERRORS:
-                self.engine.passthrough.note_error(reply)
+                self.cache.store.note_error(reply)
                 text = reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace")
                 self.client.server.statistics.tallies.gave_error(text)
 
@@ -243,12 +241,12 @@ class PassthroughSession(Session):
         return at
 
     def _pass_on(self, data: bytes, count: int, replicated: Sequence[Replicated]) -> None:
-        engine: PassthroughEngine = self.server.engine  # type: ignore[assignment]
-        store, size = engine.passthrough, len(data)
-        group = Group(self, engine, size, replicated, count)
+        cache: PlainCache = self.server.engine.backend  # type: ignore[assignment]
+        store, size = cache.store, len(data)
+        group = Group(self, cache, size, replicated, count)
         self._queue.append(group)
         self.unanswered.add(OTHER_WRITE, None)
-        engine.load.begin(size)
+        cache.load.begin(size)
         store.speak(self.resp)
         store.passed += count
         if replicated:

@@ -1,5 +1,5 @@
-"""The engine of the mode without timestamps: requests go to the server as bytes, and so do its replies to the
-client.
+"""The backend of the mode without timestamps: requests go to the server as bytes, and so do its replies to
+the client.
 
 A read goes to the server of the node that serves it. A write goes to the primary's server first, whose reply
 fixes its place in the order; the other replicas run it in that order. Everything uses one connection, so
@@ -9,7 +9,7 @@ clients and peers of a node see the same order.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ClassVar
 
 import hiredis
 from attrs import define, field
@@ -20,9 +20,9 @@ from trio_dynomite.commands.keys.sort_options import patterns
 from trio_dynomite.commands.memcached.rows import NAMES
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.all_keys import keyspace_commands
-from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.multi_key import scatter
 from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT, reads_more_keys
+from trio_dynomite.coordinator.requests.backend import Backend
 from trio_dynomite.coordinator.requests.request import made
 from trio_dynomite.coordinator.routing.routes import VERIFIED
 from trio_dynomite.data.effect import REQUEST
@@ -38,8 +38,11 @@ from trio_dynomite.storage.servers.pipe import LOST
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.turn import Turn
 
 
 @define(eq=False)
@@ -84,7 +87,7 @@ _SCRIPTS = error("ERR scripts do not work in a plain cache (redis.stamps)")
 class Asked:
     """A request that the server is answering."""
 
-    engine: PassthroughEngine
+    cache: PlainCache
     route: Route
     row: Row
     args: list[bytes]
@@ -104,64 +107,58 @@ class Asked:
 
     def replied(self, reply: Any, found: Sequence[bytes] = ()) -> None:
         """Take the server's reply. If the server is lost, this session of the node ends."""
-        engine = self.engine
-        engine.load.end(self.size)
+        cache = self.cache
+        cache.load.end(self.size)
         if reply is LOST:
             return
         if reply[0] in ERRORS:
-            engine.passthrough.note_error(reply)
-            engine.executor.on_failed(self.row, reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace"))
-        elif self.row.write and not self.route.is_alone and self.flushes == engine.passthrough.flushes:
-            engine.pass_on(self.route, self.row, self.args, reply, self.keys, found)
-            engine.answer(self.route, self.row, self.args, reply, self.level, self.waiter)
+            cache.store.note_error(reply)
+            text = reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace")
+            cache.engine.executor.on_failed(self.row, text)
+        elif self.row.write and not self.route.is_alone and self.flushes == cache.store.flushes:
+            cache.pass_on(self.route, self.row, self.args, reply, self.keys, found)
+            cache.answer(self.route, self.row, self.args, reply, self.level, self.waiter)
             return
         self.waiter.done(reply)
 
 
 @define(eq=False)
-class PassthroughEngine(Engine):
-    """An engine over a server that keeps only values."""
+class PlainCache(Backend):
+    """Has a server that keeps only values run the requests of one node. It dispatches none to the engine."""
 
-    passthrough: PassthroughStore = field(init=False)
-    """Its store, with the right type."""
+    engine: Engine
+    store: PassthroughStore
+    load: Load = field(init=False)
+    turn: Turn = field(init=False)
+    joint_refusal: ClassVar[bytes | None] = _NO_TRANSACTIONS
+    relies_on_hints: ClassVar[bool] = True
 
     def __attrs_post_init__(self) -> None:
-        Engine.__attrs_post_init__(self)
-        assert isinstance(self.store, PassthroughStore)
-        self.passthrough = self.store
-        self.repair = NoRepair(self.roster)
-        self.passthrough.may_lack_hints = self._may_lack_hints
-
-    def needs_agreement_of(self, peer: Peer) -> bool:
-        """Return True: a drained peer may have hints, which come before its answer."""
-        return True
+        self.load, self.turn = self.engine.load, self.engine.turn
+        self.store.may_lack_hints = self._may_lack_hints
 
     def _may_lack_hints(self) -> bool:
         """Whether a peer that may be running has not answered a sync, which it does after its hints.
 
         A drained peer does not count, since it may be about to end."""
-        peers = [peer for peer in self.roster.peers.values() if peer.state is not NodeState.STANDBY]
+        peers = [peer for peer in self.engine.roster.peers.values() if peer.state is not NodeState.STANDBY]
         return any([peer.is_neighbour and not (peer.synced or peer.was_refused) for peer in peers])
 
-    def dispatch(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command."""
         if row.has_one_key:
-            return self.submit_to(self.table.of_key(args[row.first]), row, args, caller)
+            return self.submit_to(self.engine.table.of_key(args[row.first]), row, args, caller)
         if row.spread is Spread.KEYSPACE:
-            return keyspace_commands.submit(self.walker, row, args, caller)
+            return keyspace_commands.submit(self.engine.walker, row, args, caller)
         refusal = self._refusal(row, args)
         if refusal is not None:
             return refusal
-        routes = self.table.of_keys(row.keys(args))
+        routes = self.engine.table.of_keys(row.keys(args))
         if not routes:
             return _NO_KEYS
         if len(routes) == 1 or self._are_here(row, routes, caller):
             return self.submit_to(routes[0], row, args, caller)
-        return CROSS_SLOT if row.spread is Spread.KEY else scatter.submit(self, row, args, caller)
-
-    def submit_joint(self, row: Row, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
-        """Refuse what the node would run as a transaction, such as DEBUG OBJECT."""
-        return _NO_TRANSACTIONS
+        return CROSS_SLOT if row.spread is Spread.KEY else scatter.submit(self.engine, row, args, caller)
 
     def _refusal(self, row: Row, args: list[bytes]) -> bytes | None:
         if row.name.startswith(("eval", "fcall")):
@@ -172,9 +169,9 @@ class PassthroughEngine(Engine):
         except CommandError as mistake:
             return error(str(mistake))
         stores_sorted = row.more_keys is not None and len(row.keys(args)) > 1
-        if stores_sorted and patterns(args) and len(self.table.routes) > 1:
+        if stores_sorted and patterns(args) and len(self.engine.table.routes) > 1:
             return CROSS_SLOT  # a replica that lacks a pattern's key would store another list
-        return CROSS_SLOT if reads_more_keys(self, row, args) else None
+        return CROSS_SLOT if reads_more_keys(self.engine, row, args) else None
 
     def _are_here(self, row: Row, routes: list[Route], caller: Caller) -> bool:
         """Whether this node's server can answer a read whose keys have different primaries."""
@@ -183,7 +180,7 @@ class PassthroughEngine(Engine):
         lanes = caller.lanes
         return all([route.serves and not (lanes and lanes.hold(route)) for route in routes])
 
-    def dispatch_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command whose keys all belong to `route`."""
         if row.write:
             if route.is_ready and not ((lanes := caller.lanes) and lanes.hold(route)):
@@ -195,7 +192,7 @@ class PassthroughEngine(Engine):
             return _NO_LEVEL
         elif route.serves and not ((lanes := caller.lanes) and lanes.hold(route)):
             return self._ask(route, row, args, caller)
-        return self.elsewhere(route, row, args, caller)
+        return self.engine.elsewhere(route, row, args, caller)
 
     def _write_rarely(
         self, route: Route, row: Row, args: list[bytes], caller: Caller, need: int
@@ -203,8 +200,8 @@ class PassthroughEngine(Engine):
         if need == VERIFIED:
             return _NO_LEVEL
         if route.is_changing:
-            return self.forwarder.until_agreed(route, row, args, caller)
-        self.counters.refused += 1
+            return self.engine.forwarder.until_agreed(route, row, args, caller)
+        self.engine.counters.refused += 1
         return nothing_done(route.write_shortfall[caller.write_level] or "the level cannot be reached")
 
     def _ask(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
@@ -212,7 +209,7 @@ class PassthroughEngine(Engine):
         if refusal is not None:
             return refusal
         data = pack(tuple(args))  # type: ignore[arg-type]
-        size, store = len(data), self.passthrough
+        size, store = len(data), self.store
         asked = Asked(self, route, row, args, caller.write_level, caller.wait(), size, store.flushes)
         self.load.begin(size)
         store.speak(caller.resp)
@@ -232,7 +229,7 @@ class PassthroughEngine(Engine):
         """Reply when the level allows it: our server has run the write, and the replicas get it in this
         turn."""
         route = self._now(route, row, args)
-        made(waiter, self.keyspace.clock.last >> NODE_BITS)
+        made(waiter, self.engine.keyspace.clock.last >> NODE_BITS)
         need = route.acks[level]
         if need > 0 and route.batch.effects:
             route.batch.waiting.append((need, waiter, reply))
@@ -258,14 +255,14 @@ class PassthroughEngine(Engine):
             route = self._now(route, row, args)
             effects = route.batch.effects
             if not effects:
-                self.sender.dirty.append(route)
+                self.engine.sender.dirty.append(route)
             # A hint has only the key of its effect, so each further key gets an effect that does nothing.
             for key in (args[row.first],) if row.has_one_key else row.keys(args):
-                clock = self.keyspace.clock.next() >> NODE_BITS
-                effects += (REQUEST, self.passthrough.slot_of(key), key, clock, request, 0)
+                clock = self.engine.keyspace.clock.next() >> NODE_BITS
+                effects += (REQUEST, self.store.slot_of(key), key, clock, request, 0)
                 request = _NOTHING
             found = _EXISTS  # the next piece builds on this one
 
     def _now(self, route: Route, row: Row, args: list[bytes]) -> Route:
         """Return the current route, in case the ring has changed since the request was sent."""
-        return self.table.of_key(row.keys(args)[0]) if route.is_retired else route
+        return self.engine.table.of_key(row.keys(args)[0]) if route.is_retired else route
