@@ -26,7 +26,8 @@ from trio_dynomite.membership.messages import cluster_head
 from trio_dynomite.membership.messages import encode as datagram
 from trio_dynomite.network.hub.tls import client_context
 from trio_dynomite.network.sealing import Seal
-from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
+from trio_dynomite.protocol.frames import BASELINE, PROTOCOL, FrameReader, Kind, encode
+from trio_dynomite.protocol.messages import Claim, History
 from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
@@ -161,7 +162,8 @@ def member(node: LocalNode, name: str = "") -> Member:
 
 def question(*who: Member) -> bytes:
     """Asks who the members are."""
-    return encode(Kind.MEMBERS, PROTOCOL, *CLUSTER, [encode_member(each) for each in who])
+    claim = Claim(history=History()).packed()
+    return encode(Kind.MEMBERS, PROTOCOL, *CLUSTER, [encode_member(each) for each in who], claim)
 
 
 def hello(node: LocalNode) -> bytes:
@@ -179,6 +181,7 @@ def hello(node: LocalNode) -> bytes:
         0,
         False,
         encode_member(member(node)),
+        BASELINE,
     )
 
 

@@ -1,20 +1,26 @@
-"""A cluster of the released version is upgraded node by node, while clients write and read."""
+"""Clusters of the last release are upgraded node by node. Older ones pass through it, or stop all nodes."""
 
+from collections.abc import Callable
 from contextlib import ExitStack
+from functools import cache
 from pathlib import Path
 from typing import Any
 
 import pytest
-from redis import ResponseError
 
+from tests.integration import forking
 from tests.integration.certificates import certify
 from tests.integration.cluster import ONE, QUORUM, Writers, assert_kept, client, key_led_by, set_all
 from tests.integration.conftest import MakeCluster
 from tests.integration.released_data import ENGINES, READS, WRITES, sections
+from tests.integration.seeded import SeededNodes, seed
 from tests.released import FIRST, LATEST, SECOND, check_out, run_released
-from trio_dynomite.testing.local import LocalNode
+from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
+Code = Callable[[str], Path]
+OLDER = [FIRST, SECOND]
+WAY = "upgrade all nodes to 0.3.0 first"
 
 
 def code_of(commit: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
@@ -25,15 +31,9 @@ def code_of(commit: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="module")
-def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The directory of the first release's code."""
-    return code_of(FIRST, tmp_path_factory)
-
-
-@pytest.fixture(scope="module", params=[SECOND, LATEST])
-def later(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The directory of a later release's code."""
-    return code_of(request.param, tmp_path_factory)
+def code(tmp_path_factory: pytest.TempPathFactory) -> Code:
+    """Returns the directory of a release's code."""
+    return cache(lambda commit: code_of(commit, tmp_path_factory))
 
 
 def run_this(node: LocalNode) -> None:
@@ -41,50 +41,107 @@ def run_this(node: LocalNode) -> None:
     node.variables.clear()
 
 
-def version_of(node: LocalNode) -> str:
-    """Which of both runs: only this one tells what its core is."""
-    return "this" if "trio_dynomite_core" in node.info("server") else "released"
+def upgrade(cluster: LocalCluster, writers: Writers, directory: Path | None = None) -> None:
+    """Restart one node after the other with the code in `directory`, or with the code under test."""
+    writers.wait_more()
+    for node in cluster:
+        node.stop()
+        run_this(node)
+        if directory is not None:
+            run_released(node, directory)
+        node.start()
+        node.wait_ready()
+        cluster.wait_connected()
+        writers.wait_more()
 
 
-def test_nothing_is_lost_while_nodes_are_upgraded_one_by_one(
-    make_cluster: MakeCluster, released: Path
+def is_released(node: LocalNode) -> bool:
+    return "acl_access_denied_db" not in node.info("stats")
+
+
+@pytest.mark.parametrize("commit", OLDER)
+def test_rolling_upgrade_through_the_last_release_loses_nothing(
+    make_cluster: MakeCluster, code: Code, commit: str
 ) -> None:
     cluster = make_cluster(start=False)
     for node in cluster:
-        run_released(node, released)
+        run_released(node, code(commit))
     cluster.start()
-    assert [version_of(node) for node in cluster] == ["released"] * 3
 
-    # The released version can lose writes at DC_ONE when it is stopped.
+    # The first release can lose writes at DC_ONE when it is stopped.
     with Writers([*cluster], QUORUM) as writers:
-        writers.wait_more()
-        for node in cluster:
-            node.stop()
-            run_this(node)
-            node.start()
-            node.wait_ready()
-            cluster.wait_connected()
-            writers.wait_more()
+        upgrade(cluster, writers, code(LATEST))
+        assert all(map(is_released, cluster))
+        upgrade(cluster, writers)
 
-    assert [version_of(node) for node in cluster] == ["this"] * 3
+    assert not any(map(is_released, cluster))
     for node in cluster:
         assert_kept(writers, node, QUORUM)
         with client(node, db=1) as connected:
             assert connected.dbsize() == 0
 
 
+@pytest.mark.parametrize(("commit", "engine"), [(FIRST, "memory"), (SECOND, "rocksdb")])
+def test_older_node_is_refused_until_all_are_upgraded_and_no_key_is_lost(
+    make_cluster: MakeCluster, code: Code, tmp_path: Path, commit: str, engine: str
+) -> None:
+    cluster = make_cluster({"dc1": [1, 1, 1]}, sections(engine, tmp_path), start=False)
+    for node in cluster:
+        run_released(node, code(commit))
+    cluster.start()
+    early, older, _ = cluster
+    keys = [f"key:{number}" for number in range(50)]
+    with client(older, QUORUM) as connected:
+        assert all([connected.set(key, key) for key in keys])
+
+    early.stop()
+    run_this(early)
+    early.start()
+
+    logging = [early] if commit == FIRST else [early, older]  # the first release logs no refusals
+    wait_until(lambda: all([WAY in node.log_text() for node in logging]), "the refusal is logged")
+    wait_until(lambda: WAY in forking.run("status", cwd=early.directory).stderr, "status shows the refusal")
+    assert not older.sees(early.name)
+    with client(older, QUORUM) as connected:
+        assert connected.set("meanwhile", "meanwhile")
+
+    for node in cluster:
+        node.stop()
+        run_this(node)
+    cluster.start()
+
+    for node in cluster:
+        with client(node, QUORUM) as connected:
+            assert connected.mget([*keys, "meanwhile"]) == [key.encode() for key in [*keys, "meanwhile"]]
+
+
+@pytest.mark.parametrize("is_seed_older", [True, False])
+def test_older_seed_or_asking_node_is_refused(code: Code, tmp_path: Path, is_seed_older: bool) -> None:
+    with SeededNodes(tmp_path) as seeded:
+        first, second = seeded.lay_out("node1", "rack1"), seeded.lay_out("node2", "rack2")
+        run_released(first if is_seed_older else second, code(SECOND))
+        seeded.configure(first.name, seed(first)).start()
+        first.wait_ready()
+
+        seeded.configure(second.name, seed(first)).start()
+
+        wait_until(lambda: WAY in first.log_text() and WAY in second.log_text(), "both log the refusal")
+        assert "peer.up" not in first.log_text() + second.log_text()
+
+
 @pytest.mark.parametrize("engine", ENGINES)
+@pytest.mark.parametrize("commit", [SECOND, LATEST])
 def test_data_of_later_releases_opens_whole(
-    make_cluster: MakeCluster, later: Path, tmp_path: Path, engine: str
+    make_cluster: MakeCluster, code: Code, commit: str, tmp_path: Path, engine: str
 ) -> None:
     cluster = make_cluster({"dc1": [1]}, sections(engine, tmp_path), start=False)
     node = cluster["node1"]
-    run_released(node, later)
+    run_released(node, code(commit))
     cluster.start()
     for request in [*WRITES, ["COPY", "list", "copy", "DB", 3]]:
         assert not isinstance(node.command(*request), Exception), request
     before = node.info("dynomite")
-    assert "acl_access_denied_db" not in node.info("stats"), "this is other code"
+    assert is_released(node)
 
     assert node.stop() == 0
     run_this(node)
@@ -97,13 +154,11 @@ def test_data_of_later_releases_opens_whole(
     assert node.info("dynomite")["data_id"] == before["data_id"]
 
 
-def test_pipelines_go_through_nodes_of_both_versions(make_cluster: MakeCluster, released: Path) -> None:
+def test_pipelines_go_through_nodes_of_both_versions(make_cluster: MakeCluster, code: Code) -> None:
     cluster = make_cluster(start=False)
-    run_released(cluster["node2"], released)
+    run_released(cluster["node2"], code(LATEST))
     cluster.start()
     keys = [key_led_by(cluster, node, word) for node in cluster for word in "abc"]
-    with client(cluster["node1"]) as connected, pytest.raises(ResponseError, match="while node2 runs"):
-        connected.select(1)
 
     for node in cluster:
         for level in (ONE, QUORUM):
@@ -138,23 +193,16 @@ def scanned(clients: list[Any]) -> set[bytes]:
 
 
 def test_one_rolling_restart_upgrades_nodes_and_enables_secret_and_tls(
-    make_cluster: MakeCluster, released: Path
+    make_cluster: MakeCluster, code: Code
 ) -> None:
     """Each gets the new version, the secret and TLS with its restart; nobody refuses the released ones."""
     cluster = make_cluster(start=False)
     certify(cluster)
     for node in cluster:
-        run_released(node, released)
+        run_released(node, code(LATEST))
     cluster.start()
     cluster.configure({"peers": {"secret": "a secret of nodes", "tls": "all", "strict": False}})
     with Writers([*cluster], QUORUM) as writers:
-        for node in cluster:
-            writers.wait_more()
-            node.stop()
-            run_this(node)
-            node.start()
-            node.wait_ready()
-            cluster.wait_connected()
-        writers.wait_more()
+        upgrade(cluster, writers)
     for node in cluster:
         assert_kept(writers, node, QUORUM)

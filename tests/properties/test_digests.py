@@ -85,7 +85,7 @@ def assert_told_apart(here: Store, there: Store) -> None:
     assert (branch_digests([0] * 127 + ours) != branch_digests([0] * 127 + theirs)) is is_different
     assert (here.digest_of(NAMES) != there.digest_of(NAMES)) is bool(differing)
     assert {key for key in NAMES if here.digest_of([key]) != there.digest_of([key])} == differing
-    listed = [key_digests(store.digests(SLOT), is_mixed=True) for store in (here, there)]
+    listed = [key_digests(store.digests(SLOT)) for store in (here, there)]
     both = listed[0].keys() & listed[1].keys()
     assert {key for key in both if listed[0][key] != listed[1][key]} == differing & both
 
@@ -148,7 +148,7 @@ def test_native_store_computes_pythons_mixed_and_truncated_digests(history: Any)
         for distance, name, key, node, _ in history:
             write(store, WRITES[name](key, START + distance), node)
         forms = [{"is_mixed": True}, {"is_mixed": False}]
-        found.append([(store.slot_digests([SLOT], **form), store.digest_of(NAMES, **form)) for form in forms])
+        found.append([(store.slot_digests([SLOT], **form), store.digest_of(NAMES)) for form in forms])
     assert found[0] == found[1]
 
 
@@ -158,4 +158,3 @@ def test_truncated_digests_are_those_of_the_released_versions(kind: str) -> None
     for at, name in enumerate(["flush", "set with expiry", "field", "list"]):
         write(store, WRITES[name](NAMES[at - 1], START + (at << 20)))
     assert store.slot_digests([SLOT], is_mixed=False) == [18116344117937636634]
-    assert store.digest_of(NAMES, is_mixed=False) == 7136822432577704694

@@ -369,8 +369,8 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "A refusal separates {name} from {nodes}",
             "{raw_reason}.",
-            "Compare their files and secrets. If they are two clusters, one side may have the only copy of"
-            " your keys: read docs/runbooks.md before you empty a node.",
+            "Compare their versions, files and secrets. If they are two clusters, one side may have the only"
+            " copy of your keys: read docs/runbooks.md before you empty a node.",
         ),
         "peers_behind": Advice(
             WARNING,

@@ -146,11 +146,7 @@ def availability_of(
         found = others or list(_seen_from_here(engine, datacenter))
     unready = {number for report in kin for number in report.unready}
     # The routes of another ring have other numbers, so all routes of such a primary count.
-    unable = {
-        name
-        for name, report in reports.items()
-        if report.hides_full_storage or (report.unready and report.ring != table.view.ring)
-    }
+    unable = {name for name, report in reports.items() if report.unready and report.ring != table.view.ring}
     for route, now in zip(table.routes, found, strict=True):
         if now.primary != NO_PRIMARY and route.placement.in_datacenter(datacenter)[now.primary] in unable:
             unready.add(route.number)

@@ -136,7 +136,7 @@ def _reported(server: Server, heard: Received | None) -> dict[str, Any]:
         report.clock_ahead_s,
         report.clock_is_off,
         _tenths(report.agreed_s),
-        None if report.peers is None else list(map(_replica, report.peers)),
+        list(map(_replica, report.peers)),
         report.saved,
         rounded(report.spanning_per_s) if is_fresh and report.spanning_per_s is not None else None,
         _seconds(report.spanning_s) if is_fresh else None,

@@ -82,8 +82,7 @@ class Observer:
         engines = [server.settings.engine_of(node) for node in server.settings.nodes]
         has_servers = any([name in kinds.SERVED for name in engines])
         is_edited = not (engine.roster.members.is_open or result["cluster"]["is_agreed"])
-        older = frozenset(self.reports.older)
-        settings = Settings(server.settings.hints.max_window, listed, has_servers, is_edited, older)
+        settings = Settings(server.settings.hints.max_window, listed, has_servers, is_edited)
         result["problems"] = find_problems(result, troubles, settings)
         result["status"] = status_of(result["problems"])
         return result

@@ -67,8 +67,6 @@ class Settings:
     """A node that has lost its server closes its ports, so its peers cannot tell it from one that ended."""
     is_edited: bool = False
     """Whether a peer runs with other `[[nodes]]`, so that a node that is down may have been deleted."""
-    older: frozenset[str] = frozenset()
-    """The peers with a version that sends no reports."""
 
 
 def status_of(problems: Sequence[Problem]) -> str:
@@ -90,7 +88,7 @@ def find_problems(
         *missing,
         *_not_serving(document, troubles),
         *_troubles(document, troubles),
-        *_mixed_versions(document, settings),
+        *_mixed_versions(document),
     ]
     return sorted(found, key=lambda problem: (_ORDER.index(problem["severity"]), -problem["since"]))
 
@@ -315,13 +313,13 @@ def _not_serving(document: Document, troubles: Mapping[str, Sequence[Trouble]]) 
             yield _problem("node_warming", NOTICE, [name], since, f"{name} is syncing", detail)
 
 
-def _mixed_versions(document: Document, settings: Settings) -> Iterator[Problem]:
+def _mixed_versions(document: Document) -> Iterator[Problem]:
     """Only nodes that are up count: one that is down may come back with another version."""
     up = [node for node in document["nodes"] if node["liveness"] == "up"]
-    known = [node for node in up if node["version"] or node["name"] in settings.older]
+    known = [node for node in up if node["version"]]
     groups: dict[str, list[str]] = {}
     for node in known:
-        groups.setdefault(node["version"] or "an older version", []).append(node["name"])
+        groups.setdefault(node["version"], []).append(node["name"])
     if len(groups) < 2:
         return
     parts = [

@@ -51,8 +51,6 @@ class Reports:
     """See `Observer.turn`."""
     heard: dict[str, Received] = field(factory=dict)
     """By name, this node's own report, too."""
-    older: set[str] = field(factory=set)
-    """Peers whose last answer has shown that they do not know the question."""
     with_other_users: list[str] = field(factory=list)
     """The last result of `compare_users`."""
     _compares_s: float = 0.0
@@ -114,7 +112,7 @@ class Reports:
     @property
     def missing(self) -> list[str]:
         """The peers that are up and were asked, but of whose problems nothing current is known."""
-        peers, lacking = self.server.engine.roster.peers, self._waiting - self.older - self.fresh.keys()
+        peers, lacking = self.server.engine.roster.peers, self._waiting - self.fresh.keys()
         return sorted([name for name in lacking if name in peers and peers[name].is_up])
 
     def _send(self) -> None:
@@ -149,11 +147,9 @@ class Reports:
         return [peer for datacenter, peer in chosen.items() if datacenter != own]
 
     def _answered(self, name: str, answer: Any) -> None:
-        """Older nodes do not know the question, and answer with nothing."""
         report = _report_in(answer)
         if report is not None:
             self.heard[name] = Received(report, self.server.engine.turn.mono_s)
-        (self.older.add if answer is None else self.older.discard)(name)
         self._waiting.discard(name)
         if name in self._awaited:
             self._awaited.remove(name)

@@ -73,7 +73,7 @@ from trio_dynomite.data.effect import FIELDS, last_clock, newest_clock
 from trio_dynomite.data.stamp import NODE_MASK, milliseconds
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol import replies
-from trio_dynomite.protocol.calls import Command, NodeCall, Survey, read_call
+from trio_dynomite.protocol.calls import NodeCall, Survey, read_call
 from trio_dynomite.storage.expiry import DEL_FOR_ALL
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.topology.plan import FORMER
@@ -709,8 +709,6 @@ class Engine:
                     self._hear(answer, call)
                 case Survey() as survey:
                     self.walker.serve(survey, answer.done)
-                case Command(read_level, write_level, resp, args):
-                    self.serving.run(answer, (read_level, write_level, resp, None), args)
                 case None:
                     answer.done(None)
 

@@ -5,8 +5,9 @@ In a sum, every timestamp has a random factor: the hash of its key or element. S
 all 96 bits of a timestamp and all 64 of its factor have an effect. The digest that replicas exchange is a
 hash of the sum, and misses a difference with a chance of about 2**-64.
 
-Nodes without `Ability.DIGESTS` know only the **truncated** digest: the lowest 64 bits of the same sum. It has
-16 bits of a timestamp's milliseconds, and misses about one write in 4000.
+Versions before 0.3.0 have stored only the lowest 64 bits of each slot's sum. Until a node has recomputed
+these (`Ability.SHORT_SUMS`), its slots are compared by those bits, the **truncated** digest. It has 16 bits
+of a timestamp's milliseconds, and misses about one write in 4000.
 
 WATCH compares 63 bits of a key's digest.
 """

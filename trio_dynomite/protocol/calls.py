@@ -1,7 +1,7 @@
-"""The calls in a RUN frame, and their answers: commands, surveys of keys, and calls about the node itself.
+"""The calls in a RUN frame, and their answers: surveys of keys, and calls about the node itself.
 
-Fields travel as in `messages.py`. An entry of the frame was made for commands; the other calls are marked by
-negative hops, and begin with their name. A node answers None to a call that it does not know.
+Fields travel as in `messages.py`. The hops of an entry tell the two kinds apart, and its arguments begin with
+the call's name. A node answers None to a call that it does not know.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from trio_dynomite.errors import ProtocolError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.messages import Fields, RunEntry, checked
 
-_COMMAND_HOPS, _SURVEY_HOPS, _NODE_HOPS = 1, -1, -2
+_SURVEY_HOPS, _NODE_HOPS = -1, -2
 _RESP = 2
 
 
@@ -31,24 +31,6 @@ class Call(Fields):
         """Unpack an answer. Raises one of `frames.MISTAKES`."""
         is_typed = cls.answer_form is not None and isinstance(value, list)
         return checked(value, cls.answer_form) if is_typed else value
-
-
-class Command(Call):
-    """A command for a node without `Ability.GROUPS`, which may forward it once more, or from such a node."""
-
-    read_level: Level
-    write_level: Level
-    resp: int
-    args: list[bytes]
-
-    def entry(self, number: int) -> RunEntry:
-        """Pack the command."""
-        return RunEntry(number, self.read_level, self.write_level, self.resp, _COMMAND_HOPS, self.args)
-
-    @classmethod
-    def read_answer(cls, value: Any) -> list[bytes] | None:
-        """Return the reply like that of a group with one request."""
-        return None if value is None else [value]
 
 
 # Surveys (`coordinator/all_keys/`)
@@ -98,8 +80,8 @@ class ScanPage(Fields):
     cursor: int | None
     """None at the end of the stretch."""
     keys: list[bytes]
-    looked: int | None = None
-    """How many keys were read. Nodes without `Ability.GROUPS` leave it out."""
+    looked: int
+    """How many keys were read."""
 
 
 class Scan(Survey):
@@ -311,13 +293,6 @@ class KeyEvents(NodeCall):
     """Event, key, event, key…"""
 
 
-class NotifyClasses(NodeCall):
-    """Sets `notify-keyspace-events` on a node that does not share it as a topic."""
-
-    name = b"notify"
-    letters: bytes
-
-
 class AskReport(NodeCall):
     """Asks for a node's report to the admin port (`server/report/`)."""
 
@@ -379,7 +354,7 @@ class Branch(Fields):
 
 
 class Compare(NodeCall):
-    """A step of anti-entropy. Each has a form with truncated digests, and one for `Ability.DIGESTS`."""
+    """A step of anti-entropy on slots. Its digests are truncated while a node has `Ability.SHORT_SUMS`."""
 
     is_mixed: ClassVar[bool] = False
 
@@ -436,10 +411,10 @@ class SlotDifference(Fields):
     """If not 0, the slot is too large here, and must be compared in this many parts."""
 
 
-class CompareKeys(Compare):
+class CompareKeys(NodeCall):
     """Anti-entropy sends the digests of the keys in some slots."""
 
-    name, has_rest, answer_form = b"keys", True, list[SlotDifference]
+    name, has_rest, answer_form = b"mixed keys", True, list[SlotDifference]
     reads_records = True
     slots: list[SlotKeys]
 
@@ -449,13 +424,7 @@ class CompareKeys(Compare):
         return None if answer is None else [one.sent_fields() for one in answer]
 
 
-class CompareMixedKeys(CompareKeys):
-    """The same with mixed digests."""
-
-    name, is_mixed = b"mixed keys", True
-
-
-class ComparePart(CompareMixedKeys):
+class ComparePart(CompareKeys):
     """The same for one part of one slot (`peers/parts.py`). It needs `Ability.PARTS`."""
 
     name, has_rest = b"part", False
@@ -473,7 +442,7 @@ class RaiseCutoff(NodeCall):
     slots: list[int]
 
 
-# The plan of the ring (`coordinator/moves/`). Nodes without `Ability.PLANS` answer None.
+# The plan of the ring (`coordinator/moves/`).
 
 
 class PlanChanged(NodeCall):
@@ -701,7 +670,7 @@ _NODE_CALLS: dict[bytes, type[NodeCall]] = {
 }
 
 
-def read_call(entry: RunEntry) -> Command | Survey | NodeCall | None:
+def read_call(entry: RunEntry) -> Survey | NodeCall | None:
     """Unpack a call; None if it is of a newer version. Raises one of `frames.MISTAKES`."""
     if not entry.args:
         raise ProtocolError("a call without a name")
@@ -711,4 +680,4 @@ def read_call(entry: RunEntry) -> Command | Survey | NodeCall | None:
     if entry.hops == _NODE_HOPS:
         call = _NODE_CALLS.get(entry.args[0])
         return None if call is None else call.read(entry.args[1])
-    return Command(entry.read_level, entry.write_level, entry.resp, entry.args)
+    return None

@@ -20,7 +20,7 @@ from trio_dynomite.errors import ProtocolError
 
 PROTOCOL = 2
 SHORT_MAX = 1 << 30
-"""The maximum size of a frame with a short length. Versions before 0.3.0 refuse any longer one."""
+"""The maximum size of a frame with a short length."""
 FRAME_MAX = 1 << 40
 """The maximum size of a frame. It is beyond any memory, since a collection has no limit and moves as a whole.
 A frame that is refused would be sent again and again, and break the link for all keys."""
@@ -53,40 +53,30 @@ _TOKEN = 4
 
 
 class Ability(enum.IntEnum):
-    """What a node supports beyond the first version of protocol 2. Frames that need an ability are sent only
-    to nodes that have it.
+    """The bits of a node's report, beside `BASELINE`. A peer that has not reported yet has none.
 
-    Reports have the abilities and the steady clock after their original fields. Older nodes send neither, and
-    ignore both. The bits are combined as plain numbers: operations on an `IntFlag` run in Python."""
+    They are combined as plain numbers: operations on an `IntFlag` run in Python."""
 
-    GROUPS = 1  # GROUPS, ANSWERS, deadlines of surveys and of blocking requests, small cursors of SCAN
-    DATABASES = 2  # names that contain a database
+    # What the node can do. That depends on its engine, its settings or its version.
     SHARDS = 4  # the node listens at its `shard_port`; no frame depends on it
+    GUARDS = 8192  # guarded frames, and the calls that end a doubt; all nodes of a cluster or none
+    PARTS = 1 << 19  # the node compares a huge slot part by part
+    ANY_GROUPS = 1 << 20  # groups with any commands on keys of one route, and groups of reads at any level
+    LOANS = 1 << 21  # loans, and requests on keys of several primaries; all nodes of a cluster or none
+    SMALL_KEYS = 1 << 25  # its strings take the memory that they take in the native core
+
+    # Its status, which changes while it runs.
     NO_QUORUM = 8  # the node may lack acknowledged writes, and must not count for quorums
     CATCHING_UP = 16  # beside NO_QUORUM: it will count soon, so requests wait for it
-    PASSES_OVER = 64  # in choosing primaries, the node passes over replicas with the following flags
     COPIES = 32  # the node has got slots that it has yet to copy: as a primary, it would let writes wait
     LOW_MEMORY = 128  # the node or its storage server has room for deletes only
     NO_WRITES = 256  # the node's storage is full or failing: as a primary, it refuses writes
     NO_ACKS = 512  # the node cannot store the writes of others either, and acknowledges none
-    DIGESTS = 1024  # mixed digests (`data/digests.py`)
     SHORT_SUMS = 2048  # the node still recomputes older sums: its slots have only truncated digests
-    DELTAS = 4096  # offers and deltas of large records, and syncs of single keys
-    GUARDS = 8192  # guarded frames, and the calls that end a doubt
     NO_NEED = 1 << 17  # the node needs no link to the receiver of this report (`peers/neighbours.py`)
-    ANY_GROUPS = 1 << 20  # groups with any commands on keys of one route, and groups of reads at any level
-    PARTIAL_CUTOFFS = 1 << 24  # the node copies a slot afresh if a collection of tombstones has left it out
-    SMALL_KEYS = 1 << 25  # its strings take the memory that they take in the native core
-    LOANS = 1 << 21  # loans, and the calls and commands of requests on keys of several primaries
-    PLANS = 1 << 28  # the node follows a plan of the ring, and votes on its versions
-    LOANS_IN_USE = 1 << 22  # the node has loans or may get more, so nodes without LOANS must wait
-    PARTS = 1 << 19  # the node compares a huge slot part by part
-    STAMPS = 1 << 15  # heartbeats with the time of the sender's timestamps
     UNSAVED = 1 << 14  # the node has copied slots that it has not stored yet (`peers/unsaved.py`)
-    SENTINEL = 1 << 23  # the node answers SENTINEL; no frame depends on it
     ONLY_QUORUMS = 1 << 26  # the node has made no write at DC_ONE in this run or the last
     KEEPS_TOMBSTONES = 1 << 27  # former or deleted replicas may have writes that the node lacks
-    WHOLE_SLOTS = 1 << 29  # the node compares a slot with those that hold other parts of it
     LACKS_WRITES = 1 << 16  # the node is copying writes that it has missed from the receiver of this report
     NEAR_LIMIT = 1 << 18  # the node's keys nearly fill its `maxmemory`, and it may not evict all of them
     WAS_ALONE = 1 << 30  # the node may have taken writes without most of their local replicas
@@ -94,6 +84,13 @@ class Ability(enum.IntEnum):
 
 HANDICAPS = int(Ability.LOW_MEMORY | Ability.NO_WRITES | Ability.NO_ACKS)
 """The flags of a node that cannot write everything. It reports one: the larger, the less it can."""
+BASELINE = sum([1 << bit for bit in (0, 1, 6, 10, 12, 15, 23, 24, 28, 29)])
+"""The bits that every node of 0.3.0 reports, and still tests in its peers: groups, databases, passing over
+handicaps, mixed digests, deltas, stamps, Sentinel, partial cutoffs, plans and whole slots. A node that lacks
+one is refused (`peers/versions.py`)."""
+LOANS_IN_USE = 1 << 22
+"""Sent with `Ability.LOANS`, and never read. Peers of 0.3.0 then admit no older node, which would ignore
+loans."""
 
 
 class Kind(enum.IntEnum):

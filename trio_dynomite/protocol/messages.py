@@ -155,7 +155,7 @@ class Report(Message):
     ring: int
     has_all_data: bool
     abilities: int = 0
-    """See `frames.Ability`. Nodes without any send no further fields."""
+    """See `frames.Ability`."""
     steady_ms: int | None = None
 
 
@@ -186,7 +186,7 @@ class Pong(Report):
 
 
 class Busy(Message):
-    """Replaces `Pong` while a script runs. It needs no ability: older nodes take any frame for one."""
+    """Replaces `Pong` while a script runs."""
 
     kind = Kind.BUSY
 
@@ -305,7 +305,7 @@ class Ack(Message):
 
 
 class Lack(Fields):
-    """What a node has of a large record, so that it gets only the rest. Needs `Ability.DELTAS`."""
+    """What a node has of a large record, so that it gets only the rest."""
 
     key: bytes
     stamp: bytes
@@ -360,7 +360,7 @@ class Digest(Message):
     kind = Kind.DIGEST
     keys: list[Any]
     is_mixed: bool = False
-    """Otherwise they are truncated. Needs `Ability.DIGESTS`."""
+    """Always set: 0.3.0 would answer with truncated digests otherwise."""
 
 
 class Digests(Message):
@@ -417,13 +417,13 @@ class SyncSlots(Message):
     slots: list[int]
     digests: list[int]
     is_mixed: bool = False
-    """Otherwise they are truncated. Needs `Ability.DIGESTS`."""
+    """Otherwise they are truncated, since one of the nodes has `Ability.SHORT_SUMS`."""
     known: tuple[KnownKeys, ...] = ()
     """For each slot, if these were named."""
     is_part: bool = False
     """The only group in `known` is a part of the only slot (`peers/parts.py`). Needs `Ability.PARTS`."""
     wants_cutoffs: bool = False
-    """Also asks for the cutoffs of equal slots. Needs `Ability.DELTAS`."""
+    """Also asks for the cutoffs of equal slots."""
 
 
 class SlotLimits(Fields):
@@ -449,9 +449,9 @@ class Slots(Message):
     unknown_until: bytes = b""
     """If the asking node joined while this one served, the packed timestamp of that."""
     named: tuple[NamedSlot, ...] = ()
-    """Slots of this page that differ, and of which it has nothing. Needs `Ability.DELTAS`."""
+    """Slots of this page that differ, and of which it has nothing."""
     withheld: tuple[int, ...] = ()
-    """Slots of which the sync lacks keys, because their writes are in doubt. Needs `Ability.GUARDS`."""
+    """Slots of which the sync lacks keys, because their writes are in doubt."""
     parts: tuple[tuple[int, int], ...] = ()
     """Named slots that are huge, with their numbers of parts. Needs `Ability.PARTS`."""
     latecomers: tuple[tuple[str, bytes], ...] = ()
@@ -494,7 +494,7 @@ class GroupEntry(Fields):
 
 
 class Groups(Message):
-    """Requests to execute. Needs `Ability.GROUPS`."""
+    """Requests to execute."""
 
     kind = Kind.GROUPS
     entries: list[GroupEntry]

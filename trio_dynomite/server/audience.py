@@ -1,8 +1,8 @@
 """Which nodes have subscribers, so that messages go only there.
 
 A node tells all others before it confirms its first subscription, and tells each again whenever it connects.
-So a message that is published after the confirmation is sent to it. A node that has told nothing, such as one
-of an older version, counts as having subscribers.
+So a message that is published after the confirmation is sent to it. A node that has told nothing yet
+counts as having subscribers.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class Audience:
     listening: dict[str, None] = field(factory=dict)
     """The peers that have told that they have subscribers."""
     _deaf: dict[str, int] = field(factory=dict)
-    """Those that have none, with the run that has told so: the next may be of an older version."""
+    """Those that have none, with the run that has told so: the next has yet to tell."""
 
     def __attrs_post_init__(self) -> None:
         self.common.topics[AUDIENCE] = Topic(self._entries, self._merge)

@@ -1,4 +1,4 @@
-"""The numbered databases of a node, and whether they may be used now."""
+"""The numbered databases of a node."""
 
 from __future__ import annotations
 
@@ -32,23 +32,6 @@ class Databases:
         number = integer_argument(word)
         if not 0 <= number < min(self.count, HIDDEN):
             raise CommandError(DB_OUT_OF_RANGE)
-        if number and (why := self.refusal) is not None:
-            raise CommandError(why)
+        if number and not self.engine.store.capabilities.can_list:
+            raise CommandError(_NO_LIST)
         return number
-
-    @property
-    def refusal(self) -> str | None:
-        """Why no other than 0 may be used now; None when they may."""
-        if not self.engine.store.capabilities.can_list:
-            return _NO_LIST
-        if not (old := self.outdated):
-            return None
-        return (
-            f"ERR databases other than 0 are refused while {', '.join(old)} runs a version that knows no"
-            " other; upgrade it first"
-        )
-
-    @property
-    def outdated(self) -> list[str]:
-        """Return the nodes whose version knows only database 0."""
-        return sorted([peer.name for peer in self.engine.roster.awake if peer.is_outdated])

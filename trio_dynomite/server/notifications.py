@@ -19,7 +19,7 @@ from trio_dynomite.cluster.peers.broadcast import Entries, Topic
 from trio_dynomite.config.observing import EVENT_CLASSES
 from trio_dynomite.data.databases import is_hidden, split
 from trio_dynomite.data.stamp import pack, unpack
-from trio_dynomite.protocol.calls import KeyEvents, NotifyClasses
+from trio_dynomite.protocol.calls import KeyEvents
 from trio_dynomite.server.modes import GATED
 
 if TYPE_CHECKING:
@@ -89,7 +89,6 @@ class Notifications:
     def listen(self) -> None:
         """Receive the events of peers from now on."""
         self.engine.broadcasts.listen(KeyEvents, self._heard)
-        self.engine.broadcasts.listen(NotifyClasses, lambda call: self.want(parse_classes(call.letters)))
         self.engine.common.topics[NOTIFY] = Topic(self._entries, self._merge)
 
     def want(self, letters: frozenset[str], since: int = 0) -> None:
@@ -107,9 +106,6 @@ class Notifications:
 
         Call `then` when the connected nodes have them. The others follow when they are back.
         """
-        for peer in self.engine.roster.peers.values():
-            if peer.is_open and not peer.takes_groups:
-                self.engine.broadcasts.send(peer, NotifyClasses(self._word))
         self.engine.common.send(NOTIFY, self._entries(), then)
 
     @property

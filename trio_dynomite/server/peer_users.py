@@ -39,7 +39,7 @@ class Session(current_functions.Session, Protocol):
 
 @define(eq=False)
 class PeerUsers:
-    """What one node knows of the users of its peers. Older versions tell nothing."""
+    """What one node knows of the users of its peers."""
 
     roster: Roster
     users: Callable[[], Users]

@@ -252,7 +252,6 @@ class Server:
             heappop(self._alarms)[2]()
         self.pause.tick()
         self.shares.look()
-        self.check_databases()
         self.tracking.tick()
         self.audience.tick(has_subscribers=self.pubsub.has_subscribers)
         self.statistics.tallies.count_single()
@@ -262,13 +261,6 @@ class Server:
         if self.statistics.history.tick(self.engine.turn.mono_s):
             self.statistics.durations.forget_longest()
             self.troubles.look()
-
-    def check_databases(self) -> None:
-        """Where a node has joined that knows database 0 only, disconnect clients in others: `SELECT` tells
-        them why."""
-        if self.databases.outdated:
-            for session in [session for session in self.sessions.values() if session.database]:
-                session.pipe.close(f"it is in database {session.database}, and {self.databases.refusal}")
 
     def catch_up(self) -> None:
         """Count what the native core has run, and how long clients waited."""

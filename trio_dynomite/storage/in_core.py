@@ -49,10 +49,8 @@ class InCore(Store):
         """As in `Store`."""
         self.strings.count_as(origin)
 
-    def digest_of(self, keys: list[bytes], *, is_mixed: bool = True) -> int:
+    def digest_of(self, keys: list[bytes]) -> int:
         """Return the joint digest of some keys, in order."""
-        if not is_mixed:
-            return super().digest_of(keys, is_mixed=False)
         return self.strings.digest_of([*map(self.slot_of, keys)], keys)
 
     def read_effects(self, body: memoryview) -> tuple[int, Flat]:

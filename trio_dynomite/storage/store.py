@@ -574,9 +574,9 @@ class Store(Listing):
         """Return the digest of the record at `key`; 0 if there is none."""
         return digest(self.records[slot].get(key, ABSENT))
 
-    def digest_of(self, keys: list[bytes], *, is_mixed: bool = True) -> int:
+    def digest_of(self, keys: list[bytes]) -> int:
         """Return the joint digest of some keys, in order."""
-        return joint([digest(self.get(self.slot_of(key), key)) for key in keys], is_mixed=is_mixed)
+        return joint([digest(self.get(self.slot_of(key), key)) for key in keys])
 
     def read_effects(self, body: memoryview) -> tuple[int, Flat]:
         """Decode effects from a frame. Return their origin, and the effects in the best form for `apply`."""

@@ -1,4 +1,4 @@
-"""What the observer makes of reports that are old, missing or from older versions, and of rare troubles."""
+"""What the observer makes of reports that are old or missing, and of rare troubles."""
 
 from pathlib import Path
 from typing import Any
@@ -7,10 +7,8 @@ import pytest
 import trio
 import trio.testing
 from attrs import evolve
-from msgspec.structs import replace
 
 from trio_dynomite.access.passwords import hashed
-from trio_dynomite.admin.availability import Levels, availability_of
 from trio_dynomite.admin.observer import Observer
 from trio_dynomite.admin.problems import Settings, find_problems
 from trio_dynomite.cli.drain import needed_for
@@ -21,7 +19,6 @@ from trio_dynomite.commands.memcached.store import STALE
 from trio_dynomite.commands.row import Row
 from trio_dynomite.config.settings import Access, Repair
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.calls import AskReport
 from trio_dynomite.server.report.report import report_of
 from trio_dynomite.server.report.troubles import Trouble
 from trio_dynomite.storage.snapshotter import DAMAGED, Snapshotter
@@ -98,14 +95,6 @@ def test_no_report_during_an_ordinary_restart_calls_a_primary_unready() -> None:
     assert simulation.nodes[B].is_serving
 
 
-def test_the_full_disk_of_an_older_primary_makes_keys_unwritable() -> None:
-    simulation = started()
-    report = replace(report_of(simulation.nodes[B].front), peers=None, troubles=[Trouble("disk_full")])
-    levels = Levels(Level.DC_ONE, Level.DC_ONE)
-    ranges = availability_of(simulation.nodes[A].engine, "dc1", levels, {B: report}).ranges()
-    assert {one["leader"]: one["is_writable"] for one in ranges} == {A: True, B: False, C: True}
-
-
 def test_the_reported_troubles_of_a_node_end_when_it_is_down() -> None:
     simulation = started()
     say(simulation, B, "CONFIG", "SET", "maxmemory", "1000")
@@ -136,16 +125,6 @@ def test_snapshots_that_fail_are_late_or_were_damaged_are_problems(tmp_path: Pat
     assert metric(simulation, B, "saved_timestamp_seconds") == saver.saved_ms / 1000
     saver.failure = "Not a directory"
     assert problems(simulation) == {"snapshot_fails": f"{B} cannot write its snapshot"}
-
-
-def test_node_that_sends_no_reports_is_listed_as_an_older_version() -> None:
-    simulation = started()
-    simulation.nodes[B].engine.broadcasts.listen(AskReport, lambda *_: None)
-
-    (differ,) = [one for one in document(simulation)["problems"] if one["kind"] == "versions_differ"]
-
-    assert differ["nodes"] == [B]
-    assert differ["detail"].endswith(f"an older version on {B}.")
 
 
 def test_lag_shows_during_a_slow_sync_without_hints(monkeypatch: pytest.MonkeyPatch) -> None:

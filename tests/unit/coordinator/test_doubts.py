@@ -215,17 +215,6 @@ def test_two_primaries_with_unknown_writes_do_not_wait_for_each_other(
     assert cluster.ask(first, "GET {t}b") == b"$1\r\n2\r\n"
 
 
-def test_unknown_write_reaches_replicas_without_a_vote_if_one_runs_an_older_version() -> None:
-    cluster = started()
-    cluster.simulation.nodes[cluster.names[2]].engine.own.abilities = 0
-    cluster.simulation.reset_connections(cluster.names[0], cluster.names[2])
-    cluster.simulation.run_for(1.0)
-    cluster.lose(cluster.names[0], TRANSFER)
-    cluster.heal()
-    assert cluster.held() == [b"90", b"110", b"100"]
-    assert cluster.logged("doubt.kept") == 0
-
-
 def test_the_first_write_of_a_run_is_not_taken_for_one_of_an_earlier_run() -> None:
     cluster = started([1] * 5, prepare=lambda simulation: simulation.give_disks())
     simulation, first = cluster.simulation, cluster.names[0]

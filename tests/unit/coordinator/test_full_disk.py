@@ -1,4 +1,4 @@
-"""Storage that refuses a write between two steps of a request, or beside a node of an older version."""
+"""Storage that refuses a write between two steps of a request."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -11,7 +11,6 @@ from trio_dynomite.coordinator.loans.journal import Journal
 from trio_dynomite.data.databases import journal_of
 from trio_dynomite.data.record import VALUE
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.contents import record_on
 from trio_dynomite.testing.layouts import layout
@@ -44,16 +43,6 @@ def outcomes(simulation: Simulation, level: Level = Level.DC_QUORUM) -> set[byte
     """The first words of the replies to writes on all ranges, through all nodes."""
     replies = [simulation.ask(name, level, b"SET", b"k%d" % at, b"v") for name in NAMES for at in range(8)]
     return {reply.split()[0] for reply in replies}
-
-
-def test_a_full_node_stays_primary_beside_an_older_version() -> None:
-    simulation = started()
-    simulation.nodes[C].engine.own.abilities &= ~int(Ability.PASSES_OVER)
-    become(simulation, "full", [A])
-    assert outcomes(simulation) == {b"+OK", b"-MISCONF"}
-    simulation.crash(C)
-    simulation.run_for(2.5)
-    assert set(simulation.nodes[B].engine.own.primaries) == {B}
 
 
 def keys_by_primary(simulation: Simulation, name: str) -> tuple[bytes, bytes]:

@@ -9,7 +9,6 @@ from attrs import evolve
 from trio_dynomite.cluster.peers.own_state import OwnState
 from trio_dynomite.cluster.peers.sync import Sync
 from trio_dynomite.coordinator.moves.pending import Pending
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
@@ -133,17 +132,6 @@ def test_a_cancelled_replacement_begins_again_if_the_command_is_repeated():
     settle(cluster)
 
     assert {share.name for share in plan_of(cluster).shares} == {"a2", "b1", "c1"}
-
-
-def test_a_version_without_plans_is_refused_by_a_planned_ring():
-    cluster = planned()
-    cluster.kill("c1")
-
-    cluster.start("c1")
-    cluster._node("c1").engine.own.abilities &= ~Ability.PLANS
-    cluster.wait(3)
-
-    assert "upgrade the older node" in cluster.why_not_ready("c1")
 
 
 def test_gossip_of_another_rack_takes_no_share_away():

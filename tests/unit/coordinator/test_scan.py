@@ -123,7 +123,7 @@ def released_place(lone: Lone, key: bytes) -> int:
     return partitioner.position(key) << bits | hashed & ((1 << bits) - 1)
 
 
-def test_cursors_have_the_old_format_while_a_released_node_is_a_member() -> None:
+def test_cursor_fits_into_a_double() -> None:
     simulation = Simulation(layout([1, 1]), 7)
     simulation.start()
     for number in range(60):
@@ -134,9 +134,6 @@ def test_cursors_have_the_old_format_while_a_released_node_is_a_member() -> None
         return int(told[0])
 
     assert 0 < cursor() < 1 << 44
-    (peer,) = simulation.nodes["d1r1n1"].engine.roster.peers.values()
-    peer.abilities = 0
-    assert cursor() > 1 << 53
 
 
 @pytest.mark.parametrize("partitioner", PARTITIONERS)

@@ -24,8 +24,10 @@ from trio_dynomite.protocol.messages import (
 )
 
 LINES = Path(__file__).with_name("released_frames.txt").read_text(encoding="utf-8").splitlines()
-RECORDED = [(*head.split(), meaning.strip()) for head, meaning in zip(LINES[::2], LINES[1::2], strict=True)]
-"""Commit, role, bytes and meaning. The role is `request`, `answer`, or the call that is answered."""
+RECORDED = [
+    (*head.split()[1:], meaning.strip()) for head, meaning in zip(LINES[::2], LINES[1::2], strict=True)
+]
+"""Role, bytes and meaning. The role is `request`, `answer`, or the call that is answered."""
 
 
 def read(role: str, data: bytes) -> tuple[Any, bytes]:
@@ -50,16 +52,15 @@ def read(role: str, data: bytes) -> tuple[Any, bytes]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("commit", "role", "body", "meaning"), RECORDED, ids=range(len(RECORDED)))
-def test_released_frame_keeps_its_meaning_and_bytes(commit: str, role: str, body: str, meaning: str) -> None:
+@pytest.mark.parametrize(("role", "body", "meaning"), RECORDED, ids=range(len(RECORDED)))
+def test_released_frame_keeps_its_meaning_and_bytes(role: str, body: str, meaning: str) -> None:
     kind, *rest = bytes.fromhex(body)
     data = frame(kind, bytes(rest))
 
     message, again = read(role, data)
 
     assert repr(message) == meaning
-    if (commit, role) != ("538522e", "Scan"):  # this version always sends `looked`
-        assert again == data
+    assert again == data
 
 
 def test_every_message_and_call_has_a_recorded_frame() -> None:

@@ -6,7 +6,6 @@ from tests.unit.server.answers_subject import NOW_MS, Client, Subject, make_subj
 from trio_dynomite.commands.row import Spread
 from trio_dynomite.commands.table import FAMILIES, SUBCOMMANDS
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.server.answers.table import ANSWERS
 from trio_dynomite.server.databases import Databases
 
@@ -89,19 +88,6 @@ def test_a_node_with_one_database_refuses_select_move_and_copy_to_another(subjec
     assert client("SELECT", "0") == b"OK"
     for words in ("SELECT 1", "MOVE k 1", "COPY k l DB 1"):
         assert client.error(*words.split()) == "ERR DB index is out of range"
-
-
-def test_select_is_refused_while_a_peer_has_only_database_0(subject: Subject) -> None:
-    client, stays = subject.client(), subject.client()
-    assert client("SELECT", "1") == b"OK"
-    peer = next(iter(subject.engine.roster.peers.values()))
-    peer.ring, peer.abilities = 7, int(Ability.GROUPS)
-    assert f"while {peer.name} runs a version" in stays.error("SELECT", "1")
-    subject.server.check_databases()
-    assert stays("PING") == b"PONG"
-    assert "it is in database 1" in str(client.wire.closed_for)
-    peer.abilities |= Ability.DATABASES
-    assert stays("SELECT", "1") == b"OK"
 
 
 def test_quit_answers_and_ends_the_connection(client: Client) -> None:

@@ -8,7 +8,6 @@ from attrs import evolve
 from tests.unit.server.answers_subject import decoded
 from tests.unit.server.cluster_subject import Cluster
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -37,16 +36,6 @@ def test_all_nodes_name_one_master_and_list_the_others() -> None:
             assert hosts == set(cluster.names) - {left_out}
     assert client.raw("SENTINEL", "FAILOVER", "mymaster").startswith(b"-ERR unknown subcommand 'FAILOVER'")
     assert client.raw("SENTINEL", "MASTER").startswith(b"-ERR wrong number of arguments")
-
-
-def test_a_node_of_an_older_version_is_a_replica_but_no_sentinel() -> None:
-    cluster = Cluster()
-    client = cluster.client(FIRST)
-    client("CLIENT", "SETINFO", "LIB-NAME", "node-redis")
-    cluster.servers[FIRST].engine.roster.peers[THIRD].abilities &= ~Ability.SENTINEL
-    assert [pairs(one)[b"ip"] for one in client("SENTINEL", "SENTINELS", "mymaster")] == [SECOND.encode()]
-    master = pairs(client("SENTINEL", "MASTER", "mymaster"))
-    assert (master[b"num-slaves"], master[b"num-other-sentinels"]) == (b"2", b"1")
 
 
 def test_switch_master_is_published_under_the_master_names_that_clients_use() -> None:

@@ -18,6 +18,7 @@ from trio_dynomite.cluster.peers.long_frames import reader_in_steps
 from trio_dynomite.cluster.peers.packed import entries_reader, raw, size_of
 from trio_dynomite.cluster.peers.parts import Parts
 from trio_dynomite.cluster.peers.sync_pages import SyncPage, parts_asked, shorten
+from trio_dynomite.cluster.peers.versions import why_too_old
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import ProtocolError, UnreadableError
@@ -219,10 +220,9 @@ class Acceptor:
         self.roster.coordinator.serve(self, run.entries)
 
     def _on_digest(self, asked: Digest) -> None:
-        digest_of, is_mixed = self.roster.replica.digest_of, asked.is_mixed
         assert self.peer is not None
-        digests = [digest_of(keys, is_mixed=is_mixed) for keys in asked.keys]
-        if self.roster.store.has_unstored and self.peer.passes_over:  # older versions ask no other replica
+        digests = list(map(self.roster.replica.digest_of, asked.keys))
+        if self.roster.store.has_unstored:
             for at, keys in enumerate(asked.keys):
                 if self.roster.store.is_unstored([keys] if isinstance(keys, bytes) else keys):
                     digests[at] = UNREADABLE
@@ -264,9 +264,7 @@ class Acceptor:
         if parts is not None and not parts.sort():
             self.roster.turn.soon(partial(self._read_late, lambda: self._make_page(asked, parts)))
             return
-        making = SyncPage(
-            self.roster.store, self.roster.own, asked, peer.takes_deltas, peer.compares_parts, parts
-        )
+        making = SyncPage(self.roster.store, self.roster.own, asked, peer.compares_parts, parts)
         if parts is not None and asked.known[0].differing == [parts.count - 1]:
             self._parts = None
 
@@ -309,9 +307,8 @@ class Acceptor:
         if not is_joint and not self._joint.held:
             self._merge(sent)
             return
-        assert self.peer is not None
         if gaps := self._joint.add_effects(sent, is_joint=is_joint):
-            self._ask(self._gaps.found(gaps, self._frames + 1, has_deltas=self.peer.takes_deltas))
+            self._ask(self._gaps.found(gaps, self._frames + 1))
             if wholes := [key for key in gaps if key in self._joint.unfinished]:
                 self._ask(Gap(wholes))
         self._merge_held()
@@ -368,7 +365,7 @@ class Acceptor:
             roster.coordinator.accepted_unguarded(effects)
         self._gaps.merged(effects)
         if gaps:
-            self._ask(self._gaps.found(gaps, self._frames, has_deltas=self.peer.takes_deltas))
+            self._ask(self._gaps.found(gaps, self._frames))
         self.roster.unflushed_acceptors.append(self)
 
     def _drop(self) -> None:
@@ -413,9 +410,7 @@ class Acceptor:
         if refusal is None and (lie := self._why_not_it(name, (datacenter, rack), members)) is not None:
             refusal = Refuse(lie)
         if refusal is None:
-            reason = roster.members.why_outdated(hello.abilities) or roster.members.introduce(members)
-            reason = reason or roster.members.why_refuse(name, datacenter, rack)
-            reason = reason or roster.loan_gate.why_wait(roster.peers[name], hello.abilities)
+            reason = roster.members.introduce(members) or roster.members.why_refuse(name, datacenter, rack)
             if reason:
                 refusal = Refuse(reason)
                 roster.identity.note_refused(name, datacenter)
@@ -450,9 +445,10 @@ class Acceptor:
         self.pipe.close_when_sent()
 
     def _why_stranger(self, caller: Hello | AskMembers, members: list[bytes], claim: Claim) -> Refuse | None:
-        """Why a caller belongs to another cluster, or is not the node of that name; None if it is fine."""
+        """Why a caller belongs to another cluster, is too old, or is not the node of that name; else None."""
         roster = self.roster
         reason = roster.members.why_foreign(caller.protocol, caller.cluster, caller.fingerprint)
+        reason = reason or why_too_old(caller)
         return Refuse(reason) if reason else roster.identity.why_refuse(members, claim)
 
     def _why_not_it(self, name: str | None, place: tuple[str, str], members: list[bytes]) -> str | None:

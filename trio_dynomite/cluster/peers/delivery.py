@@ -115,7 +115,7 @@ class Delivery:
         for origin, effects in hints.take_flushes():
             self._send(link, origin, effects, Batch(is_hinted=True))
         keys = hints.take(HINTS_A_FRAME, PAGE_BYTES, replica.weight_of)
-        effects = as_partial(replica.records_of(keys, hints.part_of, may_offer=peer.takes_deltas))
+        effects = as_partial(replica.records_of(keys, hints.part_of, may_offer=True))
 
         def send() -> None:
             if link.is_closed:

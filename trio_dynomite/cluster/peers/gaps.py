@@ -55,10 +55,8 @@ class Gaps:
                 if is_whole_record(kind, expires_ms):
                     self._wholes.pop(key, None)
 
-    def found(self, keys: list[bytes], frame: int, *, has_deltas: bool) -> Gap | None:
-        """Open gaps for these keys of a frame. Return the question, if one is needed.
-
-        `has_deltas`: the peer can answer with deltas."""
+    def found(self, keys: list[bytes], frame: int) -> Gap | None:
+        """Open gaps for these keys of a frame. Return the question, if one is needed."""
         store, wholes, lacks = self.keyspace.store, [], []
         for key in keys:
             if (filling := self._fillings.get(key)) is not None:
@@ -66,7 +64,7 @@ class Gaps:
                     filling.next_frame = frame
             elif key in self._wholes:
                 continue
-            elif has_deltas and is_divisible(key, store.get(store.slot_of(key), key)):
+            elif is_divisible(key, store.get(store.slot_of(key), key)):
                 self._fillings[key] = filling = self._filling(key, frame)
                 lacks.append(filling.catch_up.lack())
             else:

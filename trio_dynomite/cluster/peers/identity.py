@@ -234,7 +234,7 @@ class Identity:
         self, caller: Peer | None = None, report: Report | None = None, *, callee: str | None = None
     ) -> list[Any] | None:
         """The identity for a call to `callee`, or for the answer to a caller; None if none is sent."""
-        if not (self.run and self.roster.own.abilities):
+        if not self.run:
             return None
         history, expects = self.roster.histories.own(caller, report, callee), None
         if callee is not None:

@@ -14,7 +14,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
-from msgspec import Raw, msgpack
+from msgspec import Raw
 from msgspec.structs import asdict
 
 from trio_dynomite.cluster.peers.clocks import Offset
@@ -22,6 +22,7 @@ from trio_dynomite.cluster.peers.frame_queue import FrameQueue
 from trio_dynomite.cluster.peers.long_frames import reader_in_steps
 from trio_dynomite.cluster.peers.outbox import Heartbeat, Outbox
 from trio_dynomite.cluster.peers.packed import entries_reader, raw
+from trio_dynomite.cluster.peers.versions import why_too_old
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.membership.member import encode_member
@@ -120,8 +121,6 @@ class Questions:
     asked_s: float
     is_late: bool = False
     """The callbacks have been called with LATE."""
-    translations: list[tuple[int, int]] = field(factory=list)
-    """For a peer that answers with truncated digests: this node's truncated and mixed digest of each."""
 
 
 @define(eq=False, repr=False)
@@ -329,16 +328,11 @@ class Link:
 
     def _send_questions(self) -> None:
         questions, self._questions = self._questions, []
-        is_mixed = self.peer.mixes_digests
-        self.outbox.write(Digest([keys for keys, _, _ in questions], is_mixed).encoded())
+        self.outbox.write(Digest([keys for keys, _, _ in questions], is_mixed=True).encoded())
         # This turn's effects were sent before, so the peer's digests will include them, too.
         digest_of = self.roster.replica.digest_of
         ours = [digest_of(keys) if known is None else known for keys, _, known in questions]
-        asked = Questions([answer for _, answer, _ in questions], ours, self.roster.turn.mono_s)
-        if not is_mixed:
-            each = [msgpack.decode(keys) if isinstance(keys, Raw) else keys for keys, _, _ in questions]
-            asked.translations = [(digest_of(keys, is_mixed=False), digest_of(keys)) for keys in each]
-        self._digests.append(asked)
+        self._digests.append(Questions([answer for _, answer, _ in questions], ours, self.roster.turn.mono_s))
 
     def _ask(self, asked: Asked) -> int:
         number = self._next_id
@@ -383,9 +377,6 @@ class Link:
 
     def _on_digests(self, answered: Digests) -> None:
         asked, digests = self._digests.popleft(), answered.digests
-        if asked.translations:
-            both = zip(digests, asked.translations, strict=True)
-            digests = [mixed if theirs == truncated else mixed ^ 1 for theirs, (truncated, mixed) in both]
         for answer, ours, theirs in zip(asked.answers, asked.ours, digests, strict=True):
             answer(theirs, ours)
 
@@ -427,10 +418,11 @@ class Link:
             self.close(f"expected {self.peer.name} there, found {welcome.name}")
             return
         roster, claim = self.roster, Claim.read(welcome.identity)
-        if reason := roster.identity.why_foreign(claim):
+        if reason := why_too_old(welcome):  # it takes any newer caller
+            roster.identity.refused(self.peer, Refuse(reason))
+        elif reason := roster.identity.why_foreign(claim):
             roster.identity.met_foreign(self.peer, claim)
-        reason = reason or roster.members.why_outdated(welcome.abilities)
-        if reason := reason or roster.loan_gate.why_wait(self.peer, welcome.abilities):
+        if reason:
             self.close(reason)
             return
         self.is_open = self.was_welcome = True

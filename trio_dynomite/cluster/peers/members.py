@@ -45,7 +45,7 @@ from trio_dynomite.protocol.calls import (
     PlanChanged,
     Share,
 )
-from trio_dynomite.protocol.frames import PROTOCOL, Ability
+from trio_dynomite.protocol.frames import PROTOCOL
 from trio_dynomite.storage.authors import has_other_authors
 from trio_dynomite.topology.view import View
 
@@ -760,12 +760,6 @@ class Members:
         if (node.datacenter, node.rack) != (datacenter, rack):
             return f"{name!r} is in {node.datacenter}/{node.rack} here, you say {datacenter}/{rack}"
         return None
-
-    def why_outdated(self, abilities: int) -> str | None:
-        """Why a node with these abilities cannot be in this cluster; None if it can."""
-        if self.plans.plan is None or abilities & Ability.PLANS:
-            return None
-        return "the ring is planned, and this version knows only tokens: upgrade the older node"
 
     def introduce(self, members: Iterable[bytes], *, asks: bool = False) -> str | None:
         """Add the members that a caller sends about itself. Returns why one cannot be a member, or None.

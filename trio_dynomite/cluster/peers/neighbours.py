@@ -3,14 +3,14 @@
 Its **neighbours** share slots with it: their links always stay, and only they are synced with. Any other peer
 is needed while requests use it. Each report tells the receiver whether the sender needs it. If neither does,
 both close their links, and the peer **sleeps**: it counts as up, and costs nothing until `use` or gossip
-wakes it. Older nodes always say that they need their peers, so they never sleep.
+wakes it.
 
 Only neighbours grant leases, and only a new primary for their slots ends their agreements. A node wakes a
 peer for requests (all local replicas of the key), for calls to all nodes, and for messages. The link stays
 while a client blocks on a key or tracks keys. It also calls peers when gossip reports their death, and then
-every 2 s; while it starts, copies data, cannot write, or has an older neighbour; to compare clocks with two
-nodes, or with eight while clocks differ; and now and then at random. A node that runs a long script accepts
-no connection, and says so by datagram.
+every 2 s; while it starts, copies data or cannot write; to compare clocks with two nodes, or with eight while
+clocks differ; and now and then at random. A node that runs a long script accepts no connection, and says so
+by datagram.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ from __future__ import annotations
 from attrs import define, field
 
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import BASELINE, Ability
 from trio_dynomite.protocol.messages import Report
 from trio_dynomite.topology.view import View
 from trio_dynomite.turn import Turn
@@ -36,17 +36,8 @@ class OwnState:
     """Grows whenever this node sees another primary on any route. 0 is never used."""
     primaries: list[str] = field(factory=list)
     """The name of each route's primary, as this node sees it."""
-    abilities: int = int(
-        Ability.GROUPS
-        | Ability.DATABASES
-        | Ability.PASSES_OVER
-        | Ability.DIGESTS
-        | Ability.DELTAS
-        | Ability.STAMPS
-        | Ability.ONLY_QUORUMS
-        | Ability.WHOLE_SLOTS
-    )
-    """The protocol features that this node announces."""
+    abilities: int = BASELINE | Ability.ONLY_QUORUMS
+    """The bits that this node reports, beside those that follow from other fields."""
 
     @property
     def rank(self) -> int:
@@ -56,10 +47,9 @@ class OwnState:
     def report(self, turn: Turn) -> Report:
         """Return what every heartbeat has."""
         report = Report(self.state, turn.now_ms, self.view_number, self.view.ring, self.has_all_data)
-        if self.abilities:
-            report.abilities, report.steady_ms = self.abilities | self.rank, int(turn.steady_ms)
-            if self.no_quorum:
-                report.abilities |= int(Ability.NO_QUORUM)
-            if self.is_catching_up:
-                report.abilities |= int(Ability.CATCHING_UP)
+        report.abilities, report.steady_ms = self.abilities | self.rank, int(turn.steady_ms)
+        if self.no_quorum:
+            report.abilities |= int(Ability.NO_QUORUM)
+        if self.is_catching_up:
+            report.abilities |= int(Ability.CATCHING_UP)
         return report

@@ -19,8 +19,6 @@ from trio_dynomite.protocol.frames import HANDICAPS, Ability
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
 
-_DIGESTS = int(Ability.DIGESTS)  # an operation on a flag takes a microsecond
-_GUARDS = int(Ability.GUARDS)
 NOT_YET = "not connected yet"
 """The reason for a missing link right after the start."""
 
@@ -108,9 +106,7 @@ class Peer(Contact):
     has_all_data: bool = True
     """It has all data of its part of the ring."""
     abilities: int = 0
-    """Protocol features that it supports (`frames.Ability`)."""
-    is_unable: bool = False
-    """Whether it greets as a node that knows no loans (`loan_gate.py`)."""
+    """The bits of its last report (`frames.Ability`); 0 before the first."""
     clock: Offset = field(factory=Offset)
     """Its monotonic clock, in which deadlines for its requests are given."""
     unanswered: list[Asked] = field(factory=list)
@@ -118,7 +114,7 @@ class Peer(Contact):
     reason: str = NOT_YET
     """Why its link ended last."""
     run: int = 0
-    """The id of its process run (`identity.py`); 0: an older version has none."""
+    """The id of its process run (`identity.py`); 0 before it has answered."""
     data: int = 0
     """The id of its data."""
     rival: int = 0
@@ -126,7 +122,7 @@ class Peer(Contact):
     rival_s: float = 0.0
     """When that process first connected."""
     refusal: str = ""
-    """Its reason for refusing this node's last connection."""
+    """Why it has refused this node's last connection, or cannot work with this node."""
     called_from: str = ""
     """The address from which it last connected."""
 
@@ -148,34 +144,14 @@ class Peer(Contact):
         return self.common_on is not None
 
     @property
-    def takes_groups(self) -> bool:
-        """Whether it understands GROUPS frames."""
-        return bool(self.abilities & Ability.GROUPS)
-
-    @property
     def takes_any_groups(self) -> bool:
         """Whether its groups may have any commands, or only reads."""
         return bool(self.abilities & Ability.ANY_GROUPS)
 
     @property
-    def mixes_digests(self) -> bool:
-        """Whether it knows mixed digests (`data/digests.py`)."""
-        return bool(self.abilities & _DIGESTS)
-
-    @property
-    def takes_deltas(self) -> bool:
-        """Whether it exchanges parts of large records (`deltas.py`) and of slots (`sync_pages.py`)."""
-        return bool(self.abilities & Ability.DELTAS)
-
-    @property
     def compares_parts(self) -> bool:
         """Whether it compares a huge slot part by part (`peers/parts.py`)."""
         return bool(self.abilities & Ability.PARTS)
-
-    @property
-    def may_guard(self) -> bool:
-        """Whether it knows guarded frames, or has not reported yet."""
-        return self.ring == 0 or bool(self.abilities & _GUARDS)
 
     @property
     def counts_for_quorums(self) -> bool:
@@ -193,11 +169,6 @@ class Peer(Contact):
         return self.abilities & (HANDICAPS | Ability.COPIES)
 
     @property
-    def passes_over(self) -> bool:
-        """Whether it chooses no primary that cannot write. One that is down chooses none at all."""
-        return self.liveness is Liveness.DOWN or bool(self.abilities & Ability.PASSES_OVER)
-
-    @property
     def acknowledges(self) -> bool:
         """Whether it is up, and stores the writes that it gets."""
         return self.is_up and not self.abilities & Ability.NO_ACKS
@@ -206,11 +177,6 @@ class Peer(Contact):
     def is_catching_up(self) -> bool:
         """Whether it is connected, and will soon count for quorums."""
         return self.is_open and bool(self.abilities & Ability.CATCHING_UP)
-
-    @property
-    def is_outdated(self) -> bool:
-        """Whether it has reported, and supports only database 0. A peer that is down may return upgraded."""
-        return self.ring != 0 and not self.abilities & Ability.DATABASES
 
     @property
     def is_open(self) -> bool:

@@ -6,8 +6,7 @@
     HMAC of both            →
                             ←   HMAC of both, or zeros
 
-The numbers are new for each connection, so what was recorded on one proves nothing on the next. An older node
-takes the magic for a frame of more than three gigabytes, and refuses it at once.
+The numbers are new for each connection, so what was recorded on one proves nothing on the next.
 """
 
 from __future__ import annotations

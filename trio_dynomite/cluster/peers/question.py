@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.security import why_not
+from trio_dynomite.cluster.peers.versions import why_too_old
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader
 from trio_dynomite.protocol.messages import (
@@ -66,7 +67,10 @@ class Question:
 
     def _handle(self, answer: Fields | None) -> None:
         roster, self.is_answered = self.roster, True
-        if isinstance(answer, MemberList):
+        if isinstance(answer, MemberList) and (reason := why_too_old(answer)):
+            self.failure = reason
+            roster.members.seeds.refused(self.address, reason)
+        elif isinstance(answer, MemberList):
             claim = Claim.read(answer.identity)
             self.failure = roster.identity.why_foreign(claim)
             if self.failure is None and self.certificate is not None:

@@ -56,8 +56,8 @@ class Replica:
     """Number of records, or parts of them, that were sent because another replica had no earlier version."""
     on_arrived: Callable[[int], None] = lambda stamp: None
     """Called with the newest timestamp of each frame."""
-    _shared: dict[tuple[str, bool], list[int]] = field(factory=dict)
-    """For each peer and whether it compares whole slots, the slots of which both nodes have copies."""
+    _shared: dict[str, list[int]] = field(factory=dict)
+    """For each peer, the slots of which both nodes have copies."""
     _beside: dict[str, set[int]] | None = None
     regained: set[int] = field(factory=set)
     """Slots that became ours with the last change of the ring. Old records here may be outdated until the
@@ -199,22 +199,17 @@ class Replica:
 
     def mixes_slots_with(self, peer: Peer) -> bool:
         """Whether both this node and `peer` have mixed digests of their slots."""
-        return peer.mixes_digests and not (peer.abilities & Ability.SHORT_SUMS or self.store.short_sums)
+        return not (peer.abilities & Ability.SHORT_SUMS or self.store.short_sums)
 
     def slots_shared_with(self, peer: Peer) -> list[int]:
         """Return the slots of which both this node and `peer` have copies. Both find the same ones."""
-        are_whole = self.compares_whole_slots_with(peer)
-        shared = self._shared.get((peer.name, are_whole))
+        shared = self._shared.get(peer.name)
         if shared is None:
             shared = self._slots(lambda place: {self.node.name, peer.name} <= set(place.all))
-            if are_whole and peer.name in self.beside:
+            if peer.name in self.beside:
                 shared = sorted(self.beside[peer.name].union(shared))
-            self._shared[peer.name, are_whole] = shared
+            self._shared[peer.name] = shared
         return shared
-
-    def compares_whole_slots_with(self, peer: Peer) -> bool:
-        """Whether both nodes compare the slots of which they hold different parts."""
-        return bool(self.own.abilities & peer.abilities & Ability.WHOLE_SLOTS)
 
     @property
     def beside(self) -> dict[str, set[int]]:
@@ -245,14 +240,12 @@ class Replica:
             found += range(max(first, found[-1] + 1) if found else first, last + 1)  # ranges can share a slot
         return found
 
-    def digest_of(self, keys: bytes | list[bytes], *, is_mixed: bool = True) -> int:
+    def digest_of(self, keys: bytes | list[bytes]) -> int:
         """Return the digest of a key's record, or of several keys' records together; or UNREADABLE."""
         keyspace, store = self.keyspace, self.store
         try:
             if not isinstance(keys, bytes):
-                return store.digest_of(keys, is_mixed=is_mixed)
-            if not is_mixed:
-                return store.digest_of([keys], is_mixed=False)
+                return store.digest_of(keys)
             slot = keyspace.slot if keys is keyspace.key else store.slot_of(keys)
             return mixed(digest(store.get(slot, keys)))
         except UnreadableError as error:

@@ -33,7 +33,6 @@ from trio_dynomite.cluster.peers.holdings import Holdings
 from trio_dynomite.cluster.peers.identity import Identity
 from trio_dynomite.cluster.peers.latecomers import Latecomers
 from trio_dynomite.cluster.peers.link import Link
-from trio_dynomite.cluster.peers.loan_gate import LoanGate
 from trio_dynomite.cluster.peers.members import Members
 from trio_dynomite.cluster.peers.peer import Liveness, Peer, make_peer
 from trio_dynomite.cluster.peers.refusals import Refusals
@@ -62,7 +61,7 @@ if TYPE_CHECKING:
     from trio_dynomite.turn import Turn
 
 _LACKS_WRITES = int(Ability.LACKS_WRITES)
-_NO_NEED, _STAMPS = int(Ability.NO_NEED), int(Ability.STAMPS)
+_NO_NEED = int(Ability.NO_NEED)
 
 _STAMPED_S = 0.01
 """A write gets its timestamp up to this long before its frame is sent."""
@@ -131,7 +130,6 @@ class Roster:
     clocks: Clocks = field(init=False)
     rhythm: Rhythm = field(init=False)
     conflicts: Conflicts = field(init=False)
-    loan_gate: LoanGate = field(init=False)
     unsaved: Unsaved = field(init=False)
 
     def __attrs_post_init__(self) -> None:
@@ -156,7 +154,6 @@ class Roster:
         self.hints.on_patch, self.replica.on_arrived = self.conflicts.missed, self.conflicts.arrived
         self.syncs = Syncs(self)
         self.unsaved = Unsaved(self.own, self.turn)
-        self.loan_gate = LoanGate(self.node, self.own, self.neighbours, self.store)
         self.neighbours.on_woken = self._woken
         self.strangers = Strangers(
             Refusals(self.turn, self.log), self.settings.down_after_s, STRANGERS_MAX + len(self.peers)
@@ -188,10 +185,10 @@ class Roster:
     def report(self, peer: Peer) -> Report:
         """Return this node's report to a peer."""
         report = self.own.report(self.turn)
-        if report.abilities and not self.neighbours.needs(peer):
+        if not self.neighbours.needs(peer):
             report.abilities |= _NO_NEED
         sync = self.syncs.under_way.get(peer.name)
-        if report.abilities and sync is not None and sync.has_differences:
+        if sync is not None and sync.has_differences:
             report.abilities |= _LACKS_WRITES
         return report
 
@@ -199,7 +196,7 @@ class Roster:
         """As in `Conflicts`. A peer that has not connected in this run is taken to write like this node."""
         return bool(self.own.abilities & Ability.ONLY_QUORUMS) and any(
             [
-                peer.abilities & Ability.ONLY_QUORUMS or not (peer.abilities or peer.is_open)
+                peer.abilities & Ability.ONLY_QUORUMS or not peer.abilities
                 for peer in self.peers.values()
                 if peer.node.id == node_id and not self.is_far(peer)
             ]
@@ -219,7 +216,7 @@ class Roster:
         present = {me.name, *[peer.name for peer in self.awake if peer.is_open]}
         groups = [names for names in self.local_groups() if me.name in names]
         is_alone = any([2 * len(present.intersection(names)) <= len(names) for names in groups])
-        if is_alone and own.abilities:
+        if is_alone:
             own.abilities |= int(Ability.WAS_ALONE)
 
     def flush(self) -> None:
@@ -345,7 +342,7 @@ class Roster:
         if not peer.is_asleep:
             self.clocks.add_reading(self.clocks.of(peer.name), now_ms, self.turn.mono_s, is_prompt=is_prompt)
         peer.drift_ms = now_ms - self.turn.now_ms
-        counted, rank, abilities = peer.counts_for_quorums, peer.rank, peer.abilities
+        counted, rank = peer.counts_for_quorums, peer.rank
         peer.abilities = report.abilities
         peer.lacks_since_s = (
             min(peer.lacks_since_s, self.turn.mono_s) if report.abilities & _LACKS_WRITES else inf
@@ -363,8 +360,6 @@ class Roster:
             peer.ring = ring
             self._compare_rings(peer)
             self.members.ring_differs(peer)
-        if has_moved or peer.abilities != abilities:
-            self.loan_gate.look()
         if peer.state != state or peer.has_all_data is not has_all_data:
             self.note_state(peer, state)
             peer.has_all_data, has_moved = has_all_data, True
@@ -410,12 +405,10 @@ class Roster:
         """Make the peers that share slots with this node its neighbours.
 
         All are while this node may lack data, which any of them may have; or while it has a trouble that
-        they must know of to choose primaries, since gossip does not carry it. So they are beside a released
-        node, whose timestamps follow all clocks: its successor must follow them, too."""
-        own, sharing = self.own, list(sharing)
+        they must know of to choose primaries, since gossip does not carry it."""
+        own = self.own
         is_settled = own.has_all_data and own.state in (NodeState.NORMAL, NodeState.STANDBY)
-        follows_all = any([peer.ring and not peer.abilities & _STAMPS for peer in sharing])
-        needs_all = not is_settled or own.rank or own.no_quorum or follows_all
+        needs_all = not is_settled or own.rank or own.no_quorum
         self.neighbours.choose(self.peers.values() if needs_all else sharing)
 
     def _woken(self, peer: Peer) -> None:
@@ -474,7 +467,6 @@ class Roster:
             if peer.link is not None:
                 peer.link.look_at_digests()
         self.strangers.tick(now)
-        self.loan_gate.look()
         self.check_leases()
         self.look_at_clocks()
         if self.rhythm.is_time(now):
@@ -608,8 +600,7 @@ class Roster:
     def stamp_ms_for(self, peer: Peer) -> int:
         """Return the time of this node's timestamps for a heartbeat; 0 if the peer does not need it."""
         stamp_ms = milliseconds(self.keyspace.clock.last)
-        is_needed = stamp_ms > self.turn.now_ms and peer.is_neighbour and peer.abilities & _STAMPS
-        return stamp_ms if is_needed else 0
+        return stamp_ms if stamp_ms > self.turn.now_ms and peer.is_neighbour else 0
 
     def follow_stamps(self, stamp_ms: int) -> None:
         """Keep up with the timestamps of a neighbour, which this node may have to replace as primary."""
@@ -617,12 +608,8 @@ class Roster:
             self.keyspace.clock.observe(cutoff_at(stamp_ms))
 
     def set_handicap(self, handicap: int, *, is_copying: bool) -> None:
-        """Report how far this node cannot write, and whether it copies, so that another one is primary.
-
-        An older node would still send its writes here. While there is one, this node stays primary."""
+        """Report how far this node cannot write, and whether it copies, so that another one is primary."""
         own = self.own
-        if (handicap or is_copying) and not all(peer.passes_over for peer in self.peers.values()):
-            handicap, is_copying = 0, False
         if (handicap, is_copying) != (own.handicap, own.is_copying):
             own.handicap, own.is_copying = handicap, is_copying
             self.coordinator.routes_changed()

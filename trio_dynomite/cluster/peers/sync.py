@@ -24,6 +24,7 @@ from trio_dynomite.data.effect import FIELDS, unpack_record
 from trio_dynomite.data.stamp import cutoff_at, is_partial, unpack
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import Settle
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, Slots
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
 from trio_dynomite.storage.store import OUTDATED
@@ -165,7 +166,7 @@ class Sync:
         is_part = self._parts is not None
         is_current = self.peer.was_learned and self.roster.own.has_all_data
         is_current &= not (self.is_outdated or self.roster.runs.unlisted_ms)
-        wants = self.peer.takes_deltas and not (known or is_current)
+        wants = not (known or is_current)
         self._asked = (dict(zip(slots, digests, strict=True)) if wants else {}), is_mixed
         self.link.sync(
             slots, digests, self._answered, known, is_mixed=is_mixed, is_part=is_part, wants_cutoffs=wants
@@ -426,7 +427,7 @@ class Syncs:
 
     def let_settle(self, primary: Peer, spans: Spans) -> None:
         """Like `let_finish`, until a primary from which this node takes over has settled its last writes."""
-        if primary.is_serving and primary.may_guard:
+        if primary.is_serving and self.roster.own.abilities & Ability.GUARDS:
             self._unanswered.append(primary)
             self.roster.broadcasts.send(primary, Settle(spans), lambda _: self._unanswered.remove(primary))
             self._hold()

@@ -1,11 +1,10 @@
 """The pages of a sync (`sync.py`): what a node answers, and how the asking node describes its keys.
 
-A slot that differs is sent whole if it is tiny, or empty at the asking node, or if that node lacks
-`Ability.DELTAS`. Any other is only named. The asking node then sends a **token** for each of its keys there,
-the digest of the key with its record, and gets the records whose tokens are missing. Large collections are
-only offered (`deltas.py`). A slot with many keys, as under a busy hash tag, is named with the digests of
-groups of its keys, and only groups that differ need tokens. A slot with very many keys, or with more bytes
-than a page, is read part by part (`parts.py`).
+A slot that differs is sent whole if it is tiny, or empty at the asking node. Any other is only named. The
+asking node then sends a **token** for each of its keys there, the digest of the key with its record, and gets
+the records whose tokens are missing. Large collections are only offered (`deltas.py`). A slot with many keys,
+as under a busy hash tag, is named with the digests of groups of its keys, and only groups that differ need
+tokens. A slot with very many keys, or with more bytes than a page, is read part by part (`parts.py`).
 
 Digests leave out cutoffs that are not partial. So a node that starts or gets slots also asks for those of
 equal slots. Without them, it would take a deleted key from another replica's backup for one that it missed.
@@ -116,10 +115,8 @@ class SyncPage:
     store: Store
     own: OwnState
     asked: SyncSlots
-    may_name: bool
-    """Whether the asking node has `Ability.DELTAS`."""
     may_divide: bool = False
-    """Whether it has `Ability.PARTS`."""
+    """Whether the asking node has `Ability.PARTS`."""
     parts: Parts | None = None
     """Sorted, if it asks for a part."""
     _weight: int = 0
@@ -130,7 +127,7 @@ class SyncPage:
     def slots(self, *, is_far: bool) -> PageSlots:
         """Return the first slots whose records the answer needs, about as many as fill a page."""
         asked = self.asked
-        is_copy = not asked.known and not (self.may_name and any(asked.digests))
+        is_copy = not (asked.known or any(asked.digests))
         return PageSlots(self.store, self._needed, SYNC_PAGE_EFFECTS if is_copy else SYNC_PAGE_KEYS, is_far)
 
     def _needed(self) -> Iterator[int]:
@@ -201,7 +198,7 @@ class SyncPage:
         return records, sum(starmap(weight_of_any, records))
 
     def _may_be_named(self, at: int) -> bool:
-        return self.may_name and not self.asked.known and self.asked.digests[at] != 0
+        return not self.asked.known and self.asked.digests[at] != 0
 
     def _needs_records(self, at: int) -> bool:
         size = len(self.store.records[self.asked.slots[at]])

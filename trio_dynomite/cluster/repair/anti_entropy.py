@@ -32,7 +32,6 @@ from trio_dynomite.protocol.calls import (
     CompareBranches,
     CompareKeys,
     CompareMixedBranches,
-    CompareMixedKeys,
     ComparePart,
     Repair,
     SlotDifference,
@@ -108,13 +107,13 @@ class AntiEntropy:
         self.roster.compare, self.roster.raise_cutoff = self.hurry, self.tombstones.adopt
         broadcasts = self.roster.broadcasts
         broadcasts.listen(Repair, self._on_repair)
-        for branches, slots, keys in (
-            (CompareBranches, AskSlotDigests, CompareKeys),
-            (CompareMixedBranches, AskMixedSlotDigests, CompareMixedKeys),
+        for branches, slots in (
+            (CompareBranches, AskSlotDigests),
+            (CompareMixedBranches, AskMixedSlotDigests),
         ):
             broadcasts.listen_late(branches, self._on_branches)
             broadcasts.listen(slots, self._on_slots)
-            broadcasts.listen_late(keys, self._on_keys)
+        broadcasts.listen_late(CompareKeys, self._on_keys)
         if not self.roster.store.capabilities.is_remote:
             broadcasts.listen_late(ComparePart, self._on_part)
             self.roster.own.abilities |= int(Ability.PARTS)
@@ -343,8 +342,8 @@ class AntiEntropy:
                 answers.append(SlotDifference(*limits, [], 0, [], is_complete=False, parts=count))
                 break
             theirs = dict(zip(one.digests[::2], one.digests[1::2], strict=True))
-            ours = key_digests((of_part or store.digests)(slot), is_mixed=call.is_mixed)
-            effects, wanted, weight = differing(self.roster, acceptor.peer, slot, ours, theirs, room)
+            ours = key_digests((of_part or store.digests)(slot))
+            effects, wanted, weight = differing(self.roster, slot, ours, theirs, room)
             room -= weight
             answers.append(SlotDifference(*limits, effects, weight, wanted, is_complete=room > 0))
             if room <= 0:
@@ -379,7 +378,7 @@ class AntiEntropy:
 
 
 def differing(
-    roster: Roster, peer: Peer, slot: int, digests: dict[bytes, int], theirs: dict[int, int], room: int
+    roster: Roster, slot: int, digests: dict[bytes, int], theirs: dict[int, int], room: int
 ) -> tuple[Flat, list[int], int]:
     """Return this node's records that differ from `theirs` (hash → digest), the hashes wanted, and the
     weight.
@@ -395,7 +394,7 @@ def differing(
             record = roster.store.get(slot, key)
             if remote is not None:
                 wanted.append(hashed)
-            if is_divisible(key, record) and peer.takes_deltas:
+            if is_divisible(key, record):
                 effects += offer_effect(slot, key, record)
                 continue
             effects += record_effect(slot, key, record)

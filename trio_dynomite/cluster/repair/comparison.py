@@ -31,7 +31,6 @@ from trio_dynomite.protocol.calls import (
     CompareBranches,
     CompareKeys,
     CompareMixedBranches,
-    CompareMixedKeys,
     ComparePart,
     NodeCall,
     SlotDifference,
@@ -87,10 +86,10 @@ class Branches:
         return digests
 
 
-def key_digests(totals: Iterable[tuple[bytes, int]], *, is_mixed: bool) -> dict[bytes, int]:
+def key_digests(totals: Iterable[tuple[bytes, int]]) -> dict[bytes, int]:
     """Return the digest of every key, given its sum."""
     sums = dict(totals)
-    return dict(zip(sums, digests_of(sums.values(), is_mixed=is_mixed), strict=True))
+    return dict(zip(sums, digests_of(sums.values()), strict=True))
 
 
 RECHECK_S = 1.0
@@ -233,13 +232,13 @@ class Comparison:
         if not parts.sort():
             self.whole.roster.turn.soon(lambda: self._read(lambda: self._send_part(parts)))
             return
-        keys = self._slot_keys(parts.slot, parts.digests(self._part), is_mixed=True)
+        keys = self._slot_keys(parts.slot, parts.digests(self._part))
         self._pace((len(keys.digests) // 2 + 1) * _COSTLY_KEY_BYTES)
         self._ask(ComparePart([keys], int(self.began_s * 1e6), self._part, parts.count), self._keys)
 
-    def _slot_keys(self, slot: int, totals: Iterable[tuple[bytes, int]], *, is_mixed: bool) -> SlotKeys:
+    def _slot_keys(self, slot: int, totals: Iterable[tuple[bytes, int]]) -> SlotKeys:
         store, known = self.whole.roster.store, list[int]()
-        for key, found in key_digests(totals, is_mixed=is_mixed).items():
+        for key, found in key_digests(totals).items():
             known += (hash_of(key), found)
         return SlotKeys(slot, pack(store.floors[slot]), pack(store.cutoffs[slot]), known)
 
@@ -247,11 +246,10 @@ class Comparison:
         if self.is_over:
             return
         store = self.whole.roster.store
-        form = CompareMixedKeys if self.peer.mixes_digests else CompareKeys
-        page = [self._slot_keys(slot, store.digests(slot), is_mixed=form.is_mixed) for slot in slots]
+        page = [self._slot_keys(slot, store.digests(slot)) for slot in slots]
         size = sum([len(one.digests) // 2 for one in page])
         self._pace(size * (_COSTLY_KEY_BYTES if store.capabilities.is_on_disk else _KEY_BYTES))
-        self._ask(form(page), self._keys)
+        self._ask(CompareKeys(page), self._keys)
 
     def _keys(self, answer: list[SlotDifference]) -> None:
         roster = self.whole.roster

@@ -224,9 +224,6 @@ class TombstoneCollection:
         # A cutoff of other slots would be decided without their replicas, and reach them later.
         garbage = {slot for slot in slots_with_garbage(store) & own if store.cutoffs[slot] < worth}
         wanted = garbage | self._disputed(own, cutoff)
-        for name, slots in roster.replica.beside.items():
-            if not roster.replica.compares_whole_slots_with(roster.peers[name]):
-                wanted -= slots
         participants: dict[str, Participant] = {}
         absent: list[str] = []
         for peer, compared in shared.items():

@@ -134,7 +134,7 @@ def _flush(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     if (reason := shortfall_of(routes, caller.write_level)) is not None:
         return nothing_done(reason)
     asked: Callable[[int, int], Survey] = partial(Flush, level=caller.write_level)
-    if args[0].lower() == b"flushdb" and not any(peer.is_outdated for peer in walker.peers.values()):
+    if args[0].lower() == b"flushdb":
         asked = partial(Empty, level=caller.write_level, database=caller.database)
     ring = _shared(stretches_to_flush(walker.surveyor.table, walker.surveyor.store), caller)
     walks = [_flushing(walker, asked, part, caller) for part in divided(ring)]
@@ -246,9 +246,7 @@ def _scan_page(
         assert walk.stretch is not None
         if page.cursor is None:
             cursor = position_cursor(partitioner, walk.stretch.last + 1)
-            count -= len(page.keys) if page.looked is None else page.looked
-        elif page.looked is None:  # a released version does not say how many it has looked at
-            cursor, count = page.cursor, 0
+            count -= page.looked
         else:
             cursor, count = page.cursor, count - page.looked
             walk.stretches = chain([walk.stretch], walk.stretches)
@@ -256,7 +254,8 @@ def _scan_page(
         return cursor != 0 and count > 0
 
     def finish() -> bytes:
-        shown = 0 if walk.stretch is None else _shown(walker, cursor)
+        # It is below 2^44, because many clients keep it as a double.
+        shown = 0 if walk.stretch is None else cursor >> FINE_BITS
         text = b"%b%d" % (prefix, shown) if shown else b"0"
         return replies.array([replies.bulk(text), replies.bulk_array(found)])
 
@@ -268,17 +267,8 @@ END = SLOTS << PLACE_BITS
 """The place behind all keys."""
 
 
-def _shown(walker: Walker, place: int) -> int:
-    """Return the cursor for clients. It is below 2^44, because many clients keep it as a double.
-
-    Released versions take such a number for a place near the beginning of the ring. While one is connected,
-    places are returned unchanged."""
-    is_mixed = any(peer.is_open and not peer.takes_groups for peer in walker.peers.values())
-    return place if is_mixed else place >> FINE_BITS
-
-
 def place_of(text: bytes) -> int:
-    """Return the place that a client's cursor means. Cursors of released versions are larger, with few
+    """Return the place that a client's cursor means. Cursors of the first release are larger, with few
     exceptions. Raises CommandError."""
     cursor = cursor_argument(text)
     if cursor >= END or not text.isdigit():

@@ -216,8 +216,8 @@ class Walk:
 
     def _find(self, route: Route) -> Link | None:
         peers = [route.primary] if route.primary is not None and route.primary.is_open else []
-        if self.read_level:  # the others pass it on, but older versions would list their own copies
-            peers += [peer for peer in route.readers() if peer.takes_groups]
+        if self.read_level:  # the others pass it on
+            peers += route.readers()
         elif not self.is_flush:
             peers = route.readers()
         peers = [peer for peer in peers if peer not in self.tried]

@@ -133,12 +133,9 @@ class Forward(Request):
         primary = self.route.primary
         if primary is None or not primary.is_open:
             return None
-        is_new = primary not in self.tried or (self.tried.count(primary) == 1 and self._may_be_held(primary))
-        return primary if is_new else None
-
-    def _may_be_held(self, peer: Peer) -> bool:
         assert self.lane is not None
-        return peer.takes_groups and not self.lane.client.is_remote
+        attempts = 1 if self.lane.client.is_remote else 2
+        return primary if self.tried.count(primary) < attempts else None
 
     def _run_in_new_ring(self, lane: Lane) -> bool:
         """Submit it again. Lanes keep no order with a request that may need the borrower now, so up to the

@@ -16,7 +16,7 @@ from attrs import define
 
 from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.cluster.peers.link import LOST, NO_LANE, LanePlace, Terms
-from trio_dynomite.protocol.calls import Block, Command, Empty, Flush, Survey
+from trio_dynomite.protocol.calls import Block, Empty, Flush, Survey
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
@@ -137,10 +137,7 @@ class GroupSender:
         assert peer.link is not None
         group.route.use()
         self.counters.forwarded += 1
-        if peer.takes_groups:
-            peer.link.serve(terms, [args], place, group.answered, until_s, writes=writes)
-        else:
-            peer.link.ask(Command(*terms, args), group.answered, until_s if writes else 0.0)
+        peer.link.serve(terms, [args], place, group.answered, until_s, writes=writes)
 
     def send_many(
         self,
@@ -152,7 +149,7 @@ class GroupSender:
         *,
         writes: bool = True,
     ) -> float:
-        """Send requests, and return their deadline. The peer must take groups.
+        """Send requests, and return their deadline.
 
         `until_ms` is the deadline that their client has set."""
         link = group.peer.link
@@ -171,6 +168,5 @@ class GroupSender:
         assert peer.link is not None
         if isinstance(call, Block | Flush | Empty):
             until_s = self.deadlines.within(until_ms, self.turn, self.turn.mono_s + self.deadlines.patience_s)
-            if peer.takes_groups:
-                call.until_ms = peer.clock.at(until_s)
+            call.until_ms = peer.clock.at(until_s)
         peer.link.ask(call, group.answered, until_s)

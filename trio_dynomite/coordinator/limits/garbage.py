@@ -115,7 +115,6 @@ class EarlyCollection:
 
     def __attrs_post_init__(self) -> None:
         self._hints_max, self.measure = self.roster.hints.bytes_max, self._in_memory
-        self.roster.own.abilities |= int(Ability.PARTIAL_CUTOFFS)
         self.tombstones.on_partial = self._expect_partial
 
     def _in_memory(self) -> tuple[int, int]:
@@ -210,8 +209,7 @@ class EarlyCollection:
         serving = [peer for peer in replicas if peer.may_be_primary]
         is_majority = not route.remote and len(serving) >= route.others_needed
         may_lose = self.policy != NO_EVICTION if is_majority else self._must_evict_unseen_keys
-        are_able = all([not peer.ring or peer.abilities & Ability.PARTIAL_CUTOFFS for peer in replicas])
-        may_leave_out = may_leave_out and may_lose and are_able
+        may_leave_out = may_leave_out and may_lose
         needed = serving if may_leave_out else replicas
         if not links.keys() >= set(needed) or (others and not may_leave_out):
             return None

@@ -50,7 +50,7 @@ from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, over_limit
 from trio_dynomite.data.databases import key_of
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import LOANS_IN_USE, Ability
 from trio_dynomite.protocol.replies import error, is_failure
 
 if TYPE_CHECKING:
@@ -63,7 +63,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
 
-_LOANS = int(Ability.LOANS)
 _STRAYING_S = 10.0
 """After a script has strayed, it goes directly to the borrower for this long."""
 _SCRIPTS_MAX = 10_000
@@ -220,19 +219,17 @@ class Spanning:
     load: Load
     borrower: Borrower
     parking: Parking
+    is_possible: bool = field(init=False)
+    """Whether the cluster's storage can keep loans. Nodes that differ in this refuse each other."""
     _scripts: dict[int, float] = field(factory=dict)
     """For each script that has strayed, until when it goes to the borrower."""
     _attempts: int = 0
 
     def __attrs_post_init__(self) -> None:
         able = self.roster.store.capabilities
-        if able.can_list and able.has_stamps and able.has_types:
-            self.roster.own.abilities |= _LOANS
-
-    @property
-    def is_possible(self) -> bool:
-        """Whether all members know loans."""
-        return self.roster.loan_gate.are_all_able
+        self.is_possible = able.can_list and able.has_stamps and able.has_types
+        if self.is_possible:
+            self.roster.own.abilities |= Ability.LOANS | LOANS_IN_USE
 
     @property
     def is_wide(self) -> bool:

@@ -23,7 +23,6 @@ from trio_dynomite.coordinator.moves.voting import Voting
 from trio_dynomite.coordinator.routing.edits import awaited_formers
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import AskProgress, AskWhyNeeded, Progress
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.topology import changes, steps
 from trio_dynomite.topology.plan import Move, Plan
 
@@ -77,7 +76,6 @@ class Moves:
         roster.broadcasts.listen(
             AskWhyNeeded, lambda call: why_needed_after_edit(roster, self.table, call.member)
         )
-        roster.own.abilities |= int(Ability.PLANS)
 
     @property
     def is_busy(self) -> bool:

@@ -16,7 +16,6 @@ from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.membership.member import Member, Status
 from trio_dynomite.membership.ring import as_owner, nodes_of
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.topology.plan import Move
 from trio_dynomite.topology.view import View
 
@@ -137,13 +136,10 @@ class Pending:
         self.obstacle = reason
 
     def _cannot_learn(self) -> bool:
-        """Whether a plan decides now, no owner is left, or an older node would not send its slots."""
+        """Whether a plan decides now, or no owner is left."""
         members = self.roster.members
-        if members.plans.plan is not None or not any(
-            [one.tokens for one in nodes_of(members.known.values())]
-        ):
-            return True
-        return any([peer.is_serving and not peer.abilities & Ability.PLANS for peer in self.roster.awake])
+        has_owner = any([one.tokens for one in nodes_of(members.known.values())])
+        return members.plans.plan is not None or not has_owner
 
     def _answered(self, answers: dict[str, Progress]) -> None:
         self._is_asking = False

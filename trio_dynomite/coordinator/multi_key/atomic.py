@@ -137,7 +137,7 @@ def _why_patterns_are_refused(router: Router, row: Row, args: list[bytes]) -> st
     primary."""
     if not reads_more_keys(router, row, args):
         return None
-    # Older versions accept a tag behind the star. Beside them, there is no borrower to run that.
+    # Without a borrower, a tag behind the star is accepted.
     position_of = router.table.view.partitioner.position
     if (word := straying_option(args, position_of, is_strict=router.may_borrow)) is None:
         return None

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import Batch, Waiter
-from trio_dynomite.cluster.peers.link import LATE, LENT, LOST, UNREADABLE, Link
+from trio_dynomite.cluster.peers.link import LATE, LENT, UNREADABLE, Link
 from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.cluster.peers.pull import Pull
@@ -209,11 +209,8 @@ class Comparison:
                 return
             keys, keyspace = list(dict.fromkeys(self.keys)), self.comparing.replica.keyspace
             cutoffs = peer.link.roster.latecomers.cutoffs_of(peer.name, map(keyspace.store.slot_of, keys), {})
-            if peer.takes_deltas:
-                is_urgent = peer.link.roster.is_far(peer)
-                Pull(keyspace, peer.link.fetch, keys, self._pulled, cutoffs, is_urgent).ask_for(len(keys))
-            else:
-                peer.link.fetch(self.keys, partial(self._fetched, cutoffs))
+            is_urgent = peer.link.roster.is_far(peer)
+            Pull(keyspace, peer.link.fetch, keys, self._pulled, cutoffs, is_urgent).ask_for(len(keys))
 
     def _agreed(self) -> None:
         """Answer: all replicas are equal. If the reply is outdated, read and compare again."""
@@ -247,17 +244,9 @@ class Comparison:
         self._ask_all(compared)
 
     def _pulled(self, pull: Pull) -> None:
-        self._learned(pull.is_complete)
-
-    def _fetched(self, cutoffs: dict[int, int], answer: Any) -> None:
-        if answer is not LOST and not self.is_over:
-            self.comparing.replica.merge_records(answer.effects, cutoffs)
-        self._learned(answer is not LOST)
-
-    def _learned(self, is_complete: bool) -> None:
         if self.is_over:
             return
-        if is_complete:
+        if pull.is_complete:
             self._one_less(self._send_back)
         else:
             self._fail(f"{self.level.name}: a replica went away during a repair")
@@ -266,8 +255,7 @@ class Comparison:
         """Send the merged records to all replicas that were asked."""
         if self._has_loan() and self.leaves_for_loan():
             return
-        may_offer = all([peer.takes_deltas for peer in self.compared])
-        effects = as_partial(self.comparing.replica.records_of(self.keys, may_offer=may_offer))
+        effects = as_partial(self.comparing.replica.records_of(self.keys, may_offer=True))
         self.reply = self.answer()
         self.comparing.unsettled.hold_keys(self.keys, partial(self._send_settled, effects), self._go_on)
 

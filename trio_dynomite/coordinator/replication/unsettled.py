@@ -25,11 +25,10 @@ from trio_dynomite.cluster.peers.frame_queue import keys_of
 from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.data.effect import FIELDS, Flat, newest_clock, selected
-from trio_dynomite.data.stamp import pack
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import Confirm, Settle
 from trio_dynomite.protocol.frames import GUARDED, JOINT, Ability, decode_body, encode_body
-from trio_dynomite.protocol.messages import Gap, Guard, SlotLimits, Slots
+from trio_dynomite.protocol.messages import Gap, Guard, Slots
 from trio_dynomite.topology.divided import parts_beside
 
 if TYPE_CHECKING:
@@ -286,14 +285,7 @@ class Unsettled:
                 return
         if keys := {key for doubt in doubts for key in doubt.keys} | self._in_doubt(beside):
             page.effects = selected(page.effects, lambda one: one[2] not in keys)
-            slots = set(map(self.roster.store.slot_of, keys))
-            if peer.may_guard:
-                page.withheld = tuple(sorted(slots))
-            else:  # with their cutoffs, an older version would take these keys for deleted
-                page.limits = [
-                    SlotLimits(one.slot, one.floor, pack(0)) if one.slot in slots else one
-                    for one in page.limits
-                ]
+            page.withheld = tuple(sorted(set(map(self.roster.store.slot_of, keys))))
         self._hold_all(list(dict.fromkeys([*routes, *beside.values()])), send, again)
 
     def hold_answer(self, peer: Peer, answer: Callable[[Any], None], value: Any) -> None:

@@ -138,7 +138,7 @@ class Acknowledgements:
                 answer(min(counts))
 
         def heard(answers: list[Any]) -> None:
-            # A node of another datacenter, or an older one, returns no number.
+            # A node of another datacenter returns no number.
             counted(min([number for number in answers if type(number) is int], default=_ANY))
 
         self.broadcasts.send_all(WaitForReplicas(self.node.datacenter, need, timeout_s), heard)

@@ -191,8 +191,7 @@ class Route:
             self.write_shortfall = [why and why + _CANNOT_STORE for why in self.write_shortfall]
         self.read_shortfall = [self._shortfall(level, readable, own) for level in Level]
         self.acks = [self._acks(level) for level in Level]
-        may_guard = bool(own.abilities & Ability.GUARDS) and all([peer.may_guard for peer in self.copies])
-        self.is_guarded = may_guard and len(self.order) >= _GUARDED_FROM
+        self.is_guarded = bool(own.abilities & Ability.GUARDS) and len(self.order) >= _GUARDED_FROM
         self.check_ready()
 
     def note_primary(self, name: str, view_number: int) -> None:
@@ -261,7 +260,7 @@ class Route:
     def note(self) -> None:
         """Update what is read by code that runs many requests together."""
         primary = self.primary
-        self.is_away = primary is not None and primary.is_open and primary.takes_groups
+        self.is_away = primary is not None and primary.is_open
         if self.native is not None:
             acks = self.acks if self.is_ready else [UNREACHABLE] * len(Level)
             takes_all = primary is not None and primary.takes_any_groups

@@ -1,7 +1,6 @@
 """The report of a node to others that show the cluster (`admin/`).
 
-It is built on request, from existing numbers, and sent by broadcast (`peers/broadcast.py`). Nodes of
-older versions reply with nothing.
+It is built on request, from existing numbers, and sent by broadcast (`peers/broadcast.py`).
 """
 
 from __future__ import annotations
@@ -119,8 +118,8 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     troubles: list[Trouble]
     slow: list[SlowCommand]
     events: list[Event]
-    peers: list[PeerProgress] | None = None
-    """The other replicas of its keys; None from older nodes."""
+    peers: list[PeerProgress] = []
+    """The other replicas of its keys."""
     saved: float | None = None
     """The Unix time of its newest snapshot or backup."""
     users: tuple[bytes, bytes] | None = None
@@ -133,11 +132,6 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     """The routes on which its quorums wait for former replicas."""
     without_keys: list[int] = []
     """Those whose keys it lacks, and waits for. After a restore, its peers cannot tell that from the ring."""
-
-    @property
-    def hides_full_storage(self) -> bool:
-        """Whether it is of an older node that refuses writes. Its `unready` does not show that."""
-        return self.peers is None and any(one.kind in _FAILING for one in self.troubles)
 
     @property
     def has_full_storage(self) -> bool:

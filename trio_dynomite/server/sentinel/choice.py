@@ -17,7 +17,6 @@ from attrs import define, field
 
 from trio_dynomite.coordinator.routing.levels import quorum
 from trio_dynomite.model import Level, Node, NodeState
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.server.answers.cluster.shards import as_replica, replicas_of
 
 if TYPE_CHECKING:
@@ -47,7 +46,6 @@ class Sentinel:
 
     def __attrs_post_init__(self) -> None:
         self.engine.on_routes = self.look
-        self.engine.own.abilities |= int(Ability.SENTINEL)
 
     @property
     def listed_names(self) -> list[bytes]:
@@ -74,9 +72,8 @@ class Sentinel:
         return [node for node in ordered if node.datacenter == engine.node.datacenter]
 
     def others(self) -> list[Node]:
-        """Return the other serving nodes that act as Sentinels. Those of older versions do not."""
-        able = {peer.name for peer in self.engine.roster.peers.values() if peer.abilities & Ability.SENTINEL}
-        return [node for node in self.serving() if node.name in able]
+        """Return the other serving nodes: each acts as a Sentinel."""
+        return [node for node in self.serving() if node.name != self.engine.node.name]
 
     @property
     def quorum(self) -> int:

@@ -1,4 +1,4 @@
-"""`Identity` in a simulated cluster, with older versions and with states that a test has to forge."""
+"""`Identity` in a simulated cluster, with states that a test has to forge."""
 
 import pytest
 from attrs import evolve
@@ -51,24 +51,3 @@ def test_gossip_about_a_duplicate_name_is_refuted_at_a_limited_rate():
         cluster.wait(0.005)
 
     assert len(cluster.logged("member.contradicted")) == 3
-
-
-def test_older_nodes_take_part_and_get_the_id_when_they_are_upgraded():
-    cluster, older = SimCluster(), ("a1", "b1")
-    cluster.start()
-    for node in older:
-        cluster._node(node).engine.own.abilities = 0
-        cluster._node(node).engine.roster.identity.run = 0
-    cluster.wait(4)
-    assert ids(cluster) == {0}
-
-    for node in older:
-        assert cluster.ask("c1", f"SET {node} v") == "OK"
-        cluster.kill(node)
-        cluster.wait(1)
-        cluster.start(node)
-        cluster.wait(4)
-        assert cluster.ask(node, f"GET {node}", level="DC_ONE") == "v"
-
-    (cluster_id,) = ids(cluster)
-    assert cluster_id

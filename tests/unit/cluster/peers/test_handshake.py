@@ -8,7 +8,7 @@ from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.config.settings import Cluster, Settings
 from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
+from trio_dynomite.protocol.frames import BASELINE, PROTOCOL, FrameReader, Kind, encode
 from trio_dynomite.testing.layouts import layout
 
 pytestmark = pytest.mark.usefixtures("few_slots")
@@ -64,8 +64,9 @@ def test_a_peer_with_other_settings_is_refused_with_the_reason(what: str) -> Non
 def hello(protocol: int = PROTOCOL, name: str = A, rack: str = "rack1") -> bytes:
     fingerprint = make_pair().engines[B].roster.settings.fingerprint
     cluster = make_pair().engines[B].roster.settings.cluster
-    member = [encode_member(make_pair().engines[A].roster.members.own)] if name == A else []
-    return encode(Kind.HELLO, protocol, cluster, fingerprint, name, "dc1", rack, 4, 0, 1, 0, True, *member)
+    member = encode_member(make_pair().engines[A].roster.members.own) if name == A else None
+    who = protocol, cluster, fingerprint, name, "dc1", rack
+    return encode(Kind.HELLO, *who, 4, 0, 1, 0, True, member, BASELINE)
 
 
 def test_valid_hello_gets_a_welcome() -> None:
@@ -77,7 +78,7 @@ def test_valid_hello_gets_a_welcome() -> None:
 
 def test_fields_that_a_newer_node_adds_are_ignored() -> None:
     kind, fields = FrameReader().feed(hello())[0]
-    _, frames, closed_for = said_to(encode(kind, *fields, 0, 7, "more"))
+    _, frames, closed_for = said_to(encode(kind, *fields, 7, None, "more"))
 
     assert frames[0][0] == Kind.WELCOME
     assert closed_for is None

@@ -7,7 +7,7 @@ from tests.unit.cluster.peers.peer_subject import EPOCH_MS, A, B, Pair, make_pai
 from trio_dynomite.cluster.peers.identity import TAKEN, Identity
 from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
+from trio_dynomite.protocol.frames import BASELINE, PROTOCOL, FrameReader, Kind, encode
 from trio_dynomite.protocol.messages import Claim
 
 RUNS = {A: 10, B: 20}
@@ -101,7 +101,8 @@ def hello(pair: Pair, *identity: object) -> list[tuple[int, list[object]]]:
     before = len(wire.far.said)
     report = int(NodeState.JOINING), EPOCH_MS, 1, 0, False
     who = PROTOCOL, settings.cluster, settings.fingerprint, A, "dc1", "rack1"
-    wire.acceptor.received(encode(Kind.HELLO, *who, *report, encode_member(members.own), 1, 0, *identity))
+    member = encode_member(members.own)
+    wire.acceptor.received(encode(Kind.HELLO, *who, *report, member, BASELINE, 0, *identity))
     return FrameReader().feed(wire.far.said[before:])
 
 

@@ -70,7 +70,7 @@ def test_a_page_of_a_sync_ends_behind_a_long_record(monkeypatch: pytest.MonkeyPa
     for at in range(5):
         pair.turn(A, lambda at=at: engine.keyspace.put(b"%d" % at, b"v" * LIMIT))  # type: ignore[misc]
     slots = engine.replica.slots_shared_with(engine.roster.peers[B])
-    page = sync_pages.SyncPage(engine.store, engine.own, SyncSlots(1, slots, [0] * len(slots)), True).answer()
+    page = sync_pages.SyncPage(engine.store, engine.own, SyncSlots(1, slots, [0] * len(slots))).answer()
     looked, effects = page.compared, page.effects
 
     assert len(effects) == FIELDS

@@ -1,4 +1,4 @@
-"""Sleeping peers, beside older versions and in states that no command shows.
+"""Sleeping peers, in states that no command shows.
 
 The neighbours of a1 are b1 and c1, which have the same slots. a2 is far from it."""
 
@@ -10,7 +10,6 @@ from attrs import evolve
 from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.data.stamp import milliseconds
 from trio_dynomite.membership.member import encode_member
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import Claim
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.network import Network
@@ -21,12 +20,10 @@ from trio_dynomite.testing.storms.kinds import STORMS
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 
-def idle(nodes="a1 a2 b1 b2 c1 c2", *, released="", drift_s=10.0):
+def idle(nodes="a1 a2 b1 b2 c1 c2", *, drift_s=10.0):
     """A cluster in which no link is in use."""
     cluster = SimCluster(nodes, settings={"timeouts.max_clock_drift": drift_s})
     cluster.start()
-    if released:
-        cluster._node(released).engine.own.abilities = 0
     cluster.wait(3)
     return cluster
 
@@ -58,16 +55,6 @@ def test_a_peer_that_is_not_a_neighbour_causes_no_sync_and_its_death_no_new_view
 def test_all_links_stay_if_no_datagram_arrives(monkeypatch):
     monkeypatch.setattr(Network, "send_datagram", lambda *args: None)
     assert len(linked(idle(), "a1")) == 5
-
-
-def test_a_released_node_keeps_its_links_to_all():
-    assert len(linked(idle(released="a2"), "a2")) == 5
-
-
-def test_peer_without_cross_shard_support_waits_for_the_reports_of_unconnected_peers():
-    roster = idle()._node("a1").engine.roster
-    assert roster.loan_gate.why_wait(roster.peers["a2"], Ability.GROUPS) is not None
-    assert not roster.loan_gate.are_all_able
 
 
 def test_second_process_cannot_take_the_name_of_a_peer_without_an_open_link():
@@ -104,16 +91,6 @@ def test_replicas_follow_timestamps_from_the_fast_clock_of_a_peer(nodes, lag_ms)
 
     former, successor = (milliseconds(node.engine.keyspace.clock.last) for node in replicas)
     assert former - successor <= lag_ms
-
-
-def test_the_replicas_of_a_released_node_follow_all_clocks_as_it_does():
-    cluster = idle(released="b1")
-    cluster.set_clock("a2", 0.5)
-    cluster.wait(1)
-
-    successor = cluster._node("a1")
-    successor.turn(lambda: None)
-    assert successor.engine.keyspace.clock.lead_ms > 480
 
 
 def test_the_clocks_of_removed_nodes_do_not_vote():

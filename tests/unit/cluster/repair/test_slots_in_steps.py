@@ -51,7 +51,7 @@ def sizes(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
     """The numbers of keys whose digests were computed together."""
     found, digests_of = list[int](), comparison.digests_of  # type: ignore[attr-defined]
 
-    def counting(totals: Any, *, is_mixed: bool) -> list[int]:
+    def counting(totals: Any, *, is_mixed: bool = True) -> list[int]:
         found.append(len(totals))
         return digests_of(totals, is_mixed=is_mixed)
 
@@ -63,7 +63,7 @@ def sizes(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
 @pytest.mark.parametrize(
     ("lost_here", "lost_there", "has_parts"),
     [(KEYS[5:], KEYS[:5], True), (KEYS[:30], KEYS[30:], True), (KEYS[:30], KEYS[30:60], False)],
-    ids=["huge there", "huge here", "older nodes"],
+    ids=["huge there", "huge here", "without parts"],
 )
 def test_one_comparison_repairs_a_busy_slot(
     simulation: Simulation, sizes: list[int], lost_here: list[bytes], lost_there: list[bytes], has_parts: bool

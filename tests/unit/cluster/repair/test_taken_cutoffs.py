@@ -3,7 +3,6 @@
 import pytest
 
 from trio_dynomite.cluster.peers import replica
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.contract import SLOTS_OPEN
 from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.testing.server import SimServer
@@ -140,23 +139,8 @@ def test_parts_of_a_slot_that_an_older_version_has_collected_separately_lose_no_
     cluster.wait_until(lambda: len(set(cutoffs(cluster, LOW[0]).values())) == 1, within_s=2)
 
 
-def test_tombstones_stay_while_the_other_part_of_their_slot_has_an_older_version() -> None:
-    cluster = with_a_divided_slot("a1 a2")
-    cluster._node("a2").engine.own.abilities &= ~Ability.WHOLE_SLOTS
-    cluster.wait(1)
-
-    assert cluster.ask("a1", f"DEL {LOW[0]}") == 1
-    cluster.wait(8)
-
-    engine = cluster._node("a1").engine
-    assert engine.repair.tombstones.collected == 0
-    assert engine.replica.slots_shared_with(engine.roster.peers["a2"]) == []
-
-
 def test_empty_node_takes_no_tombstone_cutoff_of_a_divided_slot_from_an_older_version() -> None:
     cluster = collected_by_an_older_version(SIX, LOW[0])
-    for name in cluster.nodes:
-        cluster._node(name).engine.own.abilities &= ~Ability.WHOLE_SLOTS
     cluster.kill("a2")
     cluster.wipe("a2")
 

@@ -4,12 +4,14 @@ from collections.abc import Callable
 
 import pytest
 
+from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import CELLS, PUT, WHOLE, Flat
 from trio_dynomite.data.record import DIGEST_MASK
 from trio_dynomite.data.stamp import COUNTER_BITS, NODE_BITS
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.arrays import elements
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
@@ -18,7 +20,6 @@ pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 KEY = b"k"
 BLIND = 1 << 16 + COUNTER_BITS
-"""65.536 seconds: truncated digests of writes at this distance are equal."""
 """65.536 seconds: truncated digests of writes at this distance are equal."""
 TYPES = {
     "string": (PUT, lambda value: value, [b"GET", KEY]),
@@ -92,14 +93,15 @@ def test_a_missed_write_with_an_equal_truncated_digest_is_found(way: Way, engine
     assert simulation.ask(STALE, Level.DC_ONE, *TYPES[type_][2]) == NEW
 
 
-@pytest.mark.parametrize("way", [sync, compare, read])
-def test_nodes_of_older_versions_are_compared_by_truncated_digests(way: Way) -> None:
+@pytest.mark.parametrize("way", [sync, compare])
+def test_peers_that_still_recompute_their_sums_are_compared_by_truncated_digests(
+    way: Way, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """They miss the write, which also shows that the test above needs mixed digests. They see any other."""
     simulation = a_cluster()
-    for name in OTHERS:
-        simulation.nodes[name].engine.own.abilities = 0
-    simulation.run_for(1.0)
-    simulation.nodes[STALE].engine.own.abilities = 0
+    monkeypatch.setattr(AntiEntropy, "_complete_sums", lambda self: None)
+    for node in simulation.nodes.values():
+        node.engine.own.abilities |= Ability.SHORT_SUMS
     simulation.run_for(1.0)
     miss_a_write(simulation, "string")
     way(simulation, "string")

@@ -58,28 +58,3 @@ def test_a_list_is_sent_whole_if_its_patches_are_gone(monkeypatch: pytest.Monkey
 
     assert not cluster.differences()
     assert cluster.bytes_sent - before > COPY
-
-
-@pytest.mark.parametrize(
-    ("fill", "write"),
-    [
-        (f"RPUSH k {' '.join(ELEMENTS)}", "RPUSH k new"),
-        (f"ZADD k 1 {' 1 '.join(ELEMENTS)}", "ZINCRBY k 1 new"),
-    ],
-    ids=["list", "zset"],
-)
-def test_a_node_of_an_older_version_gets_whole_records(fill: str, write: str) -> None:
-    cluster = SimCluster.started()
-    for name in cluster.nodes:
-        cluster._node(name).engine.own.abilities = 0
-    cluster.ask("a1", fill)
-    cluster.wait(0.3)
-    with cluster.losing_writes("c1", ["k"]):
-        cluster.ask("a1", write.replace("ZINCRBY", "ZADD"))
-    before = cluster.bytes_sent
-
-    cluster.ask("a1", write)
-    cluster.wait(0.6)
-
-    assert not cluster.differences()
-    assert cluster.bytes_sent - before > COPY
