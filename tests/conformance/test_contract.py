@@ -341,19 +341,19 @@ def test_an_engine_keeps_its_identity_and_libraries_after_a_flush(name: str) -> 
     engine = ENGINES[name]()
     try:
         store = engine.open(redis_slot)
-        assert store.identity == store.members == store.libraries == b""
+        assert store.metadata.identity == store.metadata.members == store.metadata.libraries == b""
         for told in (b"nobody's", b"of a node"):
-            store.keep_identity(told)
-            store.keep_members(b"members " + told)
-            store.keep_libraries(b"libraries " + told)
-            store.unsettled = told.upper
-            store.keep_unsettled()
+            store.metadata.keep_identity(told)
+            store.metadata.keep_members(b"members " + told)
+            store.metadata.keep_libraries(b"libraries " + told)
+            store.metadata.unsettled = told.upper
+            store.metadata.keep_unsettled()
             engine.settle(store)
         store.flush(0, 16383, 5 << 32)
         engine.settle(store)
         store = engine.restart(store, is_crash=True)
-        assert (store.identity, store.libraries) == (b"of a node", b"libraries of a node")
-        assert store.members == (b"members of a node" if store.capabilities.can_list else b"")
-        assert store.unsettled() == (b"OF A NODE" if store.capabilities.can_list else b"")
+        assert (store.metadata.identity, store.metadata.libraries) == (b"of a node", b"libraries of a node")
+        assert store.metadata.members == (b"members of a node" if store.capabilities.can_list else b"")
+        assert store.metadata.unsettled() == (b"OF A NODE" if store.capabilities.can_list else b"")
     finally:
         engine.end()

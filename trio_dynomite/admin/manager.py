@@ -69,7 +69,7 @@ async def status(site: Site, request: Request) -> Response:
     """The status of this node."""
     server, engine = site.observer.server, site.engine
     warms = engine.own.state.is_warming or engine.own.state is NodeState.INIT
-    is_stored = not (engine.store.failure or engine.store.shortage)
+    is_stored = not engine.store.health.refusal
     reply = {
         "warmup": {"status": "pending" if warms else "completed"},
         "backup": _backup(site),

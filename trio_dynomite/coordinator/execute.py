@@ -204,7 +204,7 @@ class Executor:
     def report_bug(self, command: str, error: Exception) -> bytes:
         """Log an exception in our code or from a damaged disk, and return the error reply."""
         if isinstance(error, UnreadableError):
-            self.keyspace.store.on_unreadable(error)
+            self.keyspace.store.health.on_unreadable(error)
             return _DAMAGED
         self.counters.internal_errors += 1
         self.log("command.failed", command=command, error=repr(error))

@@ -18,7 +18,9 @@ if TYPE_CHECKING:
 def carry_over(before: NodeProcess, node: NodeProcess) -> None:
     """Give a node that has not started what clients and operators have changed in the run before it."""
     old, has_caught_up = before.engine.store, before.engine.roster.holdings.has_caught_up
-    node.engine.store.start = old.start.next_run(old.witness, old.members, has_caught_up=has_caught_up)
+    node.engine.store.start = old.start.next_run(
+        old.witness, old.metadata.members, has_caught_up=has_caught_up
+    )
     _carry_shared(before.server, node.server)
     _carry_parameters(before.server, node.server)
     if (pause := before.server.pause).is_on:

@@ -212,7 +212,7 @@ class NodeProcess:
         if isinstance(error, NoRoomError):  # no mistake: the node ends for it
             return
         if isinstance(error, UnreadableError):
-            self.engine.store.on_unreadable(error)
+            self.engine.store.health.on_unreadable(error)
             return
         self.engine.counters.internal_errors += 1
         log.error("a connection was closed by a mistake in the node", exc_info=error)
@@ -266,7 +266,7 @@ class NodeProcess:
                 log_event("stop.unsent", peers=self._left_behind)
                 if not isinstance(sys.exc_info()[1], Exception):  # do not hide a crash
                     raise UnsentError("the node has stopped, and data that only it had may be lost")
-        if stop.is_set() and self.engine.store.has_unstored:
+        if stop.is_set() and self.engine.store.health.has_unstored:
             raise UnsentError("the node has stopped with writes that its storage has refused")
         if stop.is_set() and self.managed is None:  # a managed server has yet to write its files
             await self.note_stop()
@@ -274,10 +274,12 @@ class NodeProcess:
     async def note_stop(self) -> None:
         """Note that the files have every write, if the node has stored them all."""
         store = self.engine.store
-        if store.members and not uses_files(self.settings):  # their file may have been refused or deleted
-            store.on_members(store.members)
+        if store.metadata.members and not uses_files(
+            self.settings
+        ):  # their file may have been refused or deleted
+            store.metadata.on_members(store.metadata.members)
         was_whole = self._has_noted_start and store.start.is_whole
-        if (self.engine.roster.has_served or was_whole) and not store.has_unstored:
+        if (self.engine.roster.has_served or was_whole) and not store.health.has_unstored:
             await self._note_run(has_stopped=True)
 
     async def _start_services(self) -> None:

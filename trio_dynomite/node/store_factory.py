@@ -87,7 +87,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
         store = make(partitioner)
         store.other_data, store.is_superseded = files.text, files.are_newer
         if engine == kinds.ROCKSDB:
-            store.damage, store.keep_damage = read_damage(path), partial(write_damage, path)
+            store.health.damage, store.health.keep_damage = read_damage(path), partial(write_damage, path)
         members = last_members(path) if files.text else b""  # or it could begin another cluster
         if settings.storage.engine in (kinds.REDIS, kinds.ROCKSDB) and settings.records_outlive_node:
             members = copy_members(path, store)

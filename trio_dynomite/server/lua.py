@@ -115,7 +115,7 @@ def host_scripts(server: Server) -> ScriptHost:
 
 def recall_libraries(server: Server) -> None:
     """Load the libraries that the open store has."""
-    if stored := server.engine.store.libraries:
+    if stored := server.engine.store.metadata.libraries:
         server.engine.keyspace.clock.observe(_merge(server, msgspec.msgpack.decode(stored)))
 
 
@@ -125,8 +125,8 @@ def _count_no_room(engine: Engine) -> None:
 
 def _keep_libraries(server: Server) -> None:
     libraries = msgspec.msgpack.encode(_packed(server.scripts.shared.of_libraries()))
-    if libraries != server.engine.store.libraries:
-        server.engine.store.keep_libraries(libraries)
+    if libraries != server.engine.store.metadata.libraries:
+        server.engine.store.metadata.keep_libraries(libraries)
 
 
 def _why_not_here(engine: Engine, row: Row, args: list[bytes]) -> str | None:

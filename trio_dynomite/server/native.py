@@ -210,7 +210,7 @@ class NativeServer:
     def _has_trouble(self) -> bool:
         """Whether storage may refuse writes, or has lost keys."""
         eviction, store = self.server.engine.eviction, self.server.engine.store
-        may_refuse = eviction.is_limited and bool(not eviction.limit or store.failure or store.shortage)
+        may_refuse = eviction.is_limited and bool(not eviction.limit or store.health.refusal)
         return may_refuse or store.may_forget
 
     # Turns

@@ -198,7 +198,7 @@ class Paced(Outbox):
             self.pipe.close("internal error")  # later replies would be taken for the missing ones
             if not isinstance(error, UnreadableError):
                 raise
-            self.server.engine.store.on_unreadable(error)
+            self.server.engine.store.health.on_unreadable(error)
 
     def _forget(self) -> None:
         """Clean up after the end of the connection."""

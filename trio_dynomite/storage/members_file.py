@@ -21,11 +21,11 @@ def keep_members_in(folder: Path, store: Store, log: Callable[..., None]) -> Non
     failed = partial(_report, store, log)
 
     def keep(members: bytes) -> None:
-        store.members_failure = ""
+        store.health.members_failure = ""
         _keep_members(folder / MEMBERS, failed, members)
 
-    store.members = _read_members(folder / MEMBERS, failed) or store.members
-    store.on_members = keep
+    store.metadata.members = _read_members(folder / MEMBERS, failed) or store.metadata.members
+    store.metadata.on_members = keep
 
 
 def remember_members(folder: Path, store: Store, log: Callable[..., None]) -> None:
@@ -39,7 +39,7 @@ def remember_members(folder: Path, store: Store, log: Callable[..., None]) -> No
         raise ConfigError(str(folder), (ConfigProblem("storage.path", f"{reason}. {advice}"),))
 
     def keep(members: bytes) -> None:
-        store.members_failure = ""
+        store.health.members_failure = ""
         if not is_beside_disks(members):
             _drop_remembered(folder)
             drop_stray_members(folder)
@@ -51,7 +51,7 @@ def remember_members(folder: Path, store: Store, log: Callable[..., None]) -> No
 
     if os.path.lexists(folder / MEMBERS):
         _read_members(folder / MEMBERS, refuse)
-    store.on_members = keep
+    store.metadata.on_members = keep
 
 
 def remembered_members(folder: Path) -> bytes:
@@ -68,7 +68,7 @@ def _drop_remembered(folder: Path) -> None:
 
 
 def _report(store: Store, log: Callable[..., None], reason: str) -> None:
-    store.members_failure = reason
+    store.health.members_failure = reason
     log("members.file_failed", reason=reason)
 
 
@@ -76,7 +76,7 @@ def copy_members(folder: Path, store: Store) -> bytes:
     """Keep a copy of the members of a RocksDB or a Redis in `folder`. Return the last one.
 
     Failures are not reported, since the store has the members, too."""
-    store.on_members = lambda members: _keep_members(folder / MEMBERS, lambda reason: None, members)
+    store.metadata.on_members = lambda members: _keep_members(folder / MEMBERS, lambda reason: None, members)
     return last_members(folder)
 
 

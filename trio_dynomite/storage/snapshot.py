@@ -17,7 +17,6 @@ the unsettled writes and the known primaries, must be of the same moment.
 """
 
 from collections.abc import Callable, Iterator, Mapping
-from functools import partial
 from struct import Struct
 from types import MappingProxyType
 from typing import Any
@@ -34,6 +33,7 @@ from trio_dynomite.errors import ForeignSnapshotError, SnapshotError
 from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.large_records import A_STEP, Steps, encoded, length_of
+from trio_dynomite.storage.metadata import Item
 from trio_dynomite.storage.store import Store
 
 MARK = b"TDSNAP1\n"
@@ -56,7 +56,7 @@ NUMBERS: Mapping[str, Callable[[Store], list[int]]] = MappingProxyType(
 
 def facts_of(store: Store) -> dict[str, bytes]:
     """Return what the first frame says of the store."""
-    return {"identity": store.identity, "members": store.members, "libraries": store.libraries}
+    return {item.value: store.metadata.encoded(item) for item in Item if item is not Item.UNSETTLED}
 
 
 def pieces(store: Store, facts: dict[str, Any]) -> Iterator[bytes]:
@@ -136,7 +136,7 @@ class _Writer:
             yield piece
         piece = b"".join([self._take(key, copies) for key in unsaved.union(large, store.written or ())])
         floors, cutoffs = list(store.floors), list(store.cutoffs)
-        store.watched.unsaved, self.facts = None, {**facts_of(store), "unsettled": store.unsettled()}
+        store.watched.unsaved, self.facts = None, {**facts_of(store), "unsettled": store.metadata.unsettled()}
         yield piece
         while copies:
             key, steps = copies.popitem()
@@ -239,9 +239,7 @@ def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[s
                 raise SnapshotError("it has more or fewer records than it says")
             facts |= {name: value for name, value in body.items() if name != "records"}
             store.is_restored, store.start = True, store.start.behind_if(not facts.get("is_last", True))
-            store.identity, store.members = facts.get("identity", b""), facts.get("members", b"")
-            store.libraries = facts.get("libraries", b"")
-            store.unsettled = partial(bytes, facts.get("unsettled", b""))
+            store.metadata.load({item: facts.get(item.value, b"") for item in Item})
             return facts
         count += _merge(store, *body)
     raise SnapshotError("its end is missing")

@@ -88,8 +88,8 @@ class Snapshotter(Saver):
             while must_wait():
                 await trio.sleep(_PAUSE_S)
             if size := await self._write(time_ms, must_wait):
-                if self.store.members_failure:  # the disk works again
-                    self.store.keep_members(self.store.members)
+                if self.store.health.members_failure:  # the disk works again
+                    self.store.metadata.keep_members(self.store.metadata.members)
                 self._size = size
                 return {"bytes": size}
 

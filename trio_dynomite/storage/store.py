@@ -1,5 +1,7 @@
 """The store: a node's records by slot. Engines differ only in `records`.
 
+What is stored beside the records is in `metadata.py`, and how well storage works in `health.py`.
+
 Everything happens inside a turn. For each slot the store keeps:
 
 * the sum of hash(key) * digest(record), updated at every write, so that comparing a slot means comparing one
@@ -71,7 +73,9 @@ from trio_dynomite.protocol.frames import decode_effects
 from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS, NameLists, hash_of
 from trio_dynomite.storage.expiry_index import Calendar, ExpiryIndex
 from trio_dynomite.storage.gate import Gate
+from trio_dynomite.storage.health import Health
 from trio_dynomite.storage.listing import Listing
+from trio_dynomite.storage.metadata import Metadata
 from trio_dynomite.storage.patches import Patches
 from trio_dynomite.storage.rewinds import Rewinds
 from trio_dynomite.storage.start import Start
@@ -141,10 +145,12 @@ class Store(Listing):
     """Whether it was opened with records of an earlier run."""
     start: Start = field(factory=Start)
     """Whether it lacks data of earlier runs."""
-    damage: str = ""
-    """Why it could not read a part of its data, in this run or an earlier one."""
-    keep_damage: Callable[[str], None] = lambda reason: None
-    """Stores that for later runs."""
+    other_data: str = ""
+    """Describes data that another engine has left in the node's directory."""
+    is_superseded: bool = False
+    """Whether that engine has run since the records were written, so that its data is newer."""
+    metadata: Metadata = field(factory=Metadata)
+    health: Health = field(factory=Health)
     may_forget: bool = False
     """Whether the server has evicted keys that other replicas may still have; see `is_lost`."""
     may_lack_cutoffs: bool = False
@@ -152,46 +158,12 @@ class Store(Listing):
     absent key or element, so the first increment writes a value instead."""
     has_other_datacenter: bool = False
     """Whether a second primary may begin the same counter. It is set only for a storage server."""
-    is_superseded: bool = False
-    """Whether another engine has run since they were written, and has left newer ones in `other_data`."""
-    identity: bytes = b""
-    """Identifies the owner of the records (`peers/identity.py`)."""
-    members: bytes = b""
-    """The members of the owner's cluster (`membership/stored.py`)."""
-    on_members: Callable[[bytes], None] = lambda members: None
-    """Called with new members, by a store that does not write them at the end of the turn."""
-    libraries: bytes = b""
-    """The libraries of functions (`server/lua.py`)."""
-    unsettled: Callable[[], bytes] = bytes
-    """Returns the keys of unsettled writes (`replication/unsettled.py`): at first those that were stored."""
-    server_refusals: int = 0
-    """Writes that a memcached or the server of a plain cache has refused: there, the server decides."""
-    eviction_refusals: int = 0
-    """How often a storage server has not let the node choose keys to evict."""
-    members_failure: str = ""
-    """Why the file of the members could not be read or written; "" once it has been written."""
-    other_data: str = ""
-    """Describes data that another engine has left in the node's directory."""
     was_flushed: bool = False
     """Whether slots were flushed since this was reset."""
-    failure: str | None = None
-    """Why writes should be refused now."""
-    shortage: str | None = None
-    """Why writes that need memory should be refused now."""
-    server_fullness: float = 0.0
-    """The used part of a storage server's memory limit; 0 while evictions keep the server below it."""
     is_congested: bool = False
     """Whether writes should wait now (`when_writable`), since storage does not keep up."""
     _writers: list[Callable[[], None]] = field(factory=list, init=False)
     """What waits for the end of a congestion."""
-    has_unstored: bool = False
-    """Whether some writes are only in memory, because storage refused them."""
-    on_refused: Callable[[], None] = lambda: None
-    """Called when storage refuses writes that have run."""
-    on_unsettled: Callable[[], None] = lambda: None
-    """Called by `keep_unsettled`, for a simulated disk."""
-    on_unreadable: Callable[[UnreadableError], None] = lambda error: None
-    """Called by background work that leaves out damaged records."""
     gate: Gate | None = None
     """Holds replies until storage confirms the writes; None if that happens within the turn."""
     usage: Usage | None = None
@@ -223,30 +195,13 @@ class Store(Listing):
     def commit(self) -> None:
         """Write the changes of the turn, if this engine writes."""
 
-    def keep_identity(self, identity: bytes) -> None:
-        """Store the owner's identity."""
-        self.identity = identity
-
     def keep_partitioner(self) -> None:
         """Note that the owner serves the data with its partitioner, if the store does not know its own."""
 
     @property
     def last_members(self) -> bytes:
-        """`members`, unless a storage server has lost them or gone back to older ones."""
-        return self.start.newer_members(self.members)
-
-    def keep_members(self, members: bytes) -> None:
-        """Store the members of the owner's cluster."""
-        self.members = members
-        self.on_members(members)
-
-    def keep_libraries(self, libraries: bytes) -> None:
-        """Store the libraries of functions."""
-        self.libraries = libraries
-
-    def keep_unsettled(self) -> None:
-        """Store what `unsettled` returns with the records of this turn, if this engine writes."""
-        self.on_unsettled()
+        """The stored members, unless a storage server has lost them or gone back to older ones."""
+        return self.start.newer_members(self.metadata.members)
 
     def list_unsaved(self) -> None:
         """Collect the written keys in `watched.unsaved`, until that is set to None. Call it in a turn."""
@@ -280,7 +235,7 @@ class Store(Listing):
 
     def met_damage(self, error: UnreadableError) -> None:
         """Report damage that has interrupted background work."""
-        self.on_unreadable(error)
+        self.health.on_unreadable(error)
         if error.is_body_changed:
             self.abandon_turn(error)
 

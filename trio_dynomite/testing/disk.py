@@ -17,6 +17,7 @@ from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.data.record import newest
 from trio_dynomite.storage import snapshot
+from trio_dynomite.storage.metadata import Item
 from trio_dynomite.storage.start import BEHIND, COMPLETE, LastRun, Start
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.watched import Watched
@@ -78,11 +79,11 @@ class SimDirectory:
     def open_store(self, make: Callable[[Partitioner], Store], partitioner: Partitioner) -> Store:
         """Make a store, and tell it what the files say."""
         store = make(partitioner)
-        store.on_members = partial(setattr, self, "members")
+        store.metadata.on_members = partial(setattr, self, "members")
         if store.capabilities.is_remote:
             copy = self.members
         else:
-            copy, store.members = b"", self.members or store.members
+            copy, store.metadata.members = b"", self.members or store.metadata.members
         start = evolve(store.start, has_lost_data=self.has_damaged)
         store.start = start.after(self.last, copy, engine="", place="", boot="")
         return store
@@ -116,14 +117,14 @@ class SimDisk:
         store = self._store
         if store is None:
             self._store = store = make(partitioner)
+            store.metadata.write = partial(self._write, store.metadata.write)
         else:
-            store.unsettled = partial(bytes, self._unsettled)
+            store.metadata.unsettled = partial(bytes, self._unsettled)
         store.start = Start()
         if self._backup is not None:
             snapshot.load(io.BytesIO(self._backup).read, store, "")
             self._backup = None
         self._keep_unsettled()
-        store.on_unsettled = self._keep_unsettled
         store.written = store.on_new = store.usage = None
         store.watched = Watched()
         stamps = [newest(record) for records in store.records for record in records.values()]
@@ -131,16 +132,22 @@ class SimDisk:
         store.is_restored = bool(stamps)
         return store
 
+    def _write(self, write: Callable[[Item], None], item: Item) -> None:
+        write(item)
+        if item is Item.UNSETTLED:
+            self._keep_unsettled()
+
     def _keep_unsettled(self) -> None:
         assert self._store is not None
-        self._unsettled = self._store.unsettled()
+        self._unsettled = self._store.metadata.unsettled()
 
     def back_up(self, *, is_last: bool = False) -> bytes:
         """Return a snapshot of the records. With `is_last`, nothing in it shows that later writes exist."""
         if self._backup is not None:
             return self._backup
         assert self._store is not None
-        facts = {"identity": self._store.identity, "members": self._store.members, "is_last": is_last}
+        stored = self._store.metadata
+        facts = {"identity": stored.identity, "members": stored.members, "is_last": is_last}
         return b"".join(snapshot.pieces(self._store, {"partitioner": "", **facts}))
 
     def restore(self, backup: bytes | None) -> None:

@@ -251,7 +251,7 @@ class SimNode:
 
     def _remembering(self, make: Callable[[Partitioner], Store], partitioner: Partitioner) -> Store:
         store = make(partitioner)
-        store.on_members = partial(setattr, self, "remembered")
+        store.metadata.on_members = partial(setattr, self, "remembered")
         store.start = store.start.remembering(self.remembered)
         return store
 
@@ -285,7 +285,9 @@ class SimNode:
         old, has_caught_up = self.engine.store, self.engine.roster.holdings.has_caught_up
         self.crash()
         self.start()
-        self.engine.store.start = old.start.next_run(old.witness, old.members, has_caught_up=has_caught_up)
+        self.engine.store.start = old.start.next_run(
+            old.witness, old.metadata.members, has_caught_up=has_caught_up
+        )
 
     def crash(self, *, power: bool = False) -> None:
         """Stop immediately. Memory is lost, and peers see their connections end when the network allows it.

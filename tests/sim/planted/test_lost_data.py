@@ -7,12 +7,12 @@ import pytest
 from tests.sim.planted.planting import find
 from trio_dynomite.cluster.peers import initial_sync
 from trio_dynomite.cluster.peers.members import Members
-from trio_dynomite.storage.store import Store
+from trio_dynomite.storage.metadata import Metadata
 
 
 def store_no_members(patch: pytest.MonkeyPatch) -> None:
     """After a full stop, the first node takes itself for the cluster."""
-    patch.setattr(Store, "keep_members", lambda self, members: None)
+    patch.setattr(Metadata, "keep_members", lambda self, members: None)
     patch.setattr(Members, "no_quorum", None)
 
 

@@ -227,7 +227,7 @@ def test_the_repair_command_waits_only_for_replicas_that_serve(racks: list[int])
 
 def test_a_peer_that_acknowledges_nothing_is_behind() -> None:
     simulation = two_datacenters()
-    simulation.nodes[FAR].engine.store.has_unstored = True
+    simulation.nodes[FAR].engine.store.health.has_unstored = True
     simulation.ask(A, Level.DC_ONE, b"SET", b"k", b"v")
     simulation.run_for(8.0)
     assert problems(simulation, FAR) == {"peers_behind": f"{FAR} is 8 s behind {A}"}
@@ -236,7 +236,7 @@ def test_a_peer_that_acknowledges_nothing_is_behind() -> None:
 def test_the_drain_command_knows_that_the_last_replica_that_can_write_is_needed() -> None:
     simulation = started()
     for name in (B, C):
-        simulation.nodes[name].engine.store.failure = "fewer than storage.reserve"
+        simulation.nodes[name].engine.store.health.failure = "fewer than storage.reserve"
     simulation.run_for(2.5)
     told = document(simulation)
     assert [node["name"] for node in told["nodes"] if needed_for(told, node)] == [A]

@@ -152,7 +152,7 @@ def test_init_of_a_single_node_stores_a_member_list_without_peers(typed: Typed) 
 
     store = restored(folder_of(settings, "node1"), lambda: memory_store(len), "", print)
 
-    assert decode_members(store.members, settings.cluster.name) == ("node1", [], b"")
+    assert decode_members(store.metadata.members, settings.cluster.name) == ("node1", [], b"")
 
 
 @pytest.mark.parametrize("command", _parsers.summaries())

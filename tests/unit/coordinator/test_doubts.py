@@ -50,7 +50,7 @@ def test_unacknowledged_batch_is_stored_only_once(monkeypatch: pytest.MonkeyPatc
     node, stored = cluster.simulation.nodes[first], []
     cluster.simulation.isolate([first])
     cluster.send(first, TRANSFER)
-    monkeypatch.setattr(type(node.engine.store), "keep_unsettled", lambda store: stored.append(1))
+    monkeypatch.setattr(type(node.engine.store.metadata), "keep_unsettled", lambda metadata: stored.append(1))
 
     cluster.send(first, "SET {t}a 1", ONE)
     for _ in range(3):
@@ -108,7 +108,7 @@ def test_unknown_write_is_rolled_back_if_too_few_replicas_can_store_it(overrulin
     simulation, (first, *others) = cluster.simulation, cluster.names
     engines = [simulation.nodes[name].engine for name in others]
     for engine in engines[4 - full :]:
-        engine.store.failure, engine.store.has_unstored = "No space left on device", True
+        engine.store.health.failure, engine.store.health.has_unstored = "No space left on device", True
     simulation.run_for(1.0)
     rival, clock = engines[0].node.id, simulation.nodes[first].wall_ms() - 1 << COUNTER_BITS
     for engine in engines[:overruling]:  # they have accepted a frame of another primary
@@ -131,7 +131,7 @@ def test_unknown_writes_of_two_primaries_are_resolved_although_two_replicas_are_
     simulation, doubting = cluster.simulation, cluster.names[:2]
     engines = [simulation.nodes[name].engine for name in cluster.names]
     for engine in engines[3:]:
-        engine.store.failure, engine.store.has_unstored = "No space left on device", True
+        engine.store.health.failure, engine.store.health.has_unstored = "No space left on device", True
     simulation.run_for(1.0)
     clock = simulation.nodes[doubting[0]].wall_ms() << COUNTER_BITS
     for engine in engines[1:3]:

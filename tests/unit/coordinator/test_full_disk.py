@@ -35,7 +35,7 @@ def started(seed: int = 1) -> Simulation:
 def become(simulation: Simulation, state: str, names: Iterable[str], then_s: float = 2.5) -> None:
     for name in names:
         store = simulation.nodes[name].engine.store
-        store.failure, store.shortage, store.has_unstored = STATES[state]
+        store.health.failure, store.health.shortage, store.health.has_unstored = STATES[state]
     simulation.run_for(then_s)
 
 
@@ -85,7 +85,7 @@ def test_a_refused_blocking_pop_is_not_acknowledged_after_its_comparison() -> No
     simulation.run_for(0.5)
 
     simulation.call(A, Level.DC_ONE, [b"RPUSH", b"k", b"job"], lambda reply: None)
-    node.engine.store.failure, node.engine.store.has_unstored = "No space left on device", True
+    node.engine.store.health.failure, node.engine.store.health.has_unstored = "No space left on device", True
     simulation.run_for(1.0)
 
     assert [str(reply).split()[0] for reply in replies] == ["UNKNOWN"]
@@ -125,7 +125,7 @@ def test_no_part_of_a_transaction_is_sent_while_its_only_transaction_log_is_not_
     )
     simulation.run_for(5.0)
 
-    assert store.has_unstored
+    assert store.health.has_unstored
     (key,) = [key for key in keys if lender.engine.table.of_key(key).is_primary]
     assert record_on(lender.engine)(key)[VALUE] is None
 

@@ -10,6 +10,7 @@ from trio_dynomite.cluster.peers.gossip_view import GossipView
 from trio_dynomite.coordinator.remote.eviction import ServerEviction
 from trio_dynomite.membership.events import Event, EventKind
 from trio_dynomite.server.report.troubles import RECENT_S
+from trio_dynomite.storage.health import Health
 from trio_dynomite.storage.redis.evictions import sample_in
 
 
@@ -39,15 +40,15 @@ def test_a_failed_delayed_flush_is_a_problem_for_a_while() -> None:
 
 def test_a_server_that_refuses_eviction_is_a_problem(monkeypatch: pytest.MonkeyPatch) -> None:
     subject = make_subject(hosts=("127.0.0.1",))
-    store = Mock(eviction_refusals=0)
+    store = Mock(health=Health())
     monkeypatch.setattr(ServerEviction, "_sample", Mock())  # the next attempt
     eviction = ServerEviction(subject.engine, store, Mock(excess=1, counted=2, target=1))
     eviction._choose(sample_in(b"-NOPERM no permissions to run the 'eval_ro' command\r\n"))
-    subject.engine.store.eviction_refusals = store.eviction_refusals
+    subject.engine.store.health.eviction_refusals = store.health.eviction_refusals
     assert kinds(subject) == ["eviction_refused"]
 
 
 def test_an_unwritable_file_of_members_is_a_problem() -> None:
     subject = make_subject(hosts=("127.0.0.1",))
-    subject.engine.store.members_failure = "Permission denied"
+    subject.engine.store.health.members_failure = "Permission denied"
     assert kinds(subject) == ["members_unstored"]

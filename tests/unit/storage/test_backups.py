@@ -82,7 +82,7 @@ async def test_backup_of_damaged_data_fails_and_keeps_the_older_backups(tmp_path
     store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
     backups = Backups(store=store, folder=folder, kept=1, turn=print, log=print)
     await backups.make(0)
-    good, store.damage = backups_in(folder), "Corruption"
+    good, store.health.damage = backups_in(folder), "Corruption"
     with pytest.raises(UnreadableError, match="is damaged"):
         await backups.make(1)
     store.close()

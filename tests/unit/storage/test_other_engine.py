@@ -189,7 +189,7 @@ def test_restarted_redis_store_gets_the_saved_members_and_the_expected_flush_mar
     settings = with_storage(3, Storage(engine="redis", path=str(tmp_path)))
     settings = evolve(settings, redis=evolve(settings.redis, **before))
     (tmp_path / NODE).mkdir()
-    store_maker(settings, NODE)(SLOTS).keep_members(MEMBERS)
+    store_maker(settings, NODE)(SLOTS).metadata.keep_members(MEMBERS)
     note_run(settings, NODE, has_stopped=True, witness=7)
 
     store = store_maker(evolve(settings, redis=evolve(settings.redis, **after)), NODE)(SLOTS)
@@ -201,19 +201,19 @@ def test_restarted_redis_store_gets_the_saved_members_and_the_expected_flush_mar
 @pytest.mark.parametrize("has_snapshot", [False, True])
 def test_saved_member_list_is_dropped_by_a_run_that_keeps_no_data(tmp_path: Path, has_snapshot: bool) -> None:
     before = with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))
-    store_maker(before, NODE)(SLOTS).keep_members(MEMBERS)
+    store_maker(before, NODE)(SLOTS).metadata.keep_members(MEMBERS)
     if has_snapshot:
         (tmp_path / NODE / "snapshot").touch()
 
-    store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS).keep_members(MEMBERS)
+    store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS).metadata.keep_members(MEMBERS)
 
-    assert store_maker(before, NODE)(SLOTS).members == (MEMBERS if has_snapshot else b"")
+    assert store_maker(before, NODE)(SLOTS).metadata.members == (MEMBERS if has_snapshot else b"")
 
 
 @pytest.mark.parametrize("storage", [Storage(snapshot_every=1.0), Storage(engine="redis")])
 def test_members_are_remembered_after_a_change_of_the_engine(tmp_path: Path, storage: Storage) -> None:
     members = encode_members("demo", NODE, [], is_beside_disks=True)
-    store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS).keep_members(members)
+    store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS).metadata.keep_members(members)
 
     store = store_maker(with_storage(3, evolve(storage, path=str(tmp_path))), NODE)(SLOTS)
 
@@ -222,10 +222,10 @@ def test_members_are_remembered_after_a_change_of_the_engine(tmp_path: Path, sto
 
 def test_members_file_is_deleted_once_no_node_has_a_disk_despite_an_old_snapshot(tmp_path: Path) -> None:
     store = store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS)
-    store.keep_members(encode_members("demo", NODE, [], is_beside_disks=True))
+    store.metadata.keep_members(encode_members("demo", NODE, [], is_beside_disks=True))
     (tmp_path / NODE / "snapshot").touch()
 
-    store.keep_members(MEMBERS)
+    store.metadata.keep_members(MEMBERS)
 
     assert not (tmp_path / NODE / "members").exists()
 
@@ -233,12 +233,12 @@ def test_members_file_is_deleted_once_no_node_has_a_disk_despite_an_old_snapshot
 def test_remembered_members_stay_if_the_disk_is_full(tmp_path: Path, monkeypatch) -> None:
     make = store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)
     store, members = make(SLOTS), encode_members("demo", NODE, [], is_beside_disks=True)
-    store.keep_members(members)
+    store.metadata.keep_members(members)
     monkeypatch.setattr(members_file, "write_whole", Mock(side_effect=OSError("No space left")))
 
-    store.keep_members(members)
+    store.metadata.keep_members(members)
 
-    assert (store.members_failure, make(SLOTS).last_members) == ("No space left", members)
+    assert (store.health.members_failure, make(SLOTS).last_members) == ("No space left", members)
 
 
 def test_node_in_memory_refuses_a_damaged_file_of_members(tmp_path: Path) -> None:
@@ -257,7 +257,7 @@ def test_node_without_persistence_saves_its_members_only_if_other_nodes_have_dis
     settings = with_storage(3, Storage(engine=engine, path=str(tmp_path)))
     settings = evolve(settings, redis=evolve(settings.redis, append_only="no"))
     members = encode_members("demo", NODE, [], is_beside_disks=is_beside_disks)
-    store_maker(settings, NODE)(SLOTS).keep_members(members)
+    store_maker(settings, NODE)(SLOTS).metadata.keep_members(members)
     note_run(settings, NODE, has_stopped=True)
 
     store = store_maker(settings, NODE)(SLOTS)
@@ -282,8 +282,8 @@ def test_damage_of_a_rocksdb_is_remembered_after_a_restart(tmp_path: Path) -> No
     settings, found = with_storage(1, Storage(engine="rocksdb", path=str(tmp_path))), []
     for _ in range(2):
         store = store_maker(settings, NODE)(SLOTS)
-        found.append(store.damage)
-        store.keep_damage("Corruption")
+        found.append(store.health.damage)
+        store.health.keep_damage("Corruption")
         store.close()
     assert found == ["", "Corruption"]
 
@@ -299,7 +299,7 @@ def test_rocksdb_store_detects_writes_lost_from_its_write_ahead_log(
         return evolve(plain, rocksdb=evolve(plain.rocksdb, durability=durability))
 
     first = store_maker(settings("running"), NODE)(SLOTS)
-    first.keep_members(MEMBERS)
+    first.metadata.keep_members(MEMBERS)
     for number in range(100):
         first.set(SLOTS.slot(b"key"), b"key", (number + 1, b"x" * 1000, 0, 0, None))
         first.commit()
@@ -348,7 +348,7 @@ def test_store_notices_a_missing_snapshot_also_at_later_starts(tmp_path: Path) -
 def test_rocksdb_without_its_current_file_is_refused_and_keeps_its_data(tmp_path: Path) -> None:
     settings = with_storage(3, Storage(engine="rocksdb", path=str(tmp_path)))
     first = store_maker(settings, NODE)(SLOTS)
-    first.keep_members(MEMBERS)
+    first.metadata.keep_members(MEMBERS)
     first.close()
     (tmp_path / NODE / "CURRENT").unlink()
 
@@ -359,4 +359,4 @@ def test_rocksdb_without_its_current_file_is_refused_and_keeps_its_data(tmp_path
 
     second = store_maker(settings, NODE)(SLOTS)
     second.close()
-    assert second.members == MEMBERS
+    assert second.metadata.members == MEMBERS

@@ -81,12 +81,12 @@ def test_low_disk_space_is_reported_as_a_failure_until_space_is_freed(subject: S
     subject.store.commit()
     subject.free = 1000
     subject.look()
-    assert subject.store.failure is not None
-    assert "1000 bytes are free" in subject.store.failure
-    assert not subject.store.has_unstored
+    assert subject.store.health.failure is not None
+    assert "1000 bytes are free" in subject.store.health.failure
+    assert not subject.store.health.has_unstored
     subject.free = 1 << 31
     subject.look()
-    assert subject.store.failure is None
+    assert subject.store.health.failure is None
 
 
 def test_write_on_a_full_disk_is_readable_and_stored_once_space_is_freed(subject: Subject) -> None:
@@ -97,16 +97,16 @@ def test_write_on_a_full_disk_is_readable_and_stored_once_space_is_freed(subject
     subject.put(b"a", b"2")
     subject.put(b"b", None)
     subject.store.commit()
-    assert "No space left" in (subject.store.failure or "")
-    assert subject.store.has_unstored
+    assert "No space left" in (subject.store.health.failure or "")
+    assert subject.store.health.has_unstored
     subject.put(b"c", b"3")
     subject.store.commit()
     subject.look()
-    assert subject.store.has_unstored
+    assert subject.store.health.has_unstored
     assert subject.values() == {b"a": b"2", b"b": None, b"c": b"3"}
     subject.free = 1 << 31
     subject.look()
-    assert (subject.store.failure, subject.store.has_unstored) == (None, False)
+    assert (subject.store.health.failure, subject.store.health.has_unstored) == (None, False)
     subject.put(b"d", b"4")
     subject.store.commit()
     subject.again()

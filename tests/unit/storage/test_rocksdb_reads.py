@@ -57,7 +57,7 @@ def test_rocksdb_scan_raises_an_error_at_a_damaged_block(store: RocksStore) -> N
 @pytest.mark.slow
 def test_background_work_reports_damage_and_goes_on(store: RocksStore) -> None:
     errors: list[UnreadableError] = []
-    store.on_unreadable, total = errors.append, store.sums[SLOT]
+    store.health.on_unreadable, total = errors.append, store.sums[SLOT]
 
     assert Verifier(store, suspects={SLOT}).step(1.0) is None
     assert (len(errors), store.sums[SLOT]) == (1, total)

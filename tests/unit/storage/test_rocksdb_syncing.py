@@ -103,7 +103,7 @@ async def test_a_store_that_started_without_always_can_sync_each_turn(path: str)
             assert slow.syncs == syncs
 
         refusals: list[None] = []
-        store.on_refused, slow.failure = lambda: refusals.append(None), "Input/output error"
+        store.health.on_refused, slow.failure = lambda: refusals.append(None), "Input/output error"
         store.sync_each_write(is_on=True)
         keyspace(store).put(b"c", b"v")
         store.commit()
@@ -127,9 +127,9 @@ async def test_failed_fsync_is_reported_as_a_disk_failure_and_recovered_from(pat
         await until(lambda: store.unsynced() is None)
         slow.failure = "Input/output error"
         number = write(store, b"a")
-        await until(lambda: store.failure is not None)
-        assert "Input/output error" in str(store.failure)
-        assert store.has_unstored
+        await until(lambda: store.health.failure is not None)
+        assert "Input/output error" in str(store.health.failure)
+        assert store.health.has_unstored
         assert store.gate.safe < number
         store.gate.held.append(waiting := Mock())
         later = keyspace(store)
@@ -138,7 +138,7 @@ async def test_failed_fsync_is_reported_as_a_disk_failure_and_recovered_from(pat
         assert [call[0] for call in waiting.method_calls] == ["refuse", "release"]
         assert not store.gate.is_shut  # or the node could answer nothing
         store.recover(1.0)
-        assert (store.failure, store.has_unstored) == (None, False)
+        assert (store.health.failure, store.health.has_unstored) == (None, False)
         await until(lambda: store.gate is not None and not store.gate.is_shut)
         assert store.gate.safe > number
         assert {key for slot in store.records if len(slot) for key in slot} == {b"a", b"b"}
@@ -150,11 +150,11 @@ async def test_database_is_not_reopened_while_a_thread_uses_it(path: str) -> Non
         await until(lambda: store.disk.users == 1)
         store.disk.error = "the disk is full"
         store.recover(1.0)
-        assert store.failure is not None
+        assert store.health.failure is not None
         slow.go.set()
         await until(lambda: store.disk.users == 0)
         store.recover(2.0)
-        assert store.failure is None
+        assert store.health.failure is None
 
 
 async def test_with_durability_everysec_no_write_waits(path: str, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -185,7 +185,7 @@ async def test_requested_sync_is_reported_when_it_has_ended(path: str, failure: 
         slow.go.set()
         await until(lambda: bool(ended))
         nursery.cancel_scope.cancel()
-    assert ended == [failure and store.failure]
+    assert ended == [failure and store.health.failure]
     slow.waits = False
     store.close()
 
@@ -200,7 +200,7 @@ async def test_with_durability_none_nothing_is_synced(path: str) -> None:
 
 def test_disk_refusal_is_reported_again_after_a_recovery_that_wrote_nothing(path: str) -> None:
     store = open_store(path, redis_slot, "slots", tuning=Tuning(durability="none"))
-    store.on_refused = refused = Mock()
+    store.health.on_refused = refused = Mock()
     store.commit()
     for now_s in (1.0, 2.0):
         store.synced(store.disk.commits, 0.0, "No space left on device")

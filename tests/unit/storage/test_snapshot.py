@@ -142,11 +142,11 @@ def test_a_snapshot_includes_flushes_and_functions_from_while_it_is_written() ->
             store.put(5, b"4100", 9001 << NODE_BITS, None, 0)
             store.forget(5, b"4200")
             raise_cutoff(store, 5, 9002 << NODE_BITS)
-            store.keep_libraries(b"loaded")
+            store.metadata.keep_libraries(b"loaded")
 
     made, again = saved_while(store, change)
     assert max(map(len, made)) < 300_000
-    assert again.libraries == b"loaded"
+    assert again.metadata.libraries == b"loaded"
     assert known(again) == known(store)
     assert (again.floors, again.cutoffs) == (store.floors, store.cutoffs)
     assert not list(unsound(again))

@@ -54,11 +54,11 @@ def again(folder: Path) -> tuple[Store, list[str]]:
 
 async def test_saved_data_is_loaded_again(tmp_path: Path) -> None:
     made, notes = snapshotter(tmp_path / "new")
-    made.store.keep_libraries(b"functions")
-    made.store.unsettled = lambda: b"keys"
+    made.store.metadata.keep_libraries(b"functions")
+    made.store.metadata.unsettled = lambda: b"keys"
     await made.take()
     store, events = again(tmp_path / "new")
-    assert (store.libraries, store.unsettled()) == (b"functions", b"keys")
+    assert (store.metadata.libraries, store.metadata.unsettled()) == (b"functions", b"keys")
     assert known(store) == known(made.store)
     assert (made.saves, made.failure, made.is_running, events) == (1, None, False, ["snapshot.restored"])
     assert [event for event, _ in notes] == ["snapshot.made"]
@@ -168,25 +168,25 @@ async def test_snapshot_is_made_on_request(tmp_path: Path) -> None:
 
 
 def test_members_file_survives_a_restart_and_its_damage_is_reported(tmp_path: Path) -> None:
-    again(tmp_path)[0].keep_members(b"three nodes")
+    again(tmp_path)[0].metadata.keep_members(b"three nodes")
     store, events = again(tmp_path)
-    assert (store.members, events) == (b"three nodes", [])
+    assert (store.metadata.members, events) == (b"three nodes", [])
 
     path = tmp_path / MEMBERS
     path.write_bytes(path.read_bytes()[:-1])
     store, events = again(tmp_path)
-    assert (store.members, events) == (b"", ["members.file_failed"])
-    assert "checksum" in store.members_failure
+    assert (store.metadata.members, events) == (b"", ["members.file_failed"])
+    assert "checksum" in store.health.members_failure
 
 
 async def test_a_snapshot_writes_the_file_of_members_that_had_failed(tmp_path: Path) -> None:
     made, _ = snapshotter(tmp_path)
     made.store, _ = again(tmp_path)
     (tmp_path / MEMBERS).mkdir()
-    made.store.keep_members(b"three nodes")
-    assert made.store.members_failure
+    made.store.metadata.keep_members(b"three nodes")
+    assert made.store.health.members_failure
 
     (tmp_path / MEMBERS).rmdir()
     await made.take()
 
-    assert (made.store.members_failure, (tmp_path / MEMBERS).read_bytes()[4:]) == ("", b"three nodes")
+    assert (made.store.health.members_failure, (tmp_path / MEMBERS).read_bytes()[4:]) == ("", b"three nodes")

@@ -106,7 +106,7 @@ def _opened(path: Path, stack: ExitStack) -> _Backup:
         store, fingerprint = stack.enter_context(open_backup(path))
     except Exception as why:  # RocksDB's errors have no type of their own
         raise MigrationError(f"the backup {path} cannot be read: {why}") from None
-    identity = msgspec.msgpack.decode(store.identity) if store.identity else {}
+    identity = msgspec.msgpack.decode(store.metadata.identity) if store.metadata.identity else {}
     holdings = identity.get("holdings")
     if holdings is None or "ring" not in holdings:  # as `cluster/peers/holdings.py` stores them
         return _Backup(path, store, fingerprint, identity, None if holdings is None else set(), None)
@@ -160,7 +160,7 @@ def _is_covered(backups: list[_Backup], slot: int) -> bool:
 
 def _items(backups: list[_Backup], now_ms: int) -> Iterator[Item]:
     shared = Shared()
-    for stored in filter(None, [one.store.libraries for one in backups]):
+    for stored in filter(None, [one.store.metadata.libraries for one in backups]):
         shared.merge({name: (unpack(stamp), code) for name, stamp, code in msgspec.msgpack.decode(stored)})
     yield from [
         Library(code) for name, (_, code) in shared.entries.items() if code and name.startswith(LIBRARY)

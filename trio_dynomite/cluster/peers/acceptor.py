@@ -155,7 +155,7 @@ class Acceptor:
 
     def received(self, data: bytes) -> None:
         """Process bytes from the peer."""
-        if self.roster.store.has_unstored and not self.roster.coordinator.takes(len(data)):
+        if self.roster.store.health.has_unstored and not self.roster.coordinator.takes(len(data)):
             self._end(Goodbye("my disk is full, and I hold all that I may until there is room"))
             return
         try:
@@ -222,7 +222,7 @@ class Acceptor:
     def _on_digest(self, asked: Digest) -> None:
         assert self.peer is not None
         digests = list(map(self.roster.replica.digest_of, asked.keys))
-        if self.roster.store.has_unstored:
+        if self.roster.store.health.has_unstored:
             for at, keys in enumerate(asked.keys):
                 if self.roster.store.is_unstored([keys] if isinstance(keys, bytes) else keys):
                     digests[at] = UNREADABLE
@@ -522,7 +522,7 @@ class Acceptor:
 
     def _acknowledge(self) -> None:
         complete = self._gaps.complete_frames(self._frames)
-        if self._acked < complete and not self.roster.store.has_unstored:
+        if self._acked < complete and not self.roster.store.health.has_unstored:
             self._acked = complete
             self.pipe.write(Ack(complete, self._rejected).encoded())
             self._rejected = [frame for frame in self._rejected if frame > complete]

@@ -210,7 +210,7 @@ class FrameQueue:
                 self.pipe.close("internal error")  # the next acknowledgement would include this frame
                 if not isinstance(error, UnreadableError):
                     raise
-                store.on_unreadable(error)
+                store.health.on_unreadable(error)
                 return
         self._bytes = 0
         if self._is_holding:

@@ -83,7 +83,7 @@ class Identity:
             return
         self._has_begun = bool(self.run)
         roster, store = self.roster, self.roster.store
-        kept = _decode(store.identity) if store.identity else {}
+        kept = _decode(store.metadata.identity) if store.metadata.identity else {}
         is_copy = kept.get("cluster") != self._cluster_name  # to begin another cluster
         is_own = kept.get("node") == roster.node.name
         if self.run:
@@ -146,7 +146,7 @@ class Identity:
         """Why seeds cannot be turned on yet; "" if they can. With them, deleted nodes count as forgotten.
 
         Ask before the stored identity is replaced."""
-        roster, stored = self.roster, self.roster.store.identity
+        roster, stored = self.roster, self.roster.store.metadata.identity
         kept = _decode(stored) if stored and roster.members.is_open else {}
         had_no_seeds = "awaited" in kept and kept["cluster"] == self._cluster_name
         if not had_no_seeds or roster.settings.accepts_loss:
@@ -185,8 +185,8 @@ class Identity:
                 stored["found_ms"] = histories.lost_ranges.found_ms
             stored |= self.roster.runs.stored(self.roster.peers)
         stored |= self.roster.unlisted.stored(self.roster.turn.mono_s)
-        if self.run and (identity := _encode(stored)) != store.identity:
-            store.keep_identity(identity)
+        if self.run and (identity := _encode(stored)) != store.metadata.identity:
+            store.metadata.keep_identity(identity)
         self.roster.members.keep_past()
 
     @property

@@ -320,7 +320,7 @@ class Members:
 
     def replaced(self) -> list[str]:
         """The stored members that the file lacks, if it has new nodes instead. Ask before `begin`."""
-        if not (data := self.roster.store.members):
+        if not (data := self.roster.store.metadata.members):
             return []
         owner, stored, _ = decode_members(data, self.roster.settings.cluster)
         names = {one.name for one in stored}
@@ -329,7 +329,11 @@ class Members:
 
     def why_no_copy(self) -> str:
         """Why the data of a cluster with another name cannot be used; "" if it can. Ask before `begin`."""
-        data, settings, former = self.roster.store.members, self.roster.settings, KnownPlan(self.own.name)
+        data, settings, former = (
+            self.roster.store.metadata.members,
+            self.roster.settings,
+            KnownPlan(self.own.name),
+        )
         if data and not settings.accepts_loss:
             former.recall(plan_of_other_cluster(data, settings.cluster), is_own=False)
         racks = [share.place for share in (former.plan.shares if former.plan else ()) if share.tokens]
@@ -426,7 +430,7 @@ class Members:
                 since_ms=roster.runs.since_ms,
                 saved_syncs=roster.holdings.saved_syncs,
             )
-            roster.store.keep_members(members)
+            roster.store.metadata.keep_members(members)
 
     @property
     def _keeps_last_list(self) -> bool:

@@ -249,5 +249,5 @@ class Replica:
             slot = keyspace.slot if keys is keyspace.key else store.slot_of(keys)
             return mixed(digest(store.get(slot, keys)))
         except UnreadableError as error:
-            store.on_unreadable(error)
+            store.health.on_unreadable(error)
             return UNREADABLE

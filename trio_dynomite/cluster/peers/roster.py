@@ -483,7 +483,7 @@ class Roster:
         self.syncs.tick()
         self.delivery.tick(list(self.awake))
         self.members.tick()
-        self.unsaved.tick(has_unstored=self.store.has_unstored)
+        self.unsaved.tick(has_unstored=self.store.health.has_unstored)
         initial_sync.check_quorums(self)
         state = self.own.state
         has_all = state is NodeState.STANDBY or (state is NodeState.NORMAL and self.own.has_all_data)

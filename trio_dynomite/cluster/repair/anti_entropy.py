@@ -357,7 +357,7 @@ class AntiEntropy:
         """Whether sums of an older version are left, and the node has started and can store new ones."""
         roster = self.roster
         is_left = bool(roster.own.abilities & _SHORT_SUMS)
-        return is_left and roster.has_served and not roster.store.has_unstored
+        return is_left and roster.has_served and not roster.store.health.has_unstored
 
     def _complete_sums(self) -> None:
         """Recompute some sums of an older version. After the last one, peers use mixed digests."""

@@ -171,7 +171,7 @@ def _scan(surveyor: Surveyor, scanner: Scanner, answer: Answer) -> None:
 
 
 def _unreadable(surveyor: Surveyor, why: UnreadableError) -> bytes:
-    surveyor.store.on_unreadable(why)
+    surveyor.store.health.on_unreadable(why)
     return error(f"ERR {cannot_read(surveyor.disk.roster.node.name)}")
 
 
@@ -386,7 +386,7 @@ class Emptying:
                     break
         some = [self._found.popleft() for _ in range(min(len(self._found), _A_TURN))]
         if not some:  # in a later turn than the last deletes, so their refusal has not withheld it
-            self.answer(_UNSTORED if self._deleted and store.has_unstored else OK)
+            self.answer(_UNSTORED if self._deleted and store.health.has_unstored else OK)
             return
         self._deleted += len(some)
         levels = (self.level, self.level)

@@ -233,7 +233,7 @@ class Compared:
             self.unconfirmed.add(at)
         self.missing -= 1
         if not self.missing:
-            if self.forwarder.router.keyspace.store.has_unstored:  # since they have run
+            if self.forwarder.router.keyspace.store.health.has_unstored:  # since they have run
                 self._answer_each(range(len(self.requests)))
             elif self.unconfirmed:
                 self._answer_each(self.unconfirmed)

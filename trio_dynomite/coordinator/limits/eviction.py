@@ -142,7 +142,7 @@ class Eviction:
         store, keyspace = self.store, self.keyspace
         limit = self.limit if store.capabilities.is_in_memory else 0
         tracks = store.capabilities.is_in_memory and self.policy.endswith(("lru", "lfu"))
-        self.is_limited = limit > 0 or store.failure is not None or store.shortage is not None
+        self.is_limited = limit > 0 or store.health.refusal is not None
         self._stuck_at, self.was_full = -1, False
         self.garbage.configure(limit, self.policy)
         if not (limit or tracks):

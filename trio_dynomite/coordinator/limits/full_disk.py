@@ -1,13 +1,13 @@
 """Refuse writes while storage cannot write, and accept them again when it can.
 
-The store reports that its disk or its server takes no writes (`storage.store.Store.failure`). The node then
+The store reports that its disk or its server takes no writes (`storage.health.Health.failure`). The node then
 leaves its keys to the next replica that can write. If there is none, it stays primary and refuses writes. As
 a replica, it merges effects into memory until they can be written, and does not acknowledge them, since a
 crash would lose them. If that takes too much memory, it accepts nothing more from its peers, and they see it
 as down.
 
-If only a server's memory is nearly full (`Store.shortage`), commands that need no memory still run, above all
-deletes.
+If only a server's memory is nearly full (`Health.shortage`), commands that need no memory still run, above
+all deletes.
 """
 
 from __future__ import annotations
@@ -62,16 +62,13 @@ class FullDisk:
     _had_unstored: bool = False
 
     def __attrs_post_init__(self) -> None:
-        self.roster.store.on_refused = self._refused
-        self.roster.store.on_unreadable = self._unreadable
+        self.roster.store.health.on_refused = self._refused
+        self.roster.store.health.on_unreadable = self._unreadable
         if (gate := self.roster.store.gate) is not None:
             gate.on_refused = self._withhold
 
     def _unreadable(self, error: Exception) -> None:
-        store, reason = self.roster.store, str(error) or repr(error)
-        if not store.damage:
-            store.keep_damage(reason)
-        store.damage = reason
+        self.roster.store.health.note_damage(str(error) or repr(error))
         if (now_s := self.roster.turn.mono_s) >= self._logs_damage_s:
             self._logs_damage_s = now_s + _LOG_EVERY_S
             self.roster.log("disk.damaged", reason=str(error))
@@ -101,33 +98,33 @@ class FullDisk:
         """Whether storage has a problem, or has just recovered."""
         store = self.roster.store
         known = self._had_unstored, self._logged_failure, self._logged_shortage
-        is_well = (store.has_unstored, store.failure, store.shortage) == (False, None, None)
+        is_well = not store.health.has_unstored and store.health.refusal is None
         return not is_well or store.is_congested or any(known)
 
     def tick(self) -> None:
         """Check whether the store can write."""
         store = self.roster.store
         store.recover(self.roster.turn.mono_s)
-        if not store.has_unstored:
+        if not store.health.has_unstored:
             self.behind_bytes = 0
             if self._had_unstored:
                 self._caught_up()
-        self._had_unstored = store.has_unstored
-        if store.failure is not None or store.shortage is not None:
+        self._had_unstored = store.health.has_unstored
+        if store.health.refusal is not None:
             self.eviction.is_limited = True
-        if (store.failure is None) != (self._logged_failure is None):
-            self._changed(store.failure)
-        if (store.shortage is None) != (self._logged_shortage is None):
-            self._shortage_changed(store.shortage)
-        self._logged_failure, self._logged_shortage = store.failure, store.shortage
+        if (store.health.failure is None) != (self._logged_failure is None):
+            self._changed(store.health.failure)
+        if (store.health.shortage is None) != (self._logged_shortage is None):
+            self._shortage_changed(store.health.shortage)
+        self._logged_failure, self._logged_shortage = store.health.failure, store.health.shortage
 
     @property
     def handicap(self) -> int:
         """The flag that says how far this node cannot write; 0 if it can."""
         store = self.roster.store
-        if store.failure is not None:
-            return int(Ability.NO_ACKS if store.has_unstored else Ability.NO_WRITES)
-        return 0 if store.shortage is None else int(Ability.LOW_MEMORY)
+        if store.health.failure is not None:
+            return int(Ability.NO_ACKS if store.health.has_unstored else Ability.NO_WRITES)
+        return 0 if store.health.shortage is None else int(Ability.LOW_MEMORY)
 
     def _changed(self, failure: str | None) -> None:
         if failure is not None:
@@ -158,9 +155,9 @@ class FullDisk:
         store = self.roster.store
         if row is TRY:
             row, args = inner_of(args[1:])
-        if store.failure is None:
-            if store.shortage is not None:
-                refusal = self._too_large(row, args, store.shortage)
+        if store.health.failure is None:
+            if store.health.shortage is not None:
+                refusal = self._too_large(row, args, store.health.shortage)
             else:
                 refusal = self.eviction.refusal(row, args)
             self.counters.out_of_memory += refusal is not None
@@ -170,28 +167,28 @@ class FullDisk:
             return None
         self.refused += 1
         where = "" if store.capabilities.is_remote else " to its disk"
-        return self._misconfigured(f"{where}: {store.failure}")
+        return self._misconfigured(f"{where}: {store.health.failure}")
 
     def makes_no_room(self) -> bool:
         """Evict keys as before a write. Return whether writes that need memory are refused all the same."""
         if not self.eviction.is_limited:
             return False
         self.eviction.refusal(PROBE, [])
-        return self.eviction.is_full or self.roster.store.shortage is not None
+        return self.eviction.is_full or self.roster.store.health.shortage is not None
 
     def refusal_of_flush(self) -> bytes | None:
         """Return the error for a flush that would only be kept in memory, and be undone by a crash."""
         store = self.roster.store
-        if not store.has_unstored:
+        if not store.health.has_unstored:
             return None
-        return self._misconfigured(f": {store.failure or 'it catches up'}")
+        return self._misconfigured(f": {store.health.failure or 'it catches up'}")
 
     def refusal_of_shared(self) -> bytes | None:
         """Return the error for a change that all nodes store, if neither this node nor a peer can."""
         store = self.roster.store
-        if not store.has_unstored or any(peer.acknowledges for peer in self.roster.awake):
+        if not store.health.has_unstored or any(peer.acknowledges for peer in self.roster.awake):
             return None
-        return self._misconfigured(f": {store.failure or 'it catches up'}")
+        return self._misconfigured(f": {store.health.failure or 'it catches up'}")
 
     def _misconfigured(self, why: str) -> bytes:
         self.counters.refused += 1

@@ -452,7 +452,7 @@ class Borrower:
             return refusal is not None
         row, args = inner_of(job.args[1:])
         eviction, is_full = self.disk.eviction, ledger.is_full(job.keys)
-        if self.post.roster.store.failure is not None:
+        if self.post.roster.store.health.failure is not None:
             refusal = self.disk.refusal(row, args)
         else:
             refusal = refusal_when_full(row, args) if is_full else None

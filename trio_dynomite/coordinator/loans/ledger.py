@@ -353,12 +353,12 @@ class Ledger:
 
         def answered_here(answer: Any) -> None:
             """No gate holds this answer. A server may refuse the effects, and take a journal without them."""
-            self._when_tried(lambda: answered(None if roster.store.has_unstored else answer))
+            self._when_tried(lambda: answered(None if roster.store.health.has_unstored else answer))
 
         for key in call.keys:
             self.loans[key].is_busy = True
         roster, is_apply = self.post.roster, isinstance(call, Apply)
-        if is_apply and roster.store.has_unstored and _is_only_copy(self.journal.route):
+        if is_apply and roster.store.health.has_unstored and _is_only_copy(self.journal.route):
             roster.turn.soon(partial(answered, None))  # after a crash, nothing would complete this part
         elif is_apply and roster.store.capabilities.is_remote and route.is_primary and _is_only_copy(route):
             self.post.call(route, call, answered_here)

@@ -86,7 +86,7 @@ class Lender:
         if route is None:
             return
         keyspace, store = self.post.roster.keyspace, self.post.roster.store
-        if (newer := self._newer_ticket(call)) or self._flushes[route] or store.failure is not None:
+        if (newer := self._newer_ticket(call)) or self._flushes[route] or store.health.failure is not None:
             answer(newer)
             return
         if store.refusal(call.keys):
@@ -143,7 +143,9 @@ class Lender:
         if route is None:
             return
         replica, loans = self.post.roster.replica, self.recalls.loans
-        if replica.store.has_unstored:  # the journal must keep the effects: a crash would lose them here
+        if (
+            replica.store.health.has_unstored
+        ):  # the journal must keep the effects: a crash would lose them here
             answer(None)
             return
         applied = Applied([], [key for key in call.keys if key not in loans], self.disk.makes_no_room())

@@ -21,7 +21,7 @@ def why_needed(roster: Roster, table: RouteTable, name: str) -> str:
     if name not in roster.peers:
         return ""
     unstored = {peer.name for peer in roster.peers.values() if not peer.acknowledges}
-    if roster.store.has_unstored:
+    if roster.store.health.has_unstored:
         unstored.add(roster.node.name)
     running = _running_with_data(roster, table) - unstored
     stores_here = roster.node.name not in unstored

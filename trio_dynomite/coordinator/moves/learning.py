@@ -126,7 +126,7 @@ class Learning:
     def _begin(self) -> None:
         """Sync the highest slots that have a source. If more nodes join, the planner leaves it those."""
         store = self.roster.store
-        if self.roster.own.state is not NodeState.NORMAL or store.failure or store.shortage:
+        if self.roster.own.state is not NodeState.NORMAL or store.health.refusal:
             self._wait("cannot copy, because it does not serve or has no room")
             return
         self._left = self._left or set(self.slots)

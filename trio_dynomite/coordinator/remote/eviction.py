@@ -167,7 +167,7 @@ class ServerEviction:
         if sampled.refusal != self._refusal and sampled.refusal:
             self.engine.log("eviction.refused", reason=sampled.refusal)
         self._refusal = sampled.refusal
-        self.store.eviction_refusals += bool(sampled.refusal)
+        self.store.health.eviction_refusals += bool(sampled.refusal)
         offered = [one for one in sampled.candidates if self._may_go(one.key)]
         found = [one for one in offered if one.size]
         leftovers = [one.key for one in offered if not one.size]
@@ -203,7 +203,7 @@ class ServerEviction:
         return engine.table.of_key(key).is_replica and not is_hidden(key) and not engine.eviction.is_held(key)
 
     def _drop(self, leftovers: list[bytes]) -> None:
-        for key in leftovers if self.store.failure is None else ():
+        for key in leftovers if self.store.health.failure is None else ():
             self.store.drop_leftovers(key)
 
     def _found_none(self) -> None:
@@ -231,7 +231,7 @@ class ServerEviction:
         """Delete the keys that may still go, and continue."""
         engine, store, room = self.engine, self.store, self.room
         before = engine.eviction.evicted
-        for key in keys if store.failure is None else ():
+        for key in keys if store.health.failure is None else ():
             record = store.get(store.slot_of(key), key)
             if not is_live(record, engine.keyspace.now_ms):
                 store.drop_leftovers(key)

@@ -165,7 +165,7 @@ class Doubts:
 
     def _is_in_minority(self, doubt: Doubt) -> bool:
         """Whether this node may reach a replica, but no majority that can store the writes."""
-        is_unstored = self.roster.store.has_unstored
+        is_unstored = self.roster.store.health.has_unstored
         spare = [sum([peer.is_open for peer in route.copies]) - route.others_needed for route in doubt.routes]
         needed = 1 if is_unstored else 0  # in place of this node
         return (len(doubt.witnesses) > RACKS or is_unstored) and all([count < needed for count in spare])
@@ -291,7 +291,7 @@ class Doubts:
         # After a start or a cut, a peer is down until it has connected.
         is_back = any([self.roster.turn.mono_s - peer.since_s < _BACK_S for peer in verdicts])
         may_answer = [peer for peer in silent if peer.liveness is not Liveness.DOWN or is_back]
-        if not doubt.takes_acknowledgements or self.roster.store.has_unstored:
+        if not doubt.takes_acknowledgements or self.roster.store.health.has_unstored:
             self._judge(doubt, verdicts)
         elif self._are_enough(doubt, acknowledging):
             self.terms.settled(doubt.routes[0], doubt.until)
@@ -306,7 +306,7 @@ class Doubts:
         silent = [peer.name for peer in self._judges(doubt) if peer not in verdicts]
         with_data = {self.roster.node.name, *[peer.name for peer, one in verdicts.items() if one.has_data]}
         # If this node may lose the writes in a crash, it is no majority with a replica that keeps them.
-        is_unstored = self.roster.store.has_unstored
+        is_unstored = self.roster.store.health.has_unstored
         # A peer in doubt sends no records, and may be waiting for those of this node.
         rivals = [peer for peer, verdict in verdicts.items() if verdict.is_in_doubt]
         # No primary gets ready while the doubt is open, so no later write will end it.

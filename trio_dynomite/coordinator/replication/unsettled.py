@@ -145,7 +145,7 @@ class Unsettled:
             pending.guard = Guard(began, batch.guarded).encoded()
         self._pending.setdefault(route, deque()).append(pending)
         # With one replica, this node is a majority only for what it has stored.
-        if not (route.is_in_doubt or self.roster.store.has_unstored):
+        if not (route.is_in_doubt or self.roster.store.health.has_unstored):
             for peer in route.copies:
                 if _agrees(peer, route):
                     self._send_missing(route, peer)
@@ -363,7 +363,7 @@ class Unsettled:
         if self._is_open:
             return
         store, self._is_open = self.roster.store, True
-        if stored := store.unsettled():
+        if stored := store.metadata.unsettled():
             doubts, terms, *more = decode_body(stored)
             if more and more[0]:
                 self.roster.own.abilities &= _NOT_ONLY_QUORUMS
@@ -371,7 +371,7 @@ class Unsettled:
             self.doubts.terms.load(terms)
             for packed in doubts:
                 self.doubts.add(Doubt.read(packed))
-        store.unsettled = self._packed
+        store.metadata.unsettled = self._packed
 
     def end_turn(self) -> None:
         """Store the changes with the records of this turn."""
@@ -390,7 +390,7 @@ class Unsettled:
         if (self.has_changed or doubts.has_changed or doubts.terms.has_changed) and self._is_open:
             self._has_stored_keys = self.has_changed or self._has_keys
             self.has_changed = doubts.has_changed = doubts.terms.has_changed = False
-            self.roster.store.keep_unsettled()
+            self.roster.store.metadata.keep_unsettled()
 
     def tick(self) -> None:
         """Do the periodic work. Keys that are settled by now are removed from storage."""

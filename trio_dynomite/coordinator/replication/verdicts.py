@@ -79,7 +79,7 @@ class Verdicts:
                 has_data,
                 bool(self.doubts.on(routes)),
                 all([terms.has_writes(route, author, call.since, call.until) for route in routes]),
-                acknowledged == [call.until] and has_data and not self.roster.store.has_unstored,
+                acknowledged == [call.until] and has_data and not self.roster.store.health.has_unstored,
             )
         )
 
@@ -99,7 +99,7 @@ class Verdicts:
         if (
             peer is None
             or acceptor.is_closed
-            or store.has_unstored
+            or store.health.has_unstored
             or not self._may_judge(peer, routes)
             or self._overruling(call, author)
             or any(map(self.is_writing, routes))

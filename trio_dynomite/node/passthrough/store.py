@@ -136,7 +136,7 @@ class PassthroughStore(Store):
         """Update `shortage`, and write the mark again when it is time. That probes an idle server, too."""
         if self._was_full:
             self._was_full, self._full_until_s = False, now_s + _FULL_FOR_S
-        self.shortage = _FULL if now_s < self._full_until_s else None
+        self.health.shortage = _FULL if now_s < self._full_until_s else None
         if now_s >= self._mark_s:
             self._mark_s = now_s + _MARK_EVERY_S
             self.connection.send(_PUT_MARK, self._note_memory)
@@ -154,7 +154,7 @@ class PassthroughStore(Store):
 
     def note_error(self, reply: bytes) -> None:
         """Count an error of the server if it means that it cannot write."""
-        self.server_refusals += reply.startswith(_CANNOT_WRITE)
+        self.health.server_refusals += reply.startswith(_CANNOT_WRITE)
         self._note_memory(reply)
 
     # Effects from peers

@@ -110,8 +110,8 @@ def incident_totals(server: Server) -> dict[str, int]:
     return {
         "writes_discarded": engine.roster.conflicts.count,
         "out_of_memory": engine.counters.out_of_memory,
-        "server_refuses": engine.store.server_refusals,
-        "eviction_refused": engine.store.eviction_refusals,
+        "server_refuses": engine.store.health.server_refusals,
+        "eviction_refused": engine.store.health.eviction_refusals,
         "server_lost_data": int(has_gone_back and engine.roster.holdings.were_most_behind),
         "writes_unsaved": int(may_have_lost and engine.roster.holdings.were_most_behind),
         "disk_lost_data": int(bool(engine.store.start.lost_files)),
@@ -129,7 +129,7 @@ def incident_totals(server: Server) -> dict[str, int]:
 
 def refuses_writes(engine: Engine) -> bool:
     """Whether this node, as a primary, refuses writes for lack of disk or memory."""
-    return bool(engine.store.failure or engine.store.shortage) or engine.eviction.refuses_writes
+    return bool(engine.store.health.refusal) or engine.eviction.refuses_writes
 
 
 def _of_node(server: Server) -> Iterator[Trouble]:
@@ -170,25 +170,25 @@ def _of_node(server: Server) -> Iterator[Trouble]:
 
 def _of_storage(engine: Engine) -> Iterator[Trouble]:
     store, eviction = engine.store, engine.eviction
-    if store.failure is not None:
-        is_full = any([words in store.failure for words in _NO_ROOM])
-        yield Trouble("disk_full" if is_full else "storage_fails", reason=store.failure)
+    if store.health.failure is not None:
+        is_full = any([words in store.health.failure for words in _NO_ROOM])
+        yield Trouble("disk_full" if is_full else "storage_fails", reason=store.health.failure)
     elif store.capabilities.is_remote and engine.own.state is NodeState.INIT:
         yield Trouble("storage_fails", reason="it has not read its storage server yet")
-    if store.damage:
-        yield Trouble("disk_damaged", reason=store.damage)
-    if store.members_failure:
-        yield Trouble("members_unstored", reason=store.members_failure)
-    if store.shortage is not None:
-        yield Trouble("memory_full", reason=store.shortage)
+    if store.health.damage:
+        yield Trouble("disk_damaged", reason=store.health.damage)
+    if store.health.members_failure:
+        yield Trouble("members_unstored", reason=store.health.members_failure)
+    if store.health.shortage is not None:
+        yield Trouble("memory_full", reason=store.health.shortage)
     elif engine.memory.handicap and not eviction.share:
         yield Trouble("memory_full", reason="it has reached limits.max_memory, so other replicas are primary")
     elif eviction.refuses_writes:
         yield Trouble("memory_full", reason="its keys exceed limits.max_memory, and none can be evicted")
     elif eviction.policy == NO_EVICTION and 0 < FULL_RATIO * eviction.limit <= eviction.used:
         yield Trouble("memory_nearly_full", figure=eviction.used / eviction.limit)
-    elif store.server_fullness >= FULL_RATIO:
-        yield Trouble("server_nearly_full", figure=store.server_fullness)
+    elif store.health.server_fullness >= FULL_RATIO:
+        yield Trouble("server_nearly_full", figure=store.health.server_fullness)
 
 
 def _of_copies(server: Server) -> Iterator[Trouble]:

@@ -110,12 +110,6 @@ class BatchedStore(BatchedReader):
     def _must_wait(self) -> bool:
         return any(entry.is_sent for entry in self.cache.dirty.values())
 
-    def keep_unsettled(self) -> None:
-        """As in `Store`. They go with the records, or a doubt could end before its writes are withdrawn.
-
-        They are encoded only then, since many turns may wait for one sending."""
-        self._bound_notes[UNSETTLED] = self.unsettled
-
     def _write_notes(self, names: Iterable[bytes], commit: Commit) -> None:
         """Send the last value of these notes. Each must succeed eventually."""
 
@@ -185,7 +179,7 @@ class BatchedStore(BatchedReader):
     def _is_newly_full(self) -> bool:
         """Whether the server is nearly full, and writes are not refused yet. They would use up the room for
         deletes."""
-        return self.room is not None and self.room.shortage is not None and self.shortage is None
+        return self.room is not None and self.room.shortage is not None and self.health.shortage is None
 
     def recover(self, now_s: float) -> None:
         """As in `RemoteStore`. Writers go on first: the node acts on a new shortage only after this call."""
@@ -263,7 +257,7 @@ class BatchedStore(BatchedReader):
             commits = commits + entry.commits
             entry.commits = []
             entry.is_sent, entry.is_dirty, entry.held = False, True, None
-        self.has_unstored = True
+        self.health.has_unstored = True
         self.unwritten.refused(changed, why)
         for commit in commits:
             commit.left -= 1
@@ -271,7 +265,7 @@ class BatchedStore(BatchedReader):
             self.gate.refuse(min([commit.number for commit in commits]))
         self._confirm_commits()
         self._judge()
-        self.on_refused()
+        self.health.on_refused()
 
     def _keep_back(self, notes: Iterable[bytes]) -> None:
         """Send nothing: a key of this turn may have a part of a refused command."""
@@ -319,10 +313,14 @@ class BatchedStore(BatchedReader):
 
     def _confirm_commits(self) -> None:
         super()._confirm_commits()
-        if self.has_unstored and self.unwritten.why is None and self.gate.safe >= self.unwritten.commit:
-            self.has_unstored, self.unwritten.last_why = False, ""
+        if (
+            self.health.has_unstored
+            and self.unwritten.why is None
+            and self.gate.safe >= self.unwritten.commit
+        ):
+            self.health.has_unstored, self.unwritten.last_why = False, ""
 
     def _judge(self) -> None:
         super()._judge()
         if self.unwritten.why is not None:
-            self.failure = f"its storage server says: {self.unwritten.why}"
+            self.health.failure = f"its storage server says: {self.unwritten.why}"

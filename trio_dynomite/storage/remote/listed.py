@@ -19,6 +19,7 @@ from trio_dynomite.data.record import ABSENT, EXPIRES, VALUE, Record, tombstone
 from trio_dynomite.data.stamp import milliseconds, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
+from trio_dynomite.storage.metadata import Item
 from trio_dynomite.storage.remote.batched import FLOOR, UNSETTLED, BatchedStore
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.calendar import ServerCalendar
@@ -26,7 +27,8 @@ from trio_dynomite.storage.remote.driver import WITNESS, Head, Reply, Was
 from trio_dynomite.storage.remote.slots import NO_KEYS, ListedSlot, Look, counted_as
 from trio_dynomite.storage.store import Store
 
-_CUTOFF, _IDENTITY, _MEMBERS, _LIBRARIES = b"C", b"I", b"N", b"L"
+_METADATA = {Item.IDENTITY: b"I", Item.MEMBERS: b"N", Item.LIBRARIES: b"L", Item.UNSETTLED: UNSETTLED}
+_CUTOFF = b"C"
 _SERVER_RUN = b"S"
 PARTITIONER = b"P"
 SKEW_MS = 5000
@@ -79,6 +81,7 @@ class ListedStore(BatchedStore):
         self.expiry_index = ServerCalendar(self.driver, self.ask, self.room, keys_max)
         if self.room is not None:
             self.room.on_lost = self._note_loss
+        self.metadata.write = self._write_metadata
         super().__attrs_post_init__()
 
     def _make_slots(self) -> list[ListedSlot]:
@@ -111,15 +114,13 @@ class ListedStore(BatchedStore):
             self.ask(self.driver.syncing(is_always=is_on), self.driver.check_syncing, lambda _: None)
 
     def _begin(self, then: Callable[[], None], notes: dict[bytes, bytes]) -> None:
-        self.identity, self.members = notes.get(_IDENTITY, b""), notes.get(_MEMBERS, b"")
-        self.libraries = notes.get(_LIBRARIES, b"")
+        self.metadata.load({item: notes.get(name, b"") for item, name in _METADATA.items()})
         has_restarted = notes.get(_SERVER_RUN, self.server_run) != self.server_run
         self.start = self.start.on_server(int(notes.get(WITNESS, 0)), has_restarted=has_restarted)
-        self.unsettled = partial(bytes, notes.get(UNSETTLED, b""))
         if self.room is not None:
             self.room.witness.value = int(notes.get(WITNESS, 0))
         # Cutoffs that were written after another program's flush would make the lost keys look deleted.
-        was_flushed = self.start.may_lack_writes and not self.identity
+        was_flushed = self.start.may_lack_writes and not self.metadata.identity
         for name, value in notes.items():
             if name[:1] == _CUTOFF and not was_flushed:
                 Store.set_cutoff(self, int.from_bytes(name[1:]), unpack(value))
@@ -405,24 +406,19 @@ class ListedStore(BatchedStore):
         super().set_cutoff(slot, cutoff)
         self._bound_notes[_CUTOFF + slot.to_bytes(2)] = lambda: pack(self.cutoffs[slot])
 
-    def keep_identity(self, identity: bytes) -> None:
-        """As in `Store`; the server keeps it, too."""
-        super().keep_identity(identity)
-        self._notes[_IDENTITY] = identity
-        self._notes[_SERVER_RUN] = self.server_run  # not before the identity, which says if data is behind
+    def _write_metadata(self, item: Item) -> None:
+        if item is Item.UNSETTLED:
+            # They go with the records, or a doubt could end before its writes are withdrawn. They are encoded
+            # only then, since many turns may wait for one sending.
+            self._bound_notes[UNSETTLED] = self.metadata.unsettled
+        else:
+            self._notes[_METADATA[item]] = self.metadata.encoded(item)
+        if item is Item.IDENTITY:  # not before the identity, which says if data is behind
+            self._notes[_SERVER_RUN] = self.server_run
 
     def keep_partitioner(self) -> None:
         """As in `Store`. Not before: a start with a wrong setting must not mark an older version's data."""
         self._notes[PARTITIONER] = self.partitioner
-
-    def keep_members(self, members: bytes) -> None:
-        """As in `Store`; the server keeps them, too."""
-        super().keep_members(members)
-        self._notes[_MEMBERS] = members
-
-    def keep_libraries(self, libraries: bytes) -> None:
-        """As in `Store`; the server keeps them, too."""
-        self.libraries = self._notes[_LIBRARIES] = libraries
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """As in `Store`; the server keeps it, too."""
@@ -432,7 +428,7 @@ class ListedStore(BatchedStore):
 
     def is_unstored(self, keys: Sequence[bytes]) -> bool:
         """As in `Store`."""
-        if not self.has_unstored:
+        if not self.health.has_unstored:
             return False
         has_flush = any([name.startswith(FLOOR) for name in (*self._notes, *self.unwritten.notes)])
         return has_flush or self._has_unsent(keys)
@@ -447,7 +443,7 @@ class ListedStore(BatchedStore):
         self.expiry_index.send()
 
     def _take_notes(self, names: list[bytes]) -> list[bytes]:
-        if _IDENTITY in names:  # so every session has a witness, even one without writes
+        if _METADATA[Item.IDENTITY] in names:  # so every session has a witness, even one without writes
             self._advance_witness()
         return super()._take_notes(names)
 

@@ -362,10 +362,10 @@ class RemoteStore(Store):
     def _judge(self) -> None:
         """Update the reason for refusing writes."""
         if self.room is not None:
-            self.failure, self.shortage = self.room.failure, self.room.shortage
-            self.server_fullness = self.room.fullness
+            self.health.failure, self.health.shortage = self.room.failure, self.room.shortage
+            self.health.server_fullness = self.room.fullness
         else:
-            self.failure = None
+            self.health.failure = None
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """Delete everything older than `stamp`: first in the cache, then on the server."""

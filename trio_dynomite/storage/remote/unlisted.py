@@ -17,6 +17,7 @@ from trio_dynomite.data.stamp import STAMP_BYTES, TICK, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry_index import ExpiryIndex, NoExpiryIndex
+from trio_dynomite.storage.metadata import Item
 from trio_dynomite.storage.remote.cache import Commit, Entry
 from trio_dynomite.storage.remote.driver import Reply, UnlistingDriver
 from trio_dynomite.storage.remote.store import RemoteStore
@@ -44,16 +45,20 @@ class UnlistedStore(RemoteStore):
     _outdated: list[int] = field(factory=lambda: [0] * SLOTS)
     """For each slot, when it last went or came back. Unlike a floor, this holds only for this server."""
 
+    def __attrs_post_init__(self) -> None:
+        super().__attrs_post_init__()
+        self.metadata.write = self._write_metadata
+
     def begin(self, then: Callable[[], None]) -> None:
         """Read whose data the server has, the libraries and what is outdated, and call `then`."""
 
         def found_identity(identity: bytes) -> None:
-            self.identity = identity
+            self.metadata.identity = identity
             self._held.update(range(SLOTS) if identity else ())
             self._read_own(self.driver.libraries_key, found_libraries)
 
         def found_libraries(libraries: bytes) -> None:
-            self.libraries = libraries
+            self.metadata.libraries = libraries
             self._read_own(self.driver.outdated_key, found_outdated)
 
         def found_outdated(runs: bytes) -> None:
@@ -72,15 +77,12 @@ class UnlistedStore(RemoteStore):
 
         self.ask(self.driver.read(key), partial(self.driver.found, key), found)
 
-    def keep_identity(self, identity: bytes) -> None:
-        """Store the owner's identity, until memcached evicts it."""
-        super().keep_identity(identity)
-        self._write_own(self.driver.identity_key, identity)
-
-    def keep_libraries(self, libraries: bytes) -> None:
-        """Store the libraries of functions, until memcached evicts them."""
-        super().keep_libraries(libraries)
-        self._write_own(self.driver.libraries_key, libraries)
+    def _write_metadata(self, item: Item) -> None:
+        """The server keeps the identity and the libraries, until it evicts them."""
+        if item is Item.IDENTITY:
+            self._write_own(self.driver.identity_key, self.metadata.identity)
+        elif item is Item.LIBRARIES:
+            self._write_own(self.driver.libraries_key, self.metadata.libraries)
 
     def change_slots(self, before: set[int], own: set[int], stamp: int) -> None:
         """Follow a change of the node's slots, which happens at `stamp`."""
@@ -140,7 +142,7 @@ class UnlistedStore(RemoteStore):
         return {
             "memcached_is_cold": int(self.is_cold),
             "memcached_learned": self.learned,
-            "memcached_not_kept": self.server_refusals,
+            "memcached_not_kept": self.health.server_refusals,
         }
 
     def _send_all(self, changed: list[tuple[bytes, Entry]]) -> None:
@@ -165,7 +167,7 @@ class UnlistedStore(RemoteStore):
             entry.commits = commits + entry.commits
             self._read_again(key)
             return
-        self.server_refusals += has_value and not entry.token
+        self.health.server_refusals += has_value and not entry.token
         self._arrived([(key, entry)], commits)
 
     def flush(self, first: int, last: int, stamp: int) -> None:
@@ -184,10 +186,10 @@ class UnlistedStore(RemoteStore):
 
     def _flushed(self, reply: Reply) -> None:
         """Ignore errors, since the floors have the same effect, and store the node's own items again."""
-        if reply is not LOST and self.identity:
-            self.keep_identity(self.identity)
-        if reply is not LOST and self.libraries:
-            self.keep_libraries(self.libraries)
+        if reply is not LOST and self.metadata.identity:
+            self._write_metadata(Item.IDENTITY)
+        if reply is not LOST and self.metadata.libraries:
+            self._write_metadata(Item.LIBRARIES)
 
     def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
         """Return digests of the last flush: nothing else is known of whole slots."""

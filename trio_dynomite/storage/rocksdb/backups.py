@@ -134,8 +134,8 @@ class Backups(Series):
 
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Make a checkpoint in a thread."""
-        if self.store.damage:  # it would replace the good ones, and be restored as the newest
-            raise UnreadableError(f"the database is damaged: {self.store.damage}")
+        if self.store.health.damage:  # it would replace the good ones, and be restored as the newest
+            raise UnreadableError(f"the database is damaged: {self.store.health.damage}")
         with self.store.disk.held() as database:
             path = await trio.to_thread.run_sync(self._make, database, time_ms, self.ids())
         return {"path": str(path)}

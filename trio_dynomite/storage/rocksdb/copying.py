@@ -65,9 +65,9 @@ class Copies(Series):
 
     async def _fill(self, target: RocksStore) -> None:
         store, ring = self.store, self.ring()
-        target.keep_identity(store.identity)
-        target.keep_members(store.members)
-        target.keep_libraries(store.libraries)
+        target.metadata.keep_identity(store.metadata.identity)
+        target.metadata.keep_members(store.metadata.members)
+        target.metadata.keep_libraries(store.metadata.libraries)
         for slots in self._steps():
             copies = await self._read(slots)
             if self.ring() != ring:

@@ -34,6 +34,7 @@ from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.listing import Tally
+from trio_dynomite.storage.metadata import Item
 from trio_dynomite.storage.rocksdb.bodies import used_of
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex
 from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
@@ -50,8 +51,8 @@ from trio_dynomite.storage.tombstones import has_garbage
 from trio_dynomite.storage.watched import Recounting
 from trio_dynomite.wording import quoted_text, reason_of
 
-_FLOORS, _CUTOFFS, _DATABASES, _IDENTITY, ORIGIN, _MEMBERS = b"F", b"C", b"D", b"I", b"M", b"P"
-_LIBRARIES, _UNSETTLED, _HIDDEN = b"L", b"U", b"H"
+_FLOORS, _CUTOFFS, _DATABASES, ORIGIN, _HIDDEN = b"F", b"C", b"D", b"M", b"H"
+_METADATA = {Item.IDENTITY: b"I", Item.MEMBERS: b"P", Item.LIBRARIES: b"L", Item.UNSETTLED: b"U"}
 FORMAT = 4
 _LOOK_EVERY_S = 0.5
 _STALL_MAX_S = 0.01
@@ -126,10 +127,7 @@ class RocksStore(Store):
         self._calendar.count = sum([records.volatile for records in self.records])
         self.is_restored = any(records.size for records in self.records)
         self.newest = max(*self.absent_at, *self._journal.newests)
-        self.identity = self.disk.area(_IDENTITY).get(_IDENTITY) or b""
-        self.members = self.disk.area(_MEMBERS).get(_MEMBERS) or b""
-        self.libraries = self.disk.area(_LIBRARIES).get(_LIBRARIES) or b""
-        self.unsettled = partial(bytes, self.disk.area(_UNSETTLED).get(_UNSETTLED) or b"")
+        self._open_metadata()
         self._has_hidden = self.disk.area(_HIDDEN).get(_HIDDEN) is not None
         for slot in self.filled(range(SLOTS)) if self._has_hidden else ():
             for name in filter(is_hidden, list(self.marked(slot))):
@@ -239,24 +237,12 @@ class RocksStore(Store):
         self._journal.touch((slot,))
         self._cutoff_area.put(_CUTOFFS + slot.to_bytes(2), pack(cutoff))
 
-    def keep_identity(self, identity: bytes) -> None:
-        """As in `Store`. The turn's commit writes it."""
-        super().keep_identity(identity)
-        self.disk.area(_IDENTITY).put(_IDENTITY, identity)
+    def _open_metadata(self) -> None:
+        self.metadata.load({item: self.disk.area(key).get(key) or b"" for item, key in _METADATA.items()})
+        self.metadata.write = self._write_metadata
 
-    def keep_members(self, members: bytes) -> None:
-        """As in `Store`. The turn's commit writes them."""
-        super().keep_members(members)
-        self.disk.area(_MEMBERS).put(_MEMBERS, members)
-
-    def keep_libraries(self, libraries: bytes) -> None:
-        """As in `Store`. The turn's commit writes them."""
-        self.libraries = libraries
-        self.disk.area(_LIBRARIES).put(_LIBRARIES, libraries)
-
-    def keep_unsettled(self) -> None:
-        """As in `Store`. The turn's commit writes them."""
-        self.disk.area(_UNSETTLED).put(_UNSETTLED, self.unsettled())
+    def _write_metadata(self, item: Item) -> None:
+        self.disk.area(_METADATA[item]).put(_METADATA[item], self.metadata.encoded(item))
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """Delete everything older than `stamp` in the slots `first` to `last`, without tombstones."""
@@ -340,12 +326,12 @@ class RocksStore(Store):
             self._looked_at = self.disk.commits
             self.is_congested = self.is_congested or self.disk.stall_s() > _STALL_MAX_S
         if self.disk.error is not None:
-            self.failure, self.has_unstored = self.disk.error, True
+            self.health.failure, self.health.has_unstored = self.disk.error, True
             if self._refused_at != self.disk.commits:
                 self._refused_at = self.disk.commits
                 if self.disk.is_damaged:
-                    self.on_unreadable(UnreadableError(self.disk.error))
-                self.on_refused()
+                    self.health.on_unreadable(UnreadableError(self.disk.error))
+                self.health.on_refused()
             if self.gate is not None and self.gate.is_shut:  # no sync will open it
                 self.gate.refuse(self.gate.safe + 1)
                 self.gate.confirm(self.gate.made)
@@ -355,7 +341,7 @@ class RocksStore(Store):
 
     def is_unstored(self, keys: Sequence[bytes]) -> bool:
         """As in `Store`."""
-        if not self.has_unstored:
+        if not self.health.has_unstored:
             return False
         self._book.write()
         names = [HEADS[self.slot_of(key)] + key for key in keys]
@@ -363,7 +349,7 @@ class RocksStore(Store):
 
     def abandon_turn(self, error: UnreadableError) -> None:
         """As in `Store`."""
-        self.on_unreadable(error)
+        self.health.on_unreadable(error)
         self.disk.abandon(error)
 
     def _commit(self) -> None:
@@ -396,8 +382,8 @@ class RocksStore(Store):
         """Handle the end of a sync of all commits up to this one. `failure` is the disk's error, if any."""
         if failure is not None:
             self.syncs.failed += 1
-            self.failure = self.disk.error = f"a sync failed: {failure}"
-            self.has_unstored = True
+            self.health.failure = self.disk.error = f"a sync failed: {failure}"
+            self.health.has_unstored = True
             return
         self.syncs.note(number, took_s)
         self._synced_sequence = self._syncing_sequence
@@ -423,9 +409,9 @@ class RocksStore(Store):
             self._refused_at = -1  # after a failed sync, the next refusal may come with no commit between
             self._commit()
             self._recovered()
-        self.failure, self.has_unstored = self.disk.error, self.disk.error is not None
-        if self.failure is None and free < self.reserve:
-            self.failure = f"{free} bytes are free there, fewer than storage.reserve ({self.reserve})"
+        self.health.failure, self.health.has_unstored = self.disk.error, self.disk.error is not None
+        if self.health.failure is None and free < self.reserve:
+            self.health.failure = f"{free} bytes are free there, fewer than storage.reserve ({self.reserve})"
 
     def _release_writers(self, now_s: float) -> None:
         """End a congestion if RocksDB has caught up, or the writers have waited as long as it would have."""

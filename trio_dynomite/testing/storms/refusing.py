@@ -170,4 +170,6 @@ class RefusingStorm(Storm):
 
     def _is_well(self) -> bool:
         stores = [node.engine.store for node in self.simulation.nodes.values()]
-        return super()._is_well() and not any([store.has_unstored or store.failure for store in stores])
+        return super()._is_well() and not any(
+            [store.health.has_unstored or store.health.failure for store in stores]
+        )

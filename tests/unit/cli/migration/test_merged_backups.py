@@ -106,7 +106,10 @@ def test_data_of_the_released_version_is_read(tmp_path: Path) -> None:
 def test_backups_of_two_clusters_are_refused(tmp_path: Path) -> None:
     for founder in (1, 2):
         identity = msgspec.msgpack.encode({"founders": [founder]})
-        back_up(tmp_path / f"node{founder}", lambda ks, identity=identity: ks.store.keep_identity(identity))
+        back_up(
+            tmp_path / f"node{founder}",
+            lambda ks, identity=identity: ks.store.metadata.keep_identity(identity),
+        )
     with pytest.raises(MigrationError, match="different clusters"):
         read(tmp_path)
 
@@ -117,7 +120,7 @@ def test_cutoff_of_a_wiped_node_that_ran_alone_removes_no_key(
 ) -> None:
     def identify(name: str, facts: dict[str, object]) -> Callable[[StoreKeyspace], None]:
         holdings = {"owner": name, "ring": [encode_member(Member.of(node(name, 16383), 0))]}
-        return lambda ks: ks.store.keep_identity(
+        return lambda ks: ks.store.metadata.keep_identity(
             msgspec.msgpack.encode({"node": name, "holdings": holdings, **facts})
         )
 
@@ -136,7 +139,7 @@ def test_each_part_of_a_divided_slot_has_the_cutoff_of_its_owner(tmp_path: Path)
     members = [encode_member(Member.of(node(name, token), 0)) for name, token in tokens.items()]
     for later_ms, (name, keys) in enumerate([("low", LOW), ("high", HIGH)], 1):
         store = open_store(str(tmp_path / name), ring.slot, ring.fingerprint)
-        store.keep_identity(msgspec.msgpack.encode({"holdings": {"owner": name, "ring": members}}))
+        store.metadata.keep_identity(msgspec.msgpack.encode({"holdings": {"owner": name, "ring": members}}))
         ks = keyspace(store)
         for key in LOW + HIGH:  # a sync copies the whole slot
             ks.put(key, b"v")
@@ -186,7 +189,7 @@ def test_a_missing_part_of_a_slot_is_noticed(tmp_path: Path) -> None:
     ring = make("crc32", "")
     members = [encode_member(Member.of(node(*one), 0)) for one in [("low", 16000), ("high", 32767)]]
     store = open_store(str(tmp_path / "low"), ring.slot, ring.fingerprint)
-    store.keep_identity(msgspec.msgpack.encode({"holdings": {"owner": "low", "ring": members}}))
+    store.metadata.keep_identity(msgspec.msgpack.encode({"holdings": {"owner": "low", "ring": members}}))
     store.close()
 
     with pytest.raises(MigrationError, match="no backup has slot 0"):

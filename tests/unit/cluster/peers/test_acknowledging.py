@@ -11,7 +11,7 @@ from trio_dynomite.protocol.frames import Ability
 def test_unstored_effects_are_not_acknowledged() -> None:
     pair, _, _ = acquainted()
     store = pair.engines[B].keyspace.store
-    store.has_unstored, store.failure = True, "No space left on device"
+    store.health.has_unstored, store.health.failure = True, "No space left on device"
     reply = pair.call(A, Level.DC_QUORUM, b"SET", pair.key_led_by(A), b"v")
     pair.settle()
     assert reply == []
@@ -25,7 +25,7 @@ def test_unstored_effects_are_not_acknowledged() -> None:
     ]
     assert pair.call(B, Level.DC_ONE, b"GET", pair.key_led_by(A)) == [b"$1\r\nv\r\n"]
 
-    store.has_unstored, store.failure = False, None
+    store.health.has_unstored, store.health.failure = False, None
     pair.turn(B, pair.engines[B].tick)
     pair.settle()
     assert reply == [b"+OK\r\n"]
@@ -40,7 +40,7 @@ def test_replica_with_a_full_disk_disconnects_peers_at_the_limit_of_unstored_wri
     monkeypatch.setattr(full_disk, "BEHIND_MAX", 20_000)
     pair, _, _ = acquainted()
     store = pair.engines[B].keyspace.store
-    store.has_unstored, store.failure = True, "No space left on device"
+    store.health.has_unstored, store.health.failure = True, "No space left on device"
     pair.call(A, Level.DC_ONE, b"SET", pair.key_led_by(A), b"v" * 3000)
     pair.settle()
     assert pair.engines[A].roster.peers[B].is_open
@@ -51,6 +51,6 @@ def test_replica_with_a_full_disk_disconnects_peers_at_the_limit_of_unstored_wri
 
     assert not pair.engines[A].roster.peers[B].is_open
     assert len(pair.record(B, pair.key_led_by(A))[1]) == 3000
-    store.has_unstored, store.failure = False, None
+    store.health.has_unstored, store.health.failure = False, None
     pair.turn(B, pair.engines[B].tick)
     assert pair.engines[B].disk.takes(1)

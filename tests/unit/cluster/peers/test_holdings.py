@@ -23,7 +23,7 @@ def node(story: Outcome, name: str) -> SimNode:
 def from_an_older_version(story: Outcome, names: str) -> Outcome:
     """The data of these stopped nodes do not say which ranges they have."""
     for name in names.split():
-        node(story, name).engine.store.identity = b""
+        node(story, name).engine.store.metadata.identity = b""
     return story
 
 

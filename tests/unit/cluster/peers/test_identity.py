@@ -17,7 +17,7 @@ def identified(kept: dict[str, object] | None = None) -> Pair:
     """Two nodes that have not met and tell who they are; B may have data of an earlier run."""
     pair = make_pair()
     if kept is not None:
-        pair.engines[B].store.identity = msgspec.msgpack.encode(kept)
+        pair.engines[B].store.metadata.identity = msgspec.msgpack.encode(kept)
     for name, run in RUNS.items():
         identity_of(pair, name).run = run
         identity_of(pair, name).begin()
@@ -29,7 +29,7 @@ def identity_of(pair: Pair, name: str) -> Identity:
 
 
 def kept_by(pair: Pair, name: str) -> dict[str, object]:
-    kept: dict[str, object] = msgspec.msgpack.decode(pair.engines[name].store.identity)
+    kept: dict[str, object] = msgspec.msgpack.decode(pair.engines[name].store.metadata.identity)
     return kept
 
 

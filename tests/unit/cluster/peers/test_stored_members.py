@@ -42,9 +42,9 @@ def make_old(cluster, nodes, *, is_first_release=False):
     """Older versions stored no members, and the first one no identity."""
     for node in nodes.split():
         store = cluster._node(node).engine.store
-        store.members = b""
+        store.metadata.members = b""
         if is_first_release:
-            store.identity = b""
+            store.metadata.identity = b""
 
 
 def assert_whole(cluster):
@@ -188,7 +188,7 @@ def test_a_snapshot_from_before_a_removal_waits_for_the_removed_node(was_restore
     cluster.wait(8)
     cluster.kill("a2")
     cluster.wait_until(lambda: not node.engine.roster.peers)
-    node.directory = SimDirectory(members=node.engine.store.members)
+    node.directory = SimDirectory(members=node.engine.store.metadata.members)
     cluster.kill("a1")
     cluster.restore("a1", backups["a1"] if was_restored else cluster.back_up("a1"))
 

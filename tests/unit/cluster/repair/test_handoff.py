@@ -22,13 +22,13 @@ def with_an_added_node() -> Outcome:
 def test_a_former_owner_keeps_the_keys_that_the_new_one_could_not_store() -> None:
     story = with_an_added_node()
     store = node(story, "a3").engine.store
-    store.has_unstored = True
+    store.health.has_unstored = True
 
     story.then("restart a1 a2; wait 11; expect-ready a3")
 
     handoff = node(story, "a2").engine.repair.handoff
     assert not handoff.is_done
-    store.has_unstored = False
+    store.health.has_unstored = False
     story.then("wait 3")
     assert handoff.is_done
 

@@ -22,9 +22,9 @@ def test_writers_wait_on_a_nearly_full_redis_until_the_shortage_is_confirmed(wir
         wire.pump()
         for number in range(400):
             node.run(b"SET", b"%d" % number, b"x" * 50_000)
-            if not store.when_writable(lambda: told.append(store.shortage)):
+            if not store.when_writable(lambda: told.append(store.health.shortage)):
                 break
-        assert store.failure is None, "there is room for deletes"
+        assert store.health.failure is None, "there is room for deletes"
 
         store.recover(1.0)
         assert not told

@@ -23,7 +23,7 @@ def begun(wire: SyncConnection, *, may_lack_writes: bool = False, earlier_witnes
 
 def identified(wire: SyncConnection) -> ListedStore:
     store = begun(wire)
-    store.keep_identity(b"cluster")
+    store.metadata.keep_identity(b"cluster")
     store.commit()
     wire.pump()
     return store
@@ -94,7 +94,7 @@ def test_external_flushdb_is_detected_although_the_store_writes_a_new_identity(w
     store = identified(wire)
 
     wire.ask("FLUSHDB")
-    store.keep_identity(b"cluster with news")
+    store.metadata.keep_identity(b"cluster with news")
     store.commit()
     store.recover(1.0)
 
@@ -137,10 +137,10 @@ def test_pending_identity_write_increments_the_flush_marker_only_once(
     store.put(store.slot_of(b"key"), b"key", 1 << 81, b"waits", 0)
     assert store.cache.dirty[b"key"].is_sent
 
-    store.keep_identity(b"cluster with news")
+    store.metadata.keep_identity(b"cluster with news")
     for _ in range(2):
         store.commit()
         store.commit()
         wire.pump()
 
-    assert (store.witness, begun(wire).identity) == (before + 1, b"cluster with news")
+    assert (store.witness, begun(wire).metadata.identity) == (before + 1, b"cluster with news")

@@ -47,10 +47,10 @@ def test_full_redis_still_stores_deletes_and_flushes(wire: SyncConnection, kind:
 
     with full(wire, node, 1):
         assert node.run(b"DEL", b"k") == like.run(b"DEL", b"k")
-        assert not node.store.has_unstored
+        assert not node.store.health.has_unstored
         assert_there(node, like)
         node.flush()
-        assert not node.store.has_unstored
+        assert not node.store.health.has_unstored
         assert wire.ask("KEYS", "*") == [NOTES]
         assert wire.ask("HVALS", NOTES) == [pack(node.store.floors[0])]
 
@@ -64,9 +64,9 @@ def test_full_redis_stores_writes_up_to_a_sixteenth_above_maxmemory(wire: SyncCo
             assert node.run(*words) == like.run(*words)
         assert_there(node, like)
         node.run(b"SET", b"large", b"x" * (LIMIT // 16))
-        assert not node.store.has_unstored
+        assert not node.store.health.has_unstored
         node.run(b"SET", b"more", b"x")
-        assert "OOM" in (node.store.failure or "")
+        assert "OOM" in (node.store.health.failure or "")
 
 
 def test_del_of_many_keys_on_a_full_redis_is_one_eval(wire: SyncConnection) -> None:
@@ -79,7 +79,7 @@ def test_del_of_many_keys_on_a_full_redis_is_one_eval(wire: SyncConnection) -> N
         node.end_turn()
         assert b"cmdstat_eval:calls=1," in wire.ask("INFO", "commandstats")
 
-    assert (node.store.has_unstored, wire.ask("KEYS", "{t}*")) == (False, [])
+    assert (node.store.health.has_unstored, wire.ask("KEYS", "{t}*")) == (False, [])
 
 
 @pytest.mark.parametrize("command", [b"DEL", b"MSET"])
@@ -87,7 +87,7 @@ def test_command_on_many_keys_is_stored_although_it_fills_redis(wire: SyncConnec
     node, keys = begun(wire), [b"{t}%d" % at for at in range(9000)]
     node.run(b"MSET", *[word for key in keys for word in (key, b"v")])
     refusals: list[None] = []
-    node.store.on_refused = lambda: refusals.append(None)
+    node.store.health.on_refused = lambda: refusals.append(None)
     used = re.search(rb"used_memory:(\d+)", wire.ask("INFO", "memory"))
 
     with full(wire, node, int(used[1]) * 11 // 10):
@@ -107,7 +107,7 @@ def test_full_redis_without_eval_permission_makes_the_store_report_oom(
 
         with full(wire, node, LIMIT):
             node.run(b"SET", b"k", b"x")
-            assert "OOM" in (node.store.failure or "")
+            assert "OOM" in (node.store.health.failure or "")
 
 
 def test_metadata_write_to_a_full_redis_does_not_end_the_refusal_of_writes(wire: SyncConnection) -> None:
@@ -115,13 +115,13 @@ def test_metadata_write_to_a_full_redis_does_not_end_the_refusal_of_writes(wire:
 
     with full(wire, node, 1):
         node.run(b"SET", b"k", b"x")
-        node.turn(lambda: node.store.keep_members(b"members"), set())
+        node.turn(lambda: node.store.metadata.keep_members(b"members"), set())
         commits = node.store.gate.made
         node.turn(lambda: node.store.recover(10.0), set())
         assert node.store.gate.made == commits, "replies would wait for a commit that is refused"
         wire.ask("CONFIG", "SET", "maxmemory", 0)
         node.turn(lambda: node.store.recover(20.0), set())
-        assert not node.store.has_unstored
+        assert not node.store.health.has_unstored
 
 
 @pytest.mark.parametrize("is_value_left", [False, True])
@@ -134,8 +134,8 @@ def test_full_redis_stores_deletes_that_follow_a_refused_write(
 
     with full(wire, node, 1):
         node.run(b"SET", b"refused", b"x")
-        node.turn(lambda: node.store.keep_members(b"members"), set())
+        node.turn(lambda: node.store.metadata.keep_members(b"members"), set())
         node.run(b"DEL", *keys, b"other" if is_value_left else b"refused")
         node.turn(lambda: node.store.recover(10.0), set())
         assert not wire.ask("EXISTS", keys[-1])
-        assert node.store.has_unstored == is_value_left
+        assert node.store.health.has_unstored == is_value_left

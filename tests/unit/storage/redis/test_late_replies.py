@@ -57,7 +57,7 @@ class History(RemoteNode):
     def commit(self):
         self.store.commit()
         self.wire.deliver()
-        if not (self.store.gate.is_shut or self.store.has_unstored):
+        if not (self.store.gate.is_shut or self.store.health.has_unstored):
             self.check_the_server()
 
     def answer(self):
@@ -104,7 +104,9 @@ def test_the_server_has_every_confirmed_write(wire, socket_path, monkeypatch, li
                     node.rng.choice(steps)()
             finally:
                 node.settle()
-            assert not any([node.store.gate.is_shut, node.store.has_unstored, node.store.cache.busy]), seed
+            assert not any(
+                [node.store.gate.is_shut, node.store.health.has_unstored, node.store.cache.busy]
+            ), seed
             check_what_is_read_back(node)
 
 

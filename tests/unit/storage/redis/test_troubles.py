@@ -325,12 +325,12 @@ def test_refused_write_is_stored_when_there_is_room(wire: SyncConnection, kind: 
     try:
         for words in (CHANGE[kind], (b"EXPIRE", b"k", FAR), (b"SET", b"other", b"value")):
             assert node.run(*words) == like.run(*words)
-            assert "OOM" in (node.store.failure or "")
+            assert "OOM" in (node.store.health.failure or "")
     finally:
         wire.ask("CONFIG", "SET", "maxmemory", "0")
-    assert node.store.has_unstored
+    assert node.store.health.has_unstored
     node.turn(lambda: node.store.recover(100.0), set())
-    assert (node.store.failure, node.store.has_unstored) == (None, False)
+    assert (node.store.health.failure, node.store.health.has_unstored) == (None, False)
     assert wire.ask("GET", b"other") == b"value"
     assert_there(node, like)
 
@@ -345,7 +345,7 @@ def test_a_flush_frees_a_full_server(wire: SyncConnection) -> None:
     finally:
         wire.ask("CONFIG", "SET", "maxmemory", "0")
     node.turn(lambda: node.store.recover(100.0), set())
-    assert (node.store.failure, node.store.has_unstored) == (None, False)
+    assert (node.store.health.failure, node.store.health.has_unstored) == (None, False)
 
 
 def test_misconf_counts_as_a_full_server_and_readonly_does_not() -> None:

@@ -62,7 +62,7 @@ class History(Node):
     def commit(self):
         self.store.commit()
         self.sent = len(self.server.asked)
-        if not (self.store.gate.is_shut or self.store.has_unstored):
+        if not (self.store.gate.is_shut or self.store.health.has_unstored):
             self.check_the_server()
 
     def check_the_server(self):
@@ -123,7 +123,7 @@ def test_server_has_all_confirmed_writes_and_correct_counts(has_core):
         for _ in range(100):
             node.rng.choice(steps)()
         node.settle()
-        assert not any([node.store.gate.is_shut, node.store.has_unstored, node.store.cache.busy]), seed
+        assert not any([node.store.gate.is_shut, node.store.health.has_unstored, node.store.cache.busy]), seed
         node.check_the_server()
         assert figures_of(node.store) == figures_of(node.like.store), seed
         assert figures_of(connected(node.server.held)[0]) == figures_of(node.like.store), seed

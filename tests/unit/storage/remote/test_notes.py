@@ -25,7 +25,7 @@ def delayed():
 def test_identity_is_stored_with_the_records_that_it_describes() -> None:
     store, server = delayed()
     put(store, b"v", STAMP, b"copied")
-    store.keep_identity(b"complete")
+    store.metadata.keep_identity(b"complete")
     store.commit()
 
     while server.answer(1):
@@ -63,7 +63,7 @@ def test_tombstone_cutoff_is_stored_with_the_last_writes_of_its_commit(count: in
 def test_metadata_that_a_full_server_refused_is_stored_later() -> None:
     store, server = full()
     put(store, b"2", STAMP + TICK)
-    store.keep_identity(b"complete")
+    store.metadata.keep_identity(b"complete")
     store.set_cutoff(SLOT, cutoff_at(1))
     store.commit()
     server.answer()

@@ -64,7 +64,7 @@ def full() -> tuple[ListedStore, Server]:
 def test_a_refused_write_is_not_replicated_and_is_written_later() -> None:
     store, server = full()
     told: list[bool] = []
-    store.on_refused = lambda: told.append(True)
+    store.health.on_refused = lambda: told.append(True)
     channel = Channel()
     store.gate.held.append(channel)
     put(store, b"2", STAMP + TICK)
@@ -73,11 +73,14 @@ def test_a_refused_write_is_not_replicated_and_is_written_later() -> None:
     assert told == [True]
     assert channel.refused == [store.gate.made]
     assert not store.gate.is_shut, "others are not held up"
-    assert (store.failure, store.has_unstored) == ("its storage server says: the server is full", True)
+    assert (store.health.failure, store.health.has_unstored) == (
+        "its storage server says: the server is full",
+        True,
+    )
     assert store.get(SLOT, KEY)[1] == b"2"
     server.held.space.free()
     recover(store, server, 10.0)
-    assert (store.failure, store.has_unstored) == (None, False)
+    assert (store.health.failure, store.health.has_unstored) == (None, False)
     assert at_server(server) == packed((STAMP + TICK, b"2", 0, 0, None))
     assert not store.cache.busy
 
@@ -154,7 +157,7 @@ def test_intermittently_full_server_never_holds_part_of_a_commit(
         if now_s == 4:
             server.held.space.free()
 
-    assert (is_first_there, store.has_unstored) == (True, False)
+    assert (is_first_there, store.health.has_unstored) == (True, False)
 
 
 def test_write_that_is_refused_again_stays_pending() -> None:
@@ -165,11 +168,11 @@ def test_write_that_is_refused_again_stays_pending() -> None:
     server.held.space.fill()
     store.commit()
     settle(server)
-    assert store.has_unstored
-    assert store.failure is not None
+    assert store.health.has_unstored
+    assert store.health.failure is not None
     server.held.space.free()
     recover(store, server, 20.0)
-    assert (store.failure, store.has_unstored) == (None, False)
+    assert (store.health.failure, store.health.has_unstored) == (None, False)
     assert at_server(server, b"other") == at_server(server)
 
 
@@ -181,7 +184,7 @@ def test_refused_overwrite_of_an_unfetched_key_is_counted_once() -> None:
     store.overwritten(KEY)
     store.commit()
     settle(server)
-    assert store.has_unstored
+    assert store.health.has_unstored
     new = (STAMP + TICK, b"2", 0, 0, None)
     for _ in range(2):
         assert store.key_count(0, SLOTS - 1) == 1
@@ -202,14 +205,14 @@ def test_flush_that_a_full_server_refuses_still_hides_older_keys(is_older: bool)
     store.flush(0, SLOTS - 1, STAMP + TICK)
     store.commit()
     settle(server)
-    assert store.has_unstored
+    assert store.health.has_unstored
     assert not store.may_pass(KEY) or not is_older
     fetch(store, server, KEY) if is_older else None
     assert store.get(SLOT, KEY)[1] == (None if is_older else b"2")
     assert store.key_count(0, SLOTS - 1) == (0 if is_older else 1)
     server.held.space.free()
     recover(store, server, 10.0)
-    assert (store.failure, store.has_unstored) == (None, False)
+    assert (store.health.failure, store.health.has_unstored) == (None, False)
     assert at_server(server) == (None if is_older else packed((STAMP + 5 * TICK, b"2", 0, 0, None)))
     assert store.may_pass(KEY)
     assert store.key_count(0, SLOTS - 1) == (0 if is_older else 1)

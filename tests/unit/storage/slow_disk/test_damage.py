@@ -120,7 +120,7 @@ def test_peer_frame_that_hits_disk_damage_after_a_fetch_closes_the_connection() 
     store.when_here.call_args.args[1]()
 
     pipe.close.assert_called_once()
-    store.on_unreadable.assert_called_once()
+    store.health.on_unreadable.assert_called_once()
 
 
 def test_disk_damage_while_merging_synced_records_stops_the_node() -> None:

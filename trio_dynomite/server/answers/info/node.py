@@ -181,7 +181,7 @@ def persistence_fields(server: Server) -> Fields:
         "aof_last_write_status": "ok",
         "module_fork_in_progress": 0,
         "storage_engine": server.settings.storage.engine,
-        "storage_failure": server.engine.store.failure or server.engine.store.shortage or "",
+        "storage_failure": server.engine.store.health.refusal or "",
         "storage_writes_refused": server.engine.disk.refused,
         **server.engine.store.figures(),
     }

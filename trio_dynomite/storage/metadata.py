@@ -1,0 +1,67 @@
+"""What a node stores beside its records. Its owners encode it; storage only keeps the bytes."""
+
+from collections.abc import Callable, Mapping
+from enum import Enum
+from functools import partial
+
+from attrs import define
+
+
+class Item(Enum):
+    """The parts of the metadata, by their names in a snapshot."""
+
+    IDENTITY = "identity"
+    MEMBERS = "members"
+    LIBRARIES = "libraries"
+    UNSETTLED = "unsettled"
+
+
+@define(eq=False)
+class Metadata:
+    """The metadata of one store. Once it is open, only the `keep` methods change what is stored."""
+
+    identity: bytes = b""
+    """Identifies the owner of the records (`peers/identity.py`)."""
+    members: bytes = b""
+    """The members of the owner's cluster (`membership/stored.py`)."""
+    libraries: bytes = b""
+    """The libraries of functions (`server/lua.py`)."""
+    unsettled: Callable[[], bytes] = bytes
+    """Returns the keys of unsettled writes (`replication/unsettled.py`): at first those that were stored."""
+    write: Callable[[Item], None] = lambda item: None
+    """Has the engine write a changed item with the records of this turn. A snapshot reads the fields."""
+    on_members: Callable[[bytes], None] = lambda members: None
+    """Called with new members, for their copy in the node's directory (`members_file.py`)."""
+
+    def load(self, stored: Mapping[Item, bytes]) -> None:
+        """Take what an engine has found when it opened."""
+        self.identity, self.members = stored[Item.IDENTITY], stored[Item.MEMBERS]
+        self.libraries, self.unsettled = stored[Item.LIBRARIES], partial(bytes, stored[Item.UNSETTLED])
+
+    def encoded(self, item: Item) -> bytes:
+        """Return the present value of an item."""
+        if item is Item.UNSETTLED:
+            return self.unsettled()
+        return {Item.IDENTITY: self.identity, Item.MEMBERS: self.members, Item.LIBRARIES: self.libraries}[
+            item
+        ]
+
+    def keep_identity(self, identity: bytes) -> None:
+        """Store the owner's identity."""
+        self.identity = identity
+        self.write(Item.IDENTITY)
+
+    def keep_members(self, members: bytes) -> None:
+        """Store the members of the owner's cluster."""
+        self.members = members
+        self.on_members(members)
+        self.write(Item.MEMBERS)
+
+    def keep_libraries(self, libraries: bytes) -> None:
+        """Store the libraries of functions."""
+        self.libraries = libraries
+        self.write(Item.LIBRARIES)
+
+    def keep_unsettled(self) -> None:
+        """Store what `unsettled` returns."""
+        self.write(Item.UNSETTLED)
