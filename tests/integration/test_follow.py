@@ -108,7 +108,7 @@ def test_a_server_under_random_writes_is_followed_through_delays_and_disconnecti
         with following(port, cluster, "--replace") as running:
             disturb(rng, running, [first], work)
             code, last = stop(running)
-            assert code == 0, last
+            assert code == 0, str(last)
         at_ms = soon_ms()
         there, here = contents(port, 2, at_ms), contents(cluster["node1"].port, 2, at_ms)
         # Before Redis 7, replicas get times to live instead of expiry times.
@@ -176,7 +176,7 @@ def test_a_redis_cluster_is_followed_while_it_is_resharded(
         with following(ports[0], cluster) as running:
             disturb(rng, running, servers, work)
             code, last = stop(running)
-            assert code == 0, last
+            assert code == 0, str(last)
         at_ms = soon_ms()
         there = contents(ports[0], 1, at_ms) | contents(ports[1], 1, at_ms)
         tolerance_ms = 0 if servers[0].execute_command("COMMAND", "INFO", "PEXPIRETIME")[0] else 1500

@@ -196,7 +196,7 @@ def test_a_key_is_named_only_if_it_loses_a_write_of_either_side(
         assert run(moved, "MGET untouched renewed") == [b"2", b"new"]
     lost, kept = ({one["key"] for one in last[name]} for name in ("overwrites", "conflicts"))
     assert (code, lost | kept) == (1, {*CONFLICTS, "absent", "flushed"})
-    assert not lost if options else kept == {"absent"}
+    assert not lost if options else kept == {"absent", "refused"}
 
 
 @pytest.mark.parametrize("hidden", [HIDDEN, HIDDEN[:-3]], ids=["without CONFIG", "with CONFIG"])

@@ -69,8 +69,8 @@ CLUSTER_LOSS = (
 )
 _NO_WRITER = "Until then, a lost write can look like the write of another client"
 _DOUBTED = (
-    "The source may have lost writes, on which applications that have moved may build. So the cluster leaves"
-    " {} as they are until the source writes them again"
+    "The source may have lost writes, on which applications that have moved may build. So, until the"
+    " source writes them again, the cluster does not take its values of {}"
 )
 _DECIDED = {
     Side.SOURCE: "--prefer-source has given the source's values to {}",

@@ -248,10 +248,12 @@ class Replacer:
                 self.present.pop(name_of(database, key), None)
 
     def _is_compared(self, name: bytes) -> bool:
-        """Whether a key's change was found by a comparison, and the user has not asked to replace it."""
+        """Whether no command says that the source has replaced a key, and the user has not asked for it."""
         if self.starts_over and self.present.get(name):
             return False
-        return self.is_resuming or not self.has_commands or name in self.present
+        return (
+            self.is_resuming or not self.has_commands or name in self.present or self.ledger.is_in_doubt(name)
+        )
 
     async def _stays(
         self, name: bytes, held: Entry | ClientError | None, new: Entry | None, *, was_sent: bool

@@ -44,7 +44,9 @@ class Replication:
     def silent(self) -> list[str]:
         """The servers whose changes do not arrive."""
         replicas, since_s = [one.replica for one in self._followers], trio.current_time() - SILENT_S
-        return [one.server.name for one in replicas if one.gap or one.heard_s < since_s]
+        return [
+            one.server.name for one in replicas if one.gap or one.heard_s < since_s or one.server.is_cut_off
+        ]
 
     def drop_broken(self, *, is_all: bool) -> list[Server]:
         """Stop following all servers, or those with a gap or that are no primaries. Returns the others."""

@@ -150,9 +150,14 @@ class Running:
                 server.offsets[history] = int(server.facts["master_repl_offset"])
 
     async def check_replicas(self) -> None:
-        """Raise SourceError if a replica may have taken over. Sentinel tells the old primary much later."""
+        """Raise SourceError if another server may have newer writes. Sentinel tells an old primary late."""
         for server in [] if self.is_cluster else self.servers:
             gone = server.note_replicas(facts_in(await server.call("INFO", "replication")))
+            if server.is_cut_off:
+                raise SourceError(
+                    f"{server.name} is a replica that has lost its primary, so the cluster may lack the last"
+                    " writes. Start again when it is connected, or with the address of the primary"
+                )
             if gone and not server.is_dynomite:
                 raise SourceError(
                     f"{server.name} has just lost its replica {gone[0]}. If that was a failover, the cluster"

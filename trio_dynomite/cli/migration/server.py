@@ -85,6 +85,8 @@ class Server:
     """The sizes of the databases that are not empty."""
     is_storage: bool = False
     """Whether a node of trio-dynomite uses this server as its storage."""
+    is_cut_off: bool = False
+    """Whether it is a replica that had no link to its primary at the last `note_replicas`."""
     offsets: dict[str, int] = field(factory=dict)
     """The last offset that was read of each history that it has had, by replication id."""
     _replicas_s: dict[str, float] = field(factory=dict)
@@ -265,6 +267,7 @@ class Server:
         now_s = time.monotonic()
         listed = {f"{one.get('ip')}:{one.get('port')}": now_s for one in other_replicas(facts)}
         self._replicas_s |= listed
+        self.is_cut_off = facts.get("master_link_status") == "down"
         if facts.get("master_link_status") == "up":  # it gets the writes of whichever is the primary
             return []
         recent = [name for name, seen_s in self._replicas_s.items() if now_s - seen_s < PATIENCE_S]

@@ -64,7 +64,9 @@ class Watcher:
     def silent(self) -> list[str]:
         """The servers whose events do not arrive."""
         since_s = trio.current_time() - SILENT_S
-        return [one.server.name for one in self._subscribers if one.heard_s < since_s]
+        return [
+            one.server.name for one in self._subscribers if one.heard_s < since_s or one.server.is_cut_off
+        ]
 
     def drop_broken(self, *, is_all: bool) -> list[Server]:
         """After a gap, forget all servers. Returns those that are still followed: none."""

@@ -196,6 +196,39 @@ def test_a_source_whose_replica_has_just_left_may_have_failed_over() -> None:
     trio.run(source.check_replicas)
 
 
+def test_a_replica_without_its_primary_may_lack_the_last_writes() -> None:
+    server = Scripted(Options(seeds=(("host", 1),)))
+    server.answer = b"role:slave\nmaster_link_status:down"
+    source = Running(server.options, [server])
+    with pytest.raises(SourceError, match="has lost its primary"):
+        trio.run(source.check_replicas)
+
+    async def silent() -> list[str]:
+        return Watcher(
+            Following(source, None), [Subscriber(server, print, heard_s=trio.current_time())]
+        ).silent
+
+    assert trio.run(silent) == ["host:1"]
+
+
+async def _after_an_unknown_outcome(cluster: str) -> tuple[bool, bool]:
+    async with trio.open_nursery() as nursery:
+        target = OneKey(Options(seeds=(("host", 1),)), nursery, print)
+        target.held = entry(cluster)
+        with closing(Ledger()) as ledger:
+            ledger.put(b"k", entry("RPUSH k old new"))
+            ledger.doubt_since(b"k", entry("RPUSH k old"))
+            replacer = Replacer(target, ledger, print, is_resuming=False)
+            await replacer.replace(0, {b"k": entry("RPUSH k old new")})
+    assert not replacer.overwritten
+    return target.has_written, bool(replacer.conflicts)
+
+
+def test_a_command_of_unknown_outcome_replaces_no_write_of_the_cluster() -> None:
+    assert trio.run(_after_an_unknown_outcome, "RPUSH k old") == (True, False)
+    assert trio.run(_after_an_unknown_outcome, "RPUSH k old moved") == (False, True)
+
+
 def test_a_silent_server_that_is_no_primary_any_more_is_a_gap() -> None:
     class Shards(Running):
         async def _views(self) -> Any:
