@@ -8,8 +8,7 @@ Graph = Mapping[str, set[str]]
 
 TANGLES = {
     "cli._nodes": 2,
-    "client.client": 6,
-    "client.core": 10,
+    "client.router": 4,
     "network.hub.hub": 2,
     "cluster.peers.roster": 14,
     "cluster.repair.anti_entropy": 4,

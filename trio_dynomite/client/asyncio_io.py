@@ -10,12 +10,12 @@ from typing import Any, Self
 
 from trio_dynomite.client.calls import Call
 from trio_dynomite.client.commands import Command
-from trio_dynomite.client.core import T
 from trio_dynomite.client.driver import IO
 from trio_dynomite.client.link import Link
 from trio_dynomite.client.maintenance import TICK_S
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.pool import Pool
+from trio_dynomite.client.router import T
 from trio_dynomite.client.transport import BUFFER, Opening, Transport, reason
 
 

@@ -46,7 +46,7 @@ class Way(enum.Enum):
 class Call:
     """One command, from its caller to its reply. Each driver has a subclass that wakes the caller.
 
-    The core knows every call from its creation, and ends it at its deadline, wherever it is. A call that is
+    The router knows every call from its creation, and ends it at its deadline, wherever it is. A call that is
     over keeps its place in the connection: its reply is read and dropped."""
 
     __slots__ = (
@@ -84,7 +84,7 @@ class Call:
         self.refusal = ""
         """The error with which a node last refused it."""
         self.is_over = False
-        pool.core.calls[self] = None
+        pool.router.calls[self] = None
 
     def done(self, reply: Any) -> None:
         """Accept a reply. Ignore it if the call is over: hedged reads may get two."""
@@ -110,8 +110,8 @@ class Call:
             self.done(error)
 
     def _is_sent_again(self, link: Link, text: str) -> bool:
-        core = self.pool.core
-        return is_refusal(self.command, self.place, text, core.topology) and core.again(self, link, text)
+        router = self.pool.router
+        return is_refusal(self.command, self.place, text, router.topology) and router.again(self, link, text)
 
     def lost(self, *, is_sent: bool) -> Sequence[Call]:
         """Stop waiting for a connection. Returns the calls to send elsewhere; what may have run fails."""
@@ -219,18 +219,18 @@ class Batch:
         If any command writes, reads also go to the primaries, so that they see the writes before them."""
         pool = self.final.pool
         table = pool.reads if self.command.is_read else pool.writes
-        size, parking = len(table), pool.core.parking
+        size, parking = len(table), pool.router.parking
         groups: dict[Any, list[int]] = defaultdict(list)
         for index, (_, place, _) in enumerate(self.requests):
             link = table[place if place < size else 0]
             groups[place if link is parking else link].append(index)
         for part in [Part(self, indices) for indices in groups.values()]:
-            pool.core.submit(part)
+            pool.router.submit(part)
 
     def ended(self, part: Call) -> None:
         """Note that a part has stored its replies, or has left them to new parts."""
         self.parts.pop(part, None)
-        self.final.pool.core.calls.pop(part, None)
+        self.final.pool.router.calls.pop(part, None)
         if self.parts:
             self.final.nudge()
         else:
@@ -271,7 +271,7 @@ class Part(Call):
         if not self.is_over:
             index = self.indices[self.at]
             command, place, _ = self.batch.requests[index]
-            if is_refusal(command, place, str(error), self.pool.core.topology):
+            if is_refusal(command, place, str(error), self.pool.router.topology):
                 self.refusals[index] = str(error)
             self.done(error)
 
@@ -298,7 +298,7 @@ class Part(Call):
             part.tried, text = self.tried, self.refusals.get(part.indices[0])
             if text is None or self.link is None:
                 unanswered.append(part)
-            elif not self.pool.core.again(part, self.link, text):
+            elif not self.pool.router.again(part, self.link, text):
                 part.is_over = True  # the errors stay
                 self.batch.ended(part)
         return unanswered

@@ -1,14 +1,14 @@
-"""Open, greet, replace and lend the connections of a client."""
+"""Greet, replace and end the connections of a client."""
 
 from __future__ import annotations
 
 from functools import partial
-from math import inf
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import hiredis
 
-from trio_dynomite.client.calls import WHOLE, Call, first_error, unknown
+from trio_dynomite.client.calls import WHOLE, Call, unknown
+from trio_dynomite.client.discovery import Discovery
 from trio_dynomite.client.errors import (
     TEMPORARY,
     AuthenticationError,
@@ -17,13 +17,10 @@ from trio_dynomite.client.errors import (
     NoPermissionError,
 )
 from trio_dynomite.client.link import DEADLINE, Link, State
-from trio_dynomite.client.pool import Pool
-from trio_dynomite.client.topology import Address, Location
+from trio_dynomite.client.router import Router
+from trio_dynomite.client.topology import Location
 from trio_dynomite.client.wire import as_key, pack
 from trio_dynomite.model import Level
-
-if TYPE_CHECKING:
-    from trio_dynomite.client.core import Core
 
 _RETRY_S = (0.05, 0.1, 0.25, 0.5, 1.0, 2.0)
 """Delays before the next attempts to connect to a node."""
@@ -34,61 +31,18 @@ _LEVEL = "DYNO_CONFIG:CONN_CONSISTENCY"
 class Connections:
     """Handles the events of a client's connections."""
 
-    def __init__(self, core: Core) -> None:
-        self.core = core
-
-    def open(self, link: Link) -> None:
-        """Start to connect."""
-        link.state = State.DOWN if self.core.is_ended else State.OPENING
-        link.opening_s = inf
-        if not self.core.is_ended:
-            self.core.driver.open(link)
+    def __init__(self, router: Router, discovery: Discovery) -> None:
+        self.router = router
+        self.discovery = discovery
 
     def all(self) -> list[Link]:
         """The shared and the private connections of all pools."""
-        pools = list(self.core.pools.values())
+        pools = list(self.router.pools.values())
         return [link for pool in pools for link in [*list(pool.links.values()), *list(pool.private)]]
-
-    def reserve(self, pool: Pool, address: Address) -> Link:
-        """Reserve a connection for one caller until `release`."""
-        idle = pool.idle.get(address)
-        while idle:
-            link = idle.pop()[1]
-            if link.state is State.UP:
-                return link
-        link = Link(pool, self.core.node(address), is_private=True)
-        pool.private.add(link)
-        self.open(link)
-        return link
-
-    def release(self, link: Link) -> None:
-        """Release a private connection. It is closed if requests are still in flight."""
-        now = self.core.now
-        if link.state is not State.UP or link.waiting:
-            self.drop(link)
-        elif link.is_watching:
-            link.is_watching = False
-            times = now, now + self.core.options.timeout
-            link.send(link.question([pack("UNWATCH")], times, partial(self._unwatched, link)))
-        else:
-            link.is_asked = False
-            link.pool.idle.setdefault(link.node.address, []).append((now, link))
-
-    def _unwatched(self, link: Link, replies: Any) -> None:
-        if isinstance(replies, list) and first_error(replies) is None:
-            self.release(link)
-        else:
-            self.drop(link)
-
-    def drop(self, link: Link) -> None:
-        """Close a private connection."""
-        link.state, link.is_up = State.DOWN, False
-        self.core.driver.close(link)
-        link.pool.private.discard(link)
 
     def opened(self, link: Link, now: float) -> None:
         """Log in on a socket that has just connected, and configure the connection."""
-        options, level = self.core.options, link.pool.level
+        options, level = self.router.options, link.pool.level
         link.reset()
         link.quiet_since = now
         username, password = link.login
@@ -104,7 +58,7 @@ class Connections:
             steps.append((pack("SELECT", options.db), f"database {options.db}"))
         if level:
             steps.append((pack(_LEVEL, level), f"the level {level}"))
-        if self.core.cache is not None and not link.is_private:
+        if self.router.cache is not None and not link.is_private:
             steps.append((pack("CLIENT", "TRACKING", "ON"), "to report changes to the cache"))
         if level == Level.DC_ONE.name and not link.is_private:
             steps.append((pack("READONLY"), ""))  # else a replica of a Redis Cluster redirects all reads
@@ -115,14 +69,14 @@ class Connections:
 
     def remember(self, subject: str, request: bytes) -> None:
         """Send a request on every connection, now and in future."""
-        core = self.core
-        core.options = core.options.with_setting(subject, request)
+        router = self.router
+        router.options = router.options.with_setting(subject, request)
         for link in self.all():
             if link.state in (State.OPENING, State.UP):
-                link.send(link.question([request], (core.now, core.now + core.options.timeout)))
+                link.send(link.question([request], (router.now, router.now + router.options.timeout)))
 
     def _greeted(self, link: Link, purposes: tuple[str, ...], replies: Any) -> None:
-        core = self.core
+        router = self.router
         if link.state is not State.OPENING:
             return
         if isinstance(replies, Exception):
@@ -143,60 +97,60 @@ class Connections:
         if zone:
             link.node.location = Location(link.node.location.datacenter, as_key(zone).decode())
         link.node.silent = None
-        core.events["connections"] += 1
+        router.events["connections"] += 1
         if link.on_open is not None:
             link.on_open()
         for call in link.early:
-            if call.deadline <= core.now:
-                core.expire(call)
+            if call.deadline <= router.now:
+                router.expire(call)
         early, link.early = link.early, []
         for call in early:
             if not call.is_over:
                 link.send(call)
         if not link.is_private:
-            core.discovery.greeted(link)
-            core.arrange()
+            self.discovery.greeted(link)
+            router.arrange()
 
     def _refused(self, link: Link, purpose: str, text: str) -> None:
         """Handle a server that refuses the connection: fail the calls that wait for it."""
-        core, word = self.core, text.partition(" ")[0]
+        router, word = self.router, text.partition(" ")[0]
         kind: type[ClientError] = ConnectionError
         if word in _LOGIN_ERRORS:
             kind = AuthenticationError if word != "NOPERM" or purpose == "the login" else NoPermissionError
         error = kind(f"{link.node} refuses {purpose}: {text}")
         if word not in TEMPORARY:
             waiting: list[Call] = link.early
-            if word in _LOGIN_ERRORS or core.topology is None or len(core.topology.nodes) == 1:
-                waiting = waiting + [call for call in core.parked if call.pool is link.pool]
+            if word in _LOGIN_ERRORS or router.topology is None or len(router.topology.nodes) == 1:
+                waiting = waiting + [call for call in router.parked if call.pool is link.pool]
             for call in waiting:
                 call.fail(error)
         self.cut(link, str(error))
 
     def cut(self, link: Link, reason: str) -> None:
         """Close a connection, and go on without it."""
-        self.core.driver.close(link)
-        self.lost(link, reason, self.core.now)
+        self.router.driver.close(link)
+        self.lost(link, reason, self.router.now)
 
     def cut_all(self) -> None:
         """Replace all connections, because their state cannot be trusted."""
-        core, links = self.core, self.all()
+        router, links = self.router, self.all()
         for link in links:  # first all, so that no call is moved to one of them
             link.state, link.is_up, link.unsent, link.tries = State.DOWN, False, 0, 0
-            core.driver.close(link)
-        core.discovery.forget()
-        if core.cache is not None:
-            core.cache.clear()
+            router.driver.close(link)
+        self.discovery.forget()
+        if router.cache is not None:
+            router.cache.clear()
         for link in links:
-            self.lost(link, "a call was interrupted", core.now)
+            self.lost(link, "a call was interrupted", router.now)
         for link in links:
             if not link.is_private:
                 link.state, link.has_failed = State.NEW, False
-        core.arrange()
+        router.arrange()
 
     def lost(self, link: Link, reason: str, now: float) -> None:
         """Handle a connection that has ended or could not be made."""
-        core, was_up = self.core, link.state is State.UP
-        core.now = now
+        router, was_up = self.router, link.state is State.UP
+        router.now = now
         link.state, link.is_up = State.DOWN, False
         link.node.problem = reason
         had_failed, link.has_failed = link.has_failed, not was_up or link.node.silent is not None
@@ -209,48 +163,48 @@ class Connections:
             link.retry_at = now + _RETRY_S[min(link.tries, len(_RETRY_S) - 1)]
             link.tries += 1
         if was_up and not link.is_private:
-            core.events["connections_lost"] += 1
-            if core.cache is not None:
-                core.cache.clear()
-            core.discovery.soon(now)
-            core.arrange()
-        elif not (had_failed or link.is_private) and core.options.datacenter:
-            core.at(now, core.arrange)  # writes may have waited for this attempt
-        core.driver.wake()
+            router.events["connections_lost"] += 1
+            if router.cache is not None:
+                router.cache.clear()
+            router.refresh_soon(now)
+            router.arrange()
+        elif not (had_failed or link.is_private) and router.options.datacenter:
+            router.at(now, router.arrange)  # writes may have waited for this attempt
+        router.driver.wake()
         for call in again:
-            core.retry(call, link)
+            router.retry(call, link)
 
     def _lost_private(self, link: Link, reason: str) -> None:
         pool = link.pool
         pool.private.discard(link)
         if pool.detours.get(link.node.address) is link:
             del pool.detours[link.node.address]
-            self.core.arrange()
+            self.router.arrange()
         on_closed, link.on_closed = link.on_closed, None
         if on_closed is not None:
             on_closed(reason)
 
     def end(self) -> None:
         """Close every connection, and fail every waiting call."""
-        core = self.core
-        core.is_ended = True
+        router = self.router
+        router.is_ended = True
         for link in self.all():
             link.state, link.is_up = State.DOWN, False
-            core.driver.close(link)
+            router.driver.close(link)
             for call in link.end():
                 call.link = None
-        for callback in list(core.on_end):
+        for callback in list(router.on_end):
             callback()
         self.fail_all("the client was closed")
-        core.pools.clear()
-        core.parked, core.later, core.timers = [], [], []
-        core.calls.clear()
+        router.pools.clear()
+        router.parked, router.later, router.timers = [], [], []
+        router.calls.clear()
 
     def fail_all(self, why: str) -> None:
         """Fail every call of a core that has ended, also those that are still to be sent."""
-        core = self.core
-        for pool in core.pools.values():
-            pool.reads = pool.writes = [core.parking]
-        for call in reversed(list(core.calls)):  # parts before their wholes
+        router = self.router
+        for pool in router.pools.values():
+            pool.reads = pool.writes = [router.parking]
+        for call in reversed(list(router.calls)):  # parts before their wholes
             may_have_run = call.command is WHOLE or (call.link is not None and not call.command.is_repeatable)
             call.fail(unknown(call.command, why) if may_have_run else ConnectionError(why))

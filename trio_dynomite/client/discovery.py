@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from trio_dynomite.client.link import DEADLINE, Link, State
+from trio_dynomite.client.router import SOON_S, Router
 from trio_dynomite.client.topology import (
     Address,
-    Location,
     Topology,
     interchangeable,
     is_cut_off,
@@ -20,11 +19,7 @@ from trio_dynomite.client.topology import (
 )
 from trio_dynomite.client.wire import pack
 
-if TYPE_CHECKING:
-    from trio_dynomite.client.core import Core
-
 _ANSWER_S = 1.0
-_SOON_S = 0.2
 _PING_S = 5.0
 _CACHE_PING_S = 1.0
 """A cache sends no requests, so only pings show that a node reports no more changes."""
@@ -36,21 +31,16 @@ _PLACES = ("node:", "datacenter:", "rack:", "peer_")
 class Discovery:
     """The requests that a client makes for itself."""
 
-    def __init__(self, core: Core) -> None:
-        self.core = core
-        self._due_s = 0.0
+    def __init__(self, router: Router) -> None:
+        self.router = router
         self._known: Any = None
         """The answers from which the topology was built."""
         self._is_asking = False
         self._second_best: dict[Address, None] = {}
         """The nodes that have answered from a minority or from afar, since the last better answer."""
-        self._home = self._home_among(() if core.topology is None else core.topology.locations.values())
-        """The client's datacenter, if the cluster has it. It may come from a variable such as EC2_REGION."""
         self._members_request = _INFO
         """Older versions know only INFO, which many users may not send."""
         self._pinged_s = 0.0
-        self.problem = ""
-        """Why the token map could not be read."""
         self._token_map: Topology | None = None
         self._map_due_s = 0.0
         self._has_slots = False
@@ -58,19 +48,15 @@ class Discovery:
 
     def greeted(self, link: Link) -> None:
         """Ask for the topology on a new connection, or where its node is."""
-        now = self.core.now
-        if self.core.topology is None:
+        now = self.router.now
+        if self.router.topology is None:
             self._ask_for_topology(link, now)
             return
-        self.soon(now)
-        if self._home and not link.node.location.datacenter:
+        self.router.refresh_soon(now)
+        if self.router.home and not link.node.location.datacenter:
             link.send(
                 link.question([self._members_request], (now, now + _ANSWER_S), partial(self._located, link))
             )
-
-    def _home_among(self, locations: Iterable[Location]) -> str:
-        chosen = self.core.options.datacenter
-        return chosen if chosen in [one.datacenter for one in locations] else ""
 
     def _located(self, link: Link, replies: Any) -> None:
         if isinstance(replies, list):
@@ -78,72 +64,63 @@ class Discovery:
 
     def _note_location(self, link: Link, info: str) -> None:
         """Note where a node is. That can change the order in which nodes get writes."""
-        core, before = self.core, link.node.location
+        router, before = self.router, link.node.location
         if locations := list(locations_in(info).values()):
-            link.node.location, self._home = locations[0], self._home_among(locations)
-        if self._home and link.node.location != before:
-            core.arrange()
-
-    def soon(self, now: float) -> None:
-        """Ask again soon: something has changed."""
-        self._due_s = min(self._due_s, now + _SOON_S)
+            link.node.location, self.router.home = locations[0], self.router.home_among(locations)
+        if self.router.home and link.node.location != before:
+            router.arrange()
 
     def forget(self) -> None:
         """Begin again: the last answer may be half used."""
-        self._known, self._is_asking, self._due_s = None, False, 0.0
+        self._known, self._is_asking, self.router.refresh_s = None, False, 0.0
 
     def tick(self, now: float) -> None:
         """Send the requests that are due."""
-        core = self.core
-        up = core.links_up()
-        core.is_lost = not up and core.topology is not None
-        if core.is_lost:
-            for pool in core.pools.values():
-                pool.open(core.seeds)
-        if now >= self._due_s and not self._is_asking:
-            self._due_s = now + core.options.refresh
-            if up and core.options.topology is None:
+        router = self.router
+        up = router.links_up()
+        router.is_lost = not up and router.topology is not None
+        if router.is_lost:
+            for pool in router.pools.values():
+                pool.open(router.seeds)
+        if now >= self.router.refresh_s and not self._is_asking:
+            self.router.refresh_s = now + router.options.refresh
+            if up and router.options.topology is None:
                 nearest = self._to_ask([link.node.address for link in up])
                 self._ask_for_topology(next(link for link in up if link.node.address == nearest), now)
-        if core.options.token_maps and now >= self._map_due_s and not (self._has_slots and up):
+        if router.options.token_maps and now >= self._map_due_s and not (self._has_slots and up):
             # Imported here because few clients need it, and it takes a megabyte.
             from trio_dynomite.client.token_maps import read
 
             self._map_due_s = inf
-            core.driver.in_thread(partial(read, core.options), self._map_read)
-        if now - self._pinged_s > (_PING_S if core.cache is None else _CACHE_PING_S):
+            router.driver.in_thread(partial(read, router.options), self._map_read)
+        if now - self._pinged_s > (_PING_S if router.cache is None else _CACHE_PING_S):
             self._pinged_s = now
             for link in up:
                 if not link.waiting:
                     self.measure(link, now)
 
-    def remoteness(self, address: Address) -> int:
-        """0 for a node of the client's datacenter, 1 if its location is unknown, and 2 for others."""
-        datacenter = self.core.node(address).location.datacenter
-        return 0 if self._home in ("", datacenter) else 1 + bool(datacenter)
-
     def _is_near(self, address: Address) -> bool:
         """Whether a node may be in the client's datacenter. Without one, that of a cut-off node counts."""
-        core = self.core
-        cut_off = (core.node(one).location.datacenter for one in self._second_best)
-        home = self._home or next(cut_off, "")
-        return not home or core.node(address).location.datacenter in ("", home)
+        router = self.router
+        cut_off = (router.node(one).location.datacenter for one in self._second_best)
+        home = self.router.home or next(cut_off, "")
+        return not home or router.node(address).location.datacenter in ("", home)
 
     def _to_ask(self, nodes: list[Address]) -> Address:
         """The nearest node; if that is cut off, another one of its datacenter."""
-        ordered = self.core.nearest_first(nodes)
+        ordered = self.router.nearest_first(nodes)
         return min(filter(self._is_near, ordered), key=self._second_best.__contains__, default=ordered[0])
 
     def _map_read(self, found: Topology | str) -> None:
         """Use the token map that was read, or try again later."""
-        core = self.core
+        router = self.router
         if isinstance(found, str):
-            self.problem, self._map_due_s = found, core.now + _AGAIN_S
+            self.router.map_problem, self._map_due_s = found, router.now + _AGAIN_S
             return
-        self.problem, self._map_due_s = "", core.now + core.options.refresh
-        self._token_map, core.seeds = found, found.nodes
-        if core.topology is None:
-            core.arrange()
+        self.router.map_problem, self._map_due_s = "", router.now + router.options.refresh
+        self._token_map, router.seeds = found, found.nodes
+        if router.topology is None:
+            router.arrange()
         elif not self._has_slots:
             self.learn(found)
 
@@ -152,11 +129,11 @@ class Discovery:
 
         def answered(replies: Any) -> None:
             if isinstance(replies, list):
-                link.node.rtt_s = self.core.now - now
+                link.node.rtt_s = self.router.now - now
                 link.read_clock(replies)
 
         # Unlike PING, every user may send these.
-        request = pack("HELLO", self.core.options.resp) if link.until is None else pack(DEADLINE)
+        request = pack("HELLO", self.router.options.resp) if link.until is None else pack(DEADLINE)
         link.put(link.question([request], (now, now + _ANSWER_S), answered))
 
     def _ask_for_topology(self, link: Link, now: float) -> None:
@@ -168,16 +145,16 @@ class Discovery:
         """Build the topology from a node's answers."""
         self._is_asking = False
         if isinstance(replies, Exception):
-            self.soon(self.core.now)
+            self.router.refresh_soon(self.router.now)
             return
         if request is _INFO and isinstance(replies[1], Exception) and str(replies[1]).startswith("NOPERM"):
             self._members_request = _MEMBERS
-            self._ask_for_topology(link, self.core.now)
+            self._ask_for_topology(link, self.router.now)
             return
         if isinstance(replies[1], Exception):  # the user may get either permission later
             self._members_request = _INFO
         slots = replies[0] if isinstance(replies[0], list) else []
-        text, core, address = _text_of(replies[1]), self.core, link.node.address
+        text, router, address = _text_of(replies[1]), self.router, link.node.address
         self._note_location(link, text)
         if not is_cut_off(text) and self._is_near(address):
             self._second_best.clear()
@@ -186,16 +163,16 @@ class Discovery:
         # It lacks the majority, or names another datacenter's primaries, so other nodes are asked first.
         named = of_slots(slots, address, text).locations
         for other, location in named.items():
-            core.node(other).location = location
+            router.node(other).location = location
         was_asked, self._second_best[address] = address in self._second_best, None
-        known = [*core.seeds, *named, *(() if core.topology is None else core.topology.nodes)]
+        known = [*router.seeds, *named, *(() if router.topology is None else router.topology.nodes)]
         better = [other for other in known if self._is_near(other) and other not in self._second_best]
-        has_near = any([self._is_near(one.node.address) for one in core.links_up()])
+        has_near = any([self._is_near(one.node.address) for one in router.links_up()])
         if (was_asked or not better) and (self._is_near(address) or not has_near):
             self._take(link, slots, text)
-            self._due_s = min(self._due_s, core.now + _AGAIN_S)
+            self.router.refresh_s = min(self.router.refresh_s, router.now + _AGAIN_S)
         else:
-            self._due_s = core.now + _SOON_S
+            self.router.refresh_s = router.now + SOON_S
         link.pool.open(better)
 
     def _take(self, link: Link, slots: list[Any], text: str) -> None:
@@ -209,23 +186,23 @@ class Discovery:
         elif self._token_map is not None:
             self.learn(self._token_map)
         else:
-            seeds = sorted(self.core.seeds, key=self.remoteness)
+            seeds = sorted(self.router.seeds, key=self.router.remoteness)
             self.learn(interchangeable(seeds) if places else single(link.node.address))
 
     def learn(self, topology: Topology) -> None:
         """Replace the topology."""
-        core = self.core
-        if topology == core.topology:
+        router = self.router
+        if topology == router.topology:
             return
-        core.events["topologies"] += 1
-        core.topology = topology
-        core.is_redis_cluster = not topology.forwards and len(topology.nodes) > 1
+        router.events["topologies"] += 1
+        router.topology = topology
+        router.is_redis_cluster = not topology.forwards and len(topology.nodes) > 1
         for address, location in topology.locations.items():
-            core.node(address).location = location
-        for pool in core.pools.values():
+            router.node(address).location = location
+        for pool in router.pools.values():
             for address in [address for address in pool.links if address not in topology.nodes]:
                 self._close_unused(pool.links[address])
-        core.arrange()
+        router.arrange()
 
     def _close_unused(self, link: Link) -> None:
         """Close the connection to a node that has left the topology, once nothing is in flight."""
@@ -233,9 +210,9 @@ class Discovery:
         if not link.waiting and link.state is State.UP:
             del link.pool.links[link.node.address]
             link.state, link.is_up = State.DOWN, False
-            self.core.driver.close(link)
-            if self.core.cache is not None:
-                self.core.cache.clear()
+            self.router.driver.close(link)
+            if self.router.cache is not None:
+                self.router.cache.clear()
 
 
 def _text_of(reply: object) -> str:

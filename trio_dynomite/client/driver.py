@@ -10,10 +10,11 @@ from weakref import WeakSet, finalize
 
 from trio_dynomite.client.calls import Call
 from trio_dynomite.client.commands import Command
-from trio_dynomite.client.core import Core, Driver, T
+from trio_dynomite.client.core import Core
 from trio_dynomite.client.link import Link, State
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.pool import Pool
+from trio_dynomite.client.router import Driver, T
 from trio_dynomite.client.transport import Transport
 
 _all: WeakSet[IO] = WeakSet()
@@ -80,19 +81,19 @@ class IO(Driver):
         link = transport.link
         if link.state is State.OPENING and link.transport is None:
             link.transport = transport
-            link.pool.core.opened(link, now)
+            self.core.opened(link, now)
         else:
             transport.sock.close()
 
     def _not_connected(self, link: Link, why: str, now: float) -> None:
         if link.state is State.OPENING and link.transport is None:
-            link.pool.core.lost(link, why, now)
+            self.core.lost(link, why, now)
 
     def _ended(self, transport: Transport, why: str, now: float) -> None:
         link = transport.link
         if link.transport is transport:
             self.close(link)
-            link.pool.core.lost(link, why, now)
+            self.core.lost(link, why, now)
 
     def _write_failed(self, transport: Transport, why: str, now: float) -> None:
         if transport.link.transport is transport and transport.is_untouched:

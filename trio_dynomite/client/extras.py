@@ -15,16 +15,19 @@ from typing import TYPE_CHECKING, Any
 from trio_dynomite.client.cache import KEPT, Cache
 from trio_dynomite.client.calls import first_error, ignore
 from trio_dynomite.client.commands import COMMANDS, Command
+from trio_dynomite.client.driver import IO
 from trio_dynomite.client.options import Options
+from trio_dynomite.client.topology import Address
 from trio_dynomite.client.wire import Encoder, as_key, packed
 
 if TYPE_CHECKING:
-    from trio_dynomite.client.client import AsyncClient
     from trio_dynomite.client.shadow import Shadow, Write
     from trio_dynomite.client.telemetry import Tracer
 
 Item = tuple[Command, Any, Any, Any]
 """A command, its words, its key, and the function that converts its reply."""
+Send = Callable[[Command, Any, Any], Awaitable[Any]]
+"""Sends a command with these words and this key, and returns its reply."""
 
 MARK = b"\x1fdz1"
 """The prefix of compressed values."""
@@ -77,26 +80,27 @@ class Extras:
             reply = _inflated(reply)
         return reply if command.name in _BINARY else self.decode(reply)
 
-    async def run(self, client: AsyncClient[Any], item: Item, send: Callable[..., Awaitable[Any]]) -> Any:
-        """Run a command with `send`, and with all its steps."""
+    async def run(self, io: IO, item: Item, send: Send, level: str | None = None) -> Any:
+        """Run a command with `send`, and with all its steps. With a `level`, the cache may answer.
+
+        Between WATCH and MULTI there is none, since reads must come from the node that watches."""
         command, words, key, convert = item
-        with self._span(client, command.title, key):
+        with self._span(io, command.title, key):
             sent, key = self.outgoing(command, words), self.encoder.word(key)
-            # Between WATCH and MULTI, reads must come from the node that watches.
-            if command.name in KEPT and send == client._send and command.has_one_key(sent):
-                reply = await self._cached(client, command, sent, key)
+            if command.name in KEPT and level is not None and command.has_one_key(sent):
+                reply = await self._cached(io, send, level, command, sent, key)
             else:
                 try:
                     reply = await send(command, sent, key)
                 finally:
-                    self._forget(client, [item])
+                    self._forget(io, [item])
                 self._copy([item], [reply], is_atomic=False)
         reply = self._incoming(command, reply)
         return reply if convert is None else convert(reply)
 
     async def run_all(
         self,
-        client: AsyncClient[Any],
+        io: IO,
         items: Sequence[Item],
         send: Callable[[Sequence[Item]], Awaitable[list[Any]]],
         *,
@@ -104,7 +108,7 @@ class Extras:
     ) -> list[Any]:
         """Run a pipeline or a transaction with `send`, and with all steps. Errors stand among the replies."""
         name, key = "MULTI" if is_atomic else "PIPELINE", items[0][2] if is_atomic and items else None
-        with self._span(client, name, key, len(items)) as failed:
+        with self._span(io, name, key, len(items)) as failed:
             word = self.encoder.word
             sent = [
                 (command, self.outgoing(command, words), word(key), None) for command, words, key, _ in items
@@ -112,32 +116,36 @@ class Extras:
             try:
                 replies = await send(sent)
             finally:
-                self._forget(client, items)
+                self._forget(io, items)
             if (error := first_error(replies)) is not None:
                 failed(error)
         self._copy(items, replies, is_atomic=is_atomic)
         return [self._incoming(item[0], reply) for item, reply in zip(items, replies, strict=True)]
 
-    def _span(self, client: AsyncClient[Any], name: str, key: Any, size: int = 1) -> Any:
+    def where(self, io: IO, key: Any) -> tuple[Address, ...]:
+        """The nodes that have a caller's key, the primary first."""
+        topology = io.core.topology
+        return () if topology is None else topology.nodes_of(as_key(self.encoder.word(key)))
+
+    def _span(self, io: IO, name: str, key: Any, size: int = 1) -> Any:
         if self.tracer is None:
             return nullcontext(ignore)
-        return self.tracer.span(name, () if key is None else client.where(key), size)
+        return self.tracer.span(name, () if key is None else self.where(io, key), size)
 
-    async def _cached(self, client: AsyncClient[Any], command: Command, words: Any, key: Any) -> Any:
-        io = client._io.begin()
+    async def _cached(self, io: IO, send: Send, level: str, command: Command, words: Any, key: Any) -> Any:
+        io = io.begin()
         if io.core.cache is None:
-            return await client._send(command, words, key)
-        request = client._level, packed(words)
+            return await send(command, words, key)
+        request = level, packed(words)
         replies = io.change(io.core.cache.replies, as_key(key), request)
         if request not in replies:
-            replies[request] = await client._send(command, words, key)
+            replies[request] = await send(command, words, key)
         elif not io.core.cache.hits % _HITS_PER_TURN:
             await io.sleep(0)
         return _copied(replies[request])
 
-    def _forget(self, client: AsyncClient[Any], items: Sequence[Item]) -> None:
+    def _forget(self, io: IO, items: Sequence[Item]) -> None:
         """Drop what these commands may have changed from the cache, before the nodes report it."""
-        io = client._io
         if io.core.cache is None:
             return
         for command, words, key, _ in items:

@@ -4,13 +4,10 @@ from __future__ import annotations
 
 from collections import deque
 from math import inf
-from typing import TYPE_CHECKING
 
+from trio_dynomite.client.calls import Call
 from trio_dynomite.client.link import Link
-
-if TYPE_CHECKING:
-    from trio_dynomite.client.calls import Call
-    from trio_dynomite.client.core import Core
+from trio_dynomite.client.router import Router
 
 SHARE = 0.05
 """The share of hedged reads that may be sent twice."""
@@ -26,8 +23,8 @@ _MEASURE_S = 1.0
 class Hedging:
     """The reads that may be sent twice."""
 
-    def __init__(self, core: Core) -> None:
-        self.core = core
+    def __init__(self, router: Router) -> None:
+        self.router = router
         self.late_s = 0.01
         """The latency that 95 % of the reads stay below."""
         self._saved = 1.0
@@ -66,13 +63,13 @@ class Hedging:
         if other is not None:
             if not is_silent:
                 self._saved -= 1
-            self.core.events["hedges"] += 1
+            self.router.events["hedges"] += 1
             other.send(call)
         return True
 
     def _quantile(self) -> float:
         """The latency that 95 % of all reads stay below."""
-        reads = [counts for command, counts in self.core.counts.items() if command.is_read and command.key]
+        reads = [counts for command, counts in self.router.counts.items() if command.is_read and command.key]
         total = [sum(place) for place in zip(*reads, strict=True)]
         late, seen = sum(total) * QUANTILE, 0
         for at, count in enumerate(total):

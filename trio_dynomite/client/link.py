@@ -91,7 +91,7 @@ class Link:
         self.on_push: Callable[[Any], None] | None = None
         self.on_open: Callable[[], None] | None = None
         self.on_closed: Callable[[str], None] | None = None
-        options = pool.core.options
+        options = pool.router.options
         self.login = options.username, options.password
         self.is_watching = False
         """The server may watch keys for this connection."""
@@ -105,9 +105,16 @@ class Link:
         """The time of the first tick since it began to connect."""
         self.reset()
 
+    def open(self) -> None:
+        """Start to connect."""
+        router = self.pool.router
+        self.state, self.opening_s = State.DOWN if router.is_ended else State.OPENING, inf
+        if not router.is_ended:
+            router.driver.open(self)
+
     def reset(self) -> None:
         """Begin a new connection."""
-        encoding = "utf-8" if self.pool.core.options.reads_text else None
+        encoding = "utf-8" if self.pool.router.options.reads_text else None
         self.reader = hiredis.Reader(notEnoughData=MORE, encoding=encoding, errors="surrogateescape")
         self.waiting.clear()
         self.out.clear()
@@ -138,11 +145,11 @@ class Link:
             self.put(call)
         elif self.state is State.DOWN:
             for again in call.lost(is_sent=False):
-                self.pool.core.retry(again, self)
+                self.pool.router.retry(again, self)
         else:
             self.early.append(call)
             call.link = self
-            self.pool.core.driver.wake()
+            self.pool.router.driver.wake()
 
     def put(self, call: Call) -> None:
         """As `send`, in any state: greetings are sent before the connection is up."""
@@ -161,7 +168,7 @@ class Link:
         self.unsent += count
         out.append(call.request)
         if is_first:
-            self.pool.core.driver.flush_soon(self)
+            self.pool.router.driver.flush_soon(self)
 
     def _put_deadline(self, call: Call) -> None:
         self.until = call.deadline - (call.deadline - call.started) * _EARLY
@@ -175,7 +182,7 @@ class Link:
 
         The reply is older than its arrival, so a deadline in the node's time is never too late."""
         if isinstance(replies, list) and isinstance(replies[-1], int):
-            now = self.pool.core.now
+            now = self.pool.router.now
             known_s = self._ahead_s - (now - self._measured_s) * _DRIFT
             self._ahead_s, self._measured_s = max(replies[-1] / 1000 - now, known_s), now
             if self.until is None:
@@ -185,7 +192,7 @@ class Link:
         """Send a request without a direct reply: servers push the replies to subscriptions."""
         self.out.append(request)
         if len(self.out) == 1:
-            self.pool.core.driver.flush_soon(self)
+            self.pool.router.driver.flush_soon(self)
 
     def take(self) -> bytes:
         """Take all requests that wait to be written."""
@@ -202,9 +209,9 @@ class Link:
     def received(self, buffer: bytearray, size: int, now: float) -> None:
         """Pass every complete reply to its call. Raises ConnectionError if the bytes are no replies."""
         self.receives += 1
-        self.pool.core.now = now
+        self.pool.router.now = now
         self.reader.feed(buffer, 0, size)  # type: ignore[arg-type]  # its stub knows no bytearray
-        gets, waiting, counts = self.reader.gets, self.waiting, self.pool.core.counts
+        gets, waiting, counts = self.reader.gets, self.waiting, self.pool.router.counts
         answered, last = 0, None
         try:
             while (reply := gets()) is not MORE:
@@ -243,8 +250,8 @@ class Link:
     def _pushed(self, push: Any) -> None:
         if self.on_push is not None:
             self.on_push(push)
-        elif self.pool.core.cache is not None:
-            self.pool.core.cache.pushed(push)
+        elif self.pool.router.cache is not None:
+            self.pool.router.cache.pushed(push)
 
     def end(self) -> list[Call]:
         """End every call. Returns those that may be sent elsewhere; the others fail."""

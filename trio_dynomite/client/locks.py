@@ -7,17 +7,15 @@ from functools import lru_cache
 from itertools import count
 from math import ceil
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 from trio_dynomite.client.calls import Exchange
 from trio_dynomite.client.commands import COMMANDS
+from trio_dynomite.client.core import Core
 from trio_dynomite.client.errors import DataError, LockError, LockLost, OutcomeUnknown, ResponseError
+from trio_dynomite.client.sending import Sender
 from trio_dynomite.client.wire import as_key, packed
 from trio_dynomite.topology.partitioner import redis_slot
-
-if TYPE_CHECKING:
-    from trio_dynomite.client.client import AsyncClient
-    from trio_dynomite.client.core import Core
 
 # An owner that repeats its request because the reply was lost gets the same lock, for the whole time.
 _ACQUIRE = """
@@ -58,7 +56,7 @@ def _tag_in(slot: int) -> bytes:
 
 
 def make_lock(
-    client: AsyncClient[Any],
+    client: Sender[Any],
     name: str | bytes,
     ttl: float | None,
     sleep: float,
@@ -107,7 +105,7 @@ class AsyncLock:
 
     def __init__(
         self,
-        client: AsyncClient[Any],
+        client: Sender[Any],
         name: str | bytes,
         ttl: float,
         sleep: float,

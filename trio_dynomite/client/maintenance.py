@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from math import inf
-from typing import TYPE_CHECKING
 
 from trio_dynomite.client.calls import Call, Way
+from trio_dynomite.client.connections import Connections
+from trio_dynomite.client.hedging import Hedging
 from trio_dynomite.client.link import Link, State
 from trio_dynomite.client.pool import Pool
-
-if TYPE_CHECKING:
-    from trio_dynomite.client.core import Core
+from trio_dynomite.client.router import Router
 
 TICK_S = 0.05
 _ASLEEP_S = 1.0
@@ -26,65 +25,67 @@ _LISTENER_PING_S = 1.0
 class Maintenance:
     """Checks all connections and calls, several times a second."""
 
-    def __init__(self, core: Core) -> None:
-        self.core = core
+    def __init__(self, router: Router, connections: Connections, hedging: Hedging) -> None:
+        self.router = router
+        self.connections, self.discovery, self.hedging = connections, connections.discovery, hedging
         self.is_asleep = False
         self._busy_s = 0.0
         self._ticked_s = -inf
 
     def tick(self, now: float) -> float:
         """Do the work that is due. Returns the seconds until the next tick."""
-        core = self.core
+        router = self.router
         is_late = now - self._ticked_s > 4 * TICK_S
-        self._ticked_s = core.now = now
-        is_busy = bool(core.parked or core.later)
+        self._ticked_s = router.now = now
+        is_busy = bool(router.parked or router.later)
         next_s = self._expire(now)
-        while core.abandoned:
-            core.connections.release(core.abandoned.popleft())
-        for link in core.connections.all():
+        while router.abandoned:
+            link = router.abandoned.popleft()
+            link.pool.release(link)
+        for link in self.connections.all():
             is_busy |= link.receives != link.receives_at_tick
             is_busy |= self._check(link, now, is_late=is_late)
-        for pool in list(core.pools.values()):
+        for pool in list(router.pools.values()):
             self._close_idle(pool, now)
         self._run_due(now)
-        core.discovery.tick(now)
+        self.discovery.tick(now)
         if is_busy:
             self._busy_s = now
         self.is_asleep = now - self._busy_s > _ASLEEP_S
-        next_s = min([next_s, *[when for when, _ in core.timers]]) - now
-        return max(min(_ASLEEP_S if self.is_asleep else TICK_S, core.hedging.tick(now), next_s), 0.001)
+        next_s = min([next_s, *[when for when, _ in router.timers]]) - now
+        return max(min(_ASLEEP_S if self.is_asleep else TICK_S, self.hedging.tick(now), next_s), 0.001)
 
     def _expire(self, now: float) -> float:
         """End the calls whose deadline has passed. Returns the next deadline."""
-        core, next_s = self.core, inf
-        for call in reversed(list(core.calls)):  # parts before their wholes
+        router, next_s = self.router, inf
+        for call in reversed(list(router.calls)):  # parts before their wholes
             is_held = call.blocks_s and call.link is not None and call.link.is_up
             deadline = call.deadline + call.blocks_s if is_held else call.deadline
             if deadline <= now:
-                core.expire(call)
+                router.expire(call)
             if not call.is_over:
                 next_s = min(next_s, deadline)
             elif (
                 call.way is not Way.ALONE or deadline <= now
             ):  # until then, its caller may need the connection
-                core.retire(call)
+                router.retire(call)
         return next_s
 
     def _check(self, link: Link, now: float, *, is_late: bool) -> bool:
         """Check silence and reconnection of one connection. Returns whether it has work in flight."""
         if link.state is State.DOWN and not link.is_private and now >= link.retry_at:
-            core = self.core
-            nodes = () if core.topology is None else core.topology.nodes
-            if link.node.address in (nodes if nodes and not core.is_lost else (*nodes, *core.seeds)):
-                self.core.connections.open(link)
+            router = self.router
+            nodes = () if router.topology is None else router.topology.nodes
+            if link.node.address in (nodes if nodes and not router.is_lost else (*nodes, *router.seeds)):
+                link.open()
             else:
                 link.pool.links.pop(link.node.address, None)
             return True
         if link.state is State.OPENING and not (link.has_failed or link.is_private):
             link.opening_s = now if is_late else min(link.opening_s, now)
-            if now - link.opening_s >= self.core.options.silence:
+            if now - link.opening_s >= self.router.options.silence:
                 link.has_failed = True
-                self.core.arrange()
+                self.router.arrange()
         if not link.waiting and not link.early:
             self._answered_again(link)
             if (
@@ -92,7 +93,7 @@ class Maintenance:
                 and link.state is State.UP
                 and now - link.quiet_since > _LISTENER_PING_S
             ):
-                self.core.discovery.measure(link, now)
+                self.discovery.measure(link, now)
             if link.on_push is None or link.receives != link.receives_at_tick:
                 link.receives_at_tick, link.quiet_since = link.receives, now
             return link.state is State.OPENING
@@ -100,24 +101,24 @@ class Maintenance:
             link.receives_at_tick, link.quiet_since = link.receives, now
             if not is_late:
                 self._answered_again(link)
-        elif now - link.quiet_since >= self.core.options.silence:
+        elif now - link.quiet_since >= self.router.options.silence:
             self._silent(link, now)
         return True
 
     def _silent(self, link: Link, now: float) -> None:
         """Handle a node with overdue replies: send its reads to others. Writes keep waiting for it."""
-        core = self.core
-        if link.on_push is not None and now - link.quiet_since >= _LISTENER_PING_S + core.options.silence:
+        router = self.router
+        if link.on_push is not None and now - link.quiet_since >= _LISTENER_PING_S + router.options.silence:
             self._give_up(link, now)
         if link.is_private:
             return  # blocking commands may take long
         if link.node.silent is None:
-            core.events["silent_nodes"] += 1
+            router.events["silent_nodes"] += 1
             link.node.silent = link
-            if core.cache is not None:
-                core.cache.clear()  # the node reports no more changes
-            core.discovery.soon(now)
-            core.arrange()
+            if router.cache is not None:
+                router.cache.clear()  # the node reports no more changes
+            router.refresh_soon(now)
+            router.arrange()
         # The connection of another pool may have noticed the silence first, but this one has its own reads.
         for call in dict.fromkeys(link.waiting):
             if (
@@ -127,23 +128,23 @@ class Maintenance:
                 and self._has_other(call)
             ):
                 for again in call.lost(is_sent=True):
-                    core.retry(again, link)
+                    router.retry(again, link)
         # A slow command silences a connection, too, but its caller still waits.
         if now - link.quiet_since >= _GONE_S and (not link.waiting or link.waiting[0].is_over):
             self._drain(link, now)
 
     def _drain(self, link: Link, now: float) -> None:
         """Close a dead connection once no caller waits for it. New calls would put that off forever."""
-        core = self.core
+        router = self.router
         # Commands that block without a limit would wait for this node forever.
-        for other in core.connections.all():
+        for other in self.connections.all():
             if other.node is link.node and any(call.blocks_s == inf for call in other.waiting):
                 self._give_up(other, now)
         if all(call.is_over for call in link.waiting):
             self._give_up(link, now)
         elif not link.is_draining:
             link.is_draining = True
-            core.arrange()
+            router.arrange()
 
     def _has_other(self, call: Call) -> bool:
         """Whether a node that is not silent can be asked."""
@@ -151,24 +152,24 @@ class Maintenance:
         return other is not None and other.node.silent is None
 
     def _give_up(self, link: Link, now: float) -> None:
-        self.core.connections.cut(link, f"silent for {now - link.quiet_since:.1f} s")
+        self.connections.cut(link, f"silent for {now - link.quiet_since:.1f} s")
 
     def _answered_again(self, link: Link) -> None:
         """Note that a node answers again, or has no overdue replies."""
         if link.node.silent is link or link.is_draining:
             link.node.silent, link.is_draining = None, False
-            self.core.arrange()
+            self.router.arrange()
 
     def _run_due(self, now: float) -> None:
         """Send calls that are due, and run due timers."""
-        core = self.core
-        core.parked = [call for call in core.parked if not call.is_over]
-        due = [call for at, call in core.later if at <= now]
-        core.later = [(at, call) for at, call in core.later if at > now]
+        router = self.router
+        router.parked = [call for call in router.parked if not call.is_over]
+        due = [call for at, call in router.later if at <= now]
+        router.later = [(at, call) for at, call in router.later if at > now]
         for call in due:
-            core.resume(call)
-        acts = [act for at, act in core.timers if at <= now]
-        core.timers = [(at, act) for at, act in core.timers if at > now]
+            router.resume(call)
+        acts = [act for at, act in router.timers if at <= now]
+        router.timers = [(at, act) for at, act in router.timers if at > now]
         for act in acts:
             act()
 
@@ -178,4 +179,4 @@ class Maintenance:
             if old:
                 pool.idle[address] = [(since, link) for since, link in idle if link not in old]
                 for link in old:
-                    self.core.connections.drop(link)
+                    pool.drop(link)

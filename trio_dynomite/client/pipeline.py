@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Generator, Sequence
 from itertools import groupby
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 import hiredis
 
@@ -25,11 +25,9 @@ from trio_dynomite.client.errors import (
 )
 from trio_dynomite.client.extras import Item
 from trio_dynomite.client.link import Link
+from trio_dynomite.client.sending import Sender
 from trio_dynomite.client.spec import S
 from trio_dynomite.client.wire import as_key, pack, packed
-
-if TYPE_CHECKING:
-    from trio_dynomite.client.client import AsyncClient
 
 _MOVING = ("MOVED ", "ASK ", "TRYAGAIN ")
 _CROSSSLOT = (
@@ -59,8 +57,8 @@ class AsyncPipeline(PipelineCommands[S]):
     _link: Link | None = None
     """The reserved connection while keys are watched. `__del__` needs it, also without `__init__`."""
 
-    def __init__(self, client: AsyncClient[S], *, transaction: bool) -> None:
-        self._client: AsyncClient[S] = client
+    def __init__(self, client: Sender[S], *, transaction: bool) -> None:
+        self._client: Sender[S] = client
         self._is_transaction = transaction
         self._items: list[Item] = []
         self._is_multi = self._is_discarded = False
@@ -87,11 +85,11 @@ class AsyncPipeline(PipelineCommands[S]):
 
     def __del__(self) -> None:
         if self._link is not None:
-            self._link.pool.core.abandoned.append(self._link)
+            self._link.pool.router.abandoned.append(self._link)
 
     def _run(self, command: Command, words: Any, key: Any, convert: Any) -> Any:
         if self._link is not None and not self._is_multi:
-            return self._client._extras.run(self._client, (command, words, key, convert), self._send_now)
+            return self._client._extras.run(self._client._io, (command, words, key, convert), self._send_now)
         self._items.append((command, words, key, convert))
         return self
 
@@ -112,7 +110,7 @@ class AsyncPipeline(PipelineCommands[S]):
             if not items and self._link is None:
                 return []
             if client._extras.is_used:
-                replies = await client._extras.run_all(client, items, send, is_atomic=is_atomic)
+                replies = await client._extras.run_all(client._io, items, send, is_atomic=is_atomic)
             else:
                 replies = await send(items)
         finally:
@@ -219,7 +217,7 @@ class AsyncPipeline(PipelineCommands[S]):
         if self._is_multi and self._items:
             raise DataError("WATCH after MULTI would let commands overtake the queued ones; watch first")
         item = WATCH, ("WATCH", *names), names[0] if names else None, None
-        await self._client._extras.run(self._client, item, self._send_now)
+        await self._client._extras.run(self._client._io, item, self._send_now)
         self._is_multi = False
         return True
 
@@ -278,11 +276,11 @@ class AsyncPipeline(PipelineCommands[S]):
         """Drop the queued commands, and stop watching."""
         link, self._link = self._link, None
         self._items, self._is_multi, self._is_lost, self._is_discarded = [], False, False, False
-        if link is not None and not (core := link.pool.core).is_ended:
-            if (io := self._client._io.begin()).core is core:
-                io.change(core.connections.release, link)
+        if link is not None and not (router := link.pool.router).is_ended:
+            if (io := self._client._io.begin()).core is router:
+                io.change(link.pool.release, link)
             else:
-                core.abandoned.append(link)
+                router.abandoned.append(link)
 
     async def aclose(self) -> None:
         """As `reset`."""

@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from functools import partial
 from math import inf
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.client.calls import Call, first_error
 from trio_dynomite.client.errors import ConnectionError
 from trio_dynomite.client.link import Link, State
 from trio_dynomite.client.topology import NOWHERE, Address, Location
+from trio_dynomite.client.wire import pack
 from trio_dynomite.model import Level
 
 if TYPE_CHECKING:
-    from trio_dynomite.client.calls import Call
-    from trio_dynomite.client.core import Core
+    from trio_dynomite.client.router import Router
 
 
 @define(eq=False)
@@ -39,23 +41,23 @@ class Node:
 class Parking:
     """Replaces a connection in the routing tables while none is up. Calls that are sent here wait for one."""
 
-    def __init__(self, core: Core) -> None:
-        self.core = core
+    def __init__(self, router: Router) -> None:
+        self.router = router
 
     def send(self, call: Call) -> None:
         """Park a call until a connection is up, or until its deadline."""
-        if self.core.is_ended:
+        if self.router.is_ended:
             call.fail(ConnectionError("the client was closed"))
             return
-        self.core.parked.append(call)
-        self.core.driver.wake()
+        self.router.parked.append(call)
+        self.router.driver.wake()
 
 
 @define(eq=False)
 class Pool:
     """The connections of one consistency level; an empty level means the servers' default."""
 
-    core: Core
+    router: Router
     level: str
     links: dict[Address, Link] = field(factory=dict)
     idle: dict[Address, list[tuple[float, Link]]] = field(factory=dict)
@@ -73,18 +75,59 @@ class Pool:
         """The shared connection to a node, created at the first use."""
         found = self.links.get(address)
         if found is None:
-            found = self.links[address] = Link(self, self.core.node(address))
+            found = self.links[address] = Link(self, self.router.node(address))
         return found
+
+    # Private connections
+
+    def reserve(self, address: Address) -> Link:
+        """Reserve a connection for one caller until `release`."""
+        idle = self.idle.get(address)
+        while idle:
+            link = idle.pop()[1]
+            if link.state is State.UP:
+                return link
+        link = Link(self, self.router.node(address), is_private=True)
+        self.private.add(link)
+        link.open()
+        return link
+
+    def release(self, link: Link) -> None:
+        """Release a private connection. It is closed if requests are still in flight."""
+        now = self.router.now
+        if link.state is not State.UP or link.waiting:
+            self.drop(link)
+        elif link.is_watching:
+            link.is_watching = False
+            times = now, now + self.router.options.timeout
+            link.send(link.question([pack("UNWATCH")], times, partial(self._unwatched, link)))
+        else:
+            link.is_asked = False
+            self.idle.setdefault(link.node.address, []).append((now, link))
+
+    def _unwatched(self, link: Link, replies: Any) -> None:
+        if isinstance(replies, list) and first_error(replies) is None:
+            self.release(link)
+        else:
+            self.drop(link)
+
+    def drop(self, link: Link) -> None:
+        """Close a private connection."""
+        link.state, link.is_up = State.DOWN, False
+        self.router.driver.close(link)
+        self.private.discard(link)
+
+    # Routing tables
 
     def arrange(self) -> None:
         """Rebuild the routing tables: a connection or the topology has changed."""
-        core = self.core
-        topology, reads, writes = core.topology, [], []
+        router = self.router
+        topology, reads, writes = router.topology, [], []
         if topology is None:
-            self.open(core.seeds)
-            self.reads = self.writes = [core.parking]
+            self.open(router.seeds)
+            self.reads = self.writes = [router.parking]
             return
-        if self.reads_replicas and core.is_redis_cluster:
+        if self.reads_replicas and router.is_redis_cluster:
             self.open(topology.nodes)  # replicas are compared by their latency
         for count, nodes in topology.ranges:
             writes += [self._primary(nodes)] * count
@@ -94,39 +137,39 @@ class Pool:
     @property
     def reads_replicas(self) -> bool:
         """Whether replicas may answer reads. Those of a Redis Cluster may lag behind their primary."""
-        return self.level == Level.DC_ONE.name or not self.core.is_redis_cluster
+        return self.level == Level.DC_ONE.name or not self.router.is_redis_cluster
 
     def for_reads(self, nodes: Sequence[Address]) -> Sequence[Address]:
         """Nodes that have a key, in the order in which reads prefer them."""
-        if not self.core.is_redis_cluster:
-            return self.core.nearest_first(nodes)
-        return self.core.replicas_first(nodes) if self.reads_replicas else nodes
+        if not self.router.is_redis_cluster:
+            return self.router.nearest_first(nodes)
+        return self.router.replicas_first(nodes) if self.reads_replicas else nodes
 
     def open(self, addresses: Iterable[Address]) -> None:
         """Connect to these nodes, unless that was attempted before."""
         for address in addresses:
             link = self.link(address)
             if link.state is State.NEW:
-                self.core.connections.open(link)
+                link.open()
 
     def _primary(self, nodes: Sequence[Address]) -> Link | Parking:
         """The connection for writes to these nodes. The first may be the primary of another datacenter."""
-        nodes = sorted(nodes, key=self.core.discovery.remoteness)
+        nodes = sorted(nodes, key=self.router.remoteness)
         chosen = self._choose(nodes)
         if isinstance(chosen, Parking) or self._awaits_nearer(chosen):
-            return self.core.parking
+            return self.router.parking
         if chosen.node.address == nodes[0]:
             return chosen
         detour = self.detours.get(chosen.node.address)
         if detour is None or detour.state in (State.NEW, State.DOWN):
             detour = self.detours[chosen.node.address] = Link(self, chosen.node, is_private=True)
             self.private.add(detour)
-            self.core.connections.open(detour)
+            detour.open()
         return detour
 
     def _awaits_nearer(self, link: Link) -> bool:
         """Whether a link may lead to another datacenter, while a nearer node may yet connect."""
-        remoteness, topology = self.core.discovery.remoteness, self.core.topology
+        remoteness, topology = self.router.remoteness, self.router.topology
         if topology is None or not (far := remoteness(link.node.address)):
             return False
         nearer = [self.link(address) for address in topology.nodes if remoteness(address) < far]
@@ -140,26 +183,26 @@ class Pool:
             if link.state is State.UP and link.node.silent is None:
                 return link
             if link.state is State.NEW:
-                self.core.connections.open(link)
-        topology = self.core.topology
+                link.open()
+        topology = self.router.topology
         others = self.links.values() if topology is not None and topology.forwards else []
         up = [link for link in [*map(self.link, nodes), *others] if link.is_up and not link.is_draining]
-        return min(up, key=self._rank, default=self.core.parking)
+        return min(up, key=self._rank, default=self.router.parking)
 
     def _rank(self, link: Link) -> tuple[bool, int]:
         """Another datacenter comes late, since writes there are concurrent with those here."""
-        return link.node.silent is not None, self.core.discovery.remoteness(link.node.address)
+        return link.node.silent is not None, self.router.remoteness(link.node.address)
 
     def other(self, call: Call) -> Link | None:
         """The connection for the next attempt: one that is up and was not tried."""
-        core = self.core
-        if core.topology is None:
+        router = self.router
+        if router.topology is None:
             return None
-        nodes: Sequence[Address] = core.nodes_at(call.place)
+        nodes: Sequence[Address] = router.nodes_at(call.place)
         if call.command.is_read:
             nodes = self.for_reads(nodes)
         links = [self.links[address] for address in nodes if address in self.links]
-        if core.topology.forwards:
+        if router.topology.forwards:
             links += [link for link in self.links.values() if link not in links]
         usable = [link for link in links if link.is_up and not (link.is_draining or link.node in call.tried)]
         found = min(usable, key=self._rank, default=None)

@@ -5,18 +5,16 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from time import monotonic
-from typing import TYPE_CHECKING, Any, Generic, Self
+from typing import Any, Generic, Self
 
 from attrs import frozen
 
 from trio_dynomite.client.calls import ALARM, Call
 from trio_dynomite.client.errors import TEMPORARY, ClientError, ConnectionError, TimeoutError, of_reply
 from trio_dynomite.client.link import Link, State
+from trio_dynomite.client.sending import Sender
 from trio_dynomite.client.spec import S
 from trio_dynomite.client.wire import as_key, packed
-
-if TYPE_CHECKING:
-    from trio_dynomite.client.client import AsyncClient
 
 _FOREVER = 1e9
 _PAUSE_S = 0.1
@@ -70,9 +68,9 @@ class AsyncSubscription(Generic[S]):
     """
 
     def __init__(
-        self, client: AsyncClient[S], channels: tuple[Any, ...] = (), patterns: tuple[Any, ...] = ()
+        self, client: Sender[S], channels: tuple[Any, ...] = (), patterns: tuple[Any, ...] = ()
     ) -> None:
-        self._client: AsyncClient[S] = client
+        self._client: Sender[S] = client
         self._io = client._io
         self._core = client._core
         self._first = channels, patterns
@@ -209,7 +207,7 @@ class AsyncSubscription(Generic[S]):
         link, self._link = self._link, None
         if link is not None:
             link.on_closed = None
-            self._core.connections.drop(link)
+            link.pool.drop(link)
         self._wake()
 
     def _wake(self) -> None:
@@ -224,7 +222,7 @@ class AsyncSubscription(Generic[S]):
             return
         pool = core.pool(self._client._level)
         sharded = next(iter(self._names["s"]), None)
-        self._link = link = core.connections.reserve(pool, core.subscription_node(sharded))
+        self._link = link = pool.reserve(core.subscription_node(sharded))
         link.on_push = self._pushed
         link.on_closed = self._lost
         if link.state is State.UP:
@@ -252,7 +250,7 @@ class AsyncSubscription(Generic[S]):
         """Look for another node, or give up the names that this one has not confirmed."""
         assert self._link is not None
         if text.partition(" ")[0] in TEMPORARY | {"MOVED"}:
-            self._core.discovery.soon(self._core.now)
+            self._core.refresh_soon(self._core.now)
             self._core.connections.cut(self._link, text)
             return
         self._refusal = of_reply(text)

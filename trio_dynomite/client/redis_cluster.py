@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from binascii import crc_hqx
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from trio_dynomite.client.calls import first_error, unknown
+from trio_dynomite.client.calls import Exchange, first_error, unknown
 from trio_dynomite.client.commands import COMMANDS, Command
 from trio_dynomite.client.errors import ConnectionError, OutcomeUnknown
 from trio_dynomite.client.wire import as_key, packed
@@ -19,7 +19,6 @@ Parts = tuple[list[tuple[int, Any]], Combine]
 """Places with the words for each, and the function that combines the replies."""
 
 if TYPE_CHECKING:
-    from trio_dynomite.client.client import AsyncClient
     from trio_dynomite.client.topology import Topology
 
 
@@ -107,7 +106,9 @@ def put_together(
     return found
 
 
-async def scan(client: AsyncClient[Any], topology: Topology, words: Any, started: float) -> Any:
+async def scan(
+    send: Callable[..., Awaitable[Exchange]], topology: Topology, words: Any, started: float
+) -> Any:
     """Scan one primary after the other, with a single cursor.
 
     The cursor contains the number of the primary, and a checksum of the node that returned it: a server's
@@ -117,7 +118,7 @@ async def scan(client: AsyncClient[Any], topology: Topology, words: Any, started
     cursor, source = divmod(rest, _SOURCES)
     while shard < len(shards):
         asked = (words[0], cursor, *words[2:])
-        exchange = await client._exchange(COMMANDS["scan"], shards[shard], [packed(asked)], started)
+        exchange = await send(COMMANDS["scan"], shards[shard], [packed(asked)], started)
         if (error := first_error(exchange.replies)) is not None:
             return error
         found, keys = exchange.replies[0]

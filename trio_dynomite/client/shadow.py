@@ -118,14 +118,14 @@ class Shadow:
             line = self._lines.get((pool, slot))
             if line is None:
                 continue
-            if pool.core.is_ended or not (line.held or line.is_busy()):
+            if pool.router.is_ended or not (line.held or line.is_busy()):
                 del self._lines[pool, slot]
             elif line.held and self._release(pool, copy := line.held[0]):
                 due |= copy.slots
 
     def _release(self, pool: Pool, copy: _Copy) -> bool:
         """Send a copy if all its lines allow it. Returns whether they do."""
-        call, topology = copy.call, pool.core.topology
+        call, topology = copy.call, pool.router.topology
         call.place = 0 if topology is None else topology.place_of(copy.key)
         route = pool.writes[call.place if call.place < len(pool.writes) else 0]
         lines = [self._lines[pool, slot] for slot in copy.slots]
@@ -135,7 +135,7 @@ class Shadow:
             line.held.popleft()
             if not call.is_over:
                 line.sent.append(call)
-        pool.core.submit(call)
+        pool.router.submit(call)
         return True
 
 

@@ -24,11 +24,11 @@ from typing import Any, Self
 
 from trio_dynomite.client.calls import Call
 from trio_dynomite.client.commands import Command
-from trio_dynomite.client.core import T
 from trio_dynomite.client.driver import IO
 from trio_dynomite.client.link import Link, State
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.pool import Pool
+from trio_dynomite.client.router import T
 from trio_dynomite.client.transport import BUFFER, WAIT, Transport, connect, failure, reason
 
 _LOOK_S = 0.02
@@ -339,7 +339,7 @@ class ThreadIO(IO):
 
     def _connect(self, link: Link) -> None:
         try:
-            sock = connect(link, link.pool.core.options)
+            sock = connect(link, link.pool.router.options)
             transport = (TlsTransport if isinstance(sock, ssl.SSLSocket) else ThreadTransport)(link, sock)
         except OSError as error:
             self.change(self._not_connected, link, reason(error), monotonic())

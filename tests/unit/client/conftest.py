@@ -11,7 +11,7 @@ import pytest
 
 _LOOK_S = 0.005
 _STEP_MAX_S = 0.02
-_MODULES = ("asyncio_io", "client", "extras", "locks", "pubsub", "testing", "thread_io", "trio_io")
+_MODULES = ("asyncio_io", "extras", "locks", "pubsub", "sending", "testing", "thread_io", "trio_io")
 
 
 class Clock:

@@ -47,7 +47,7 @@ class Asked(Call):
         if not self.is_over:
             is_error = isinstance(reply, hiredis.ReplyError)
             self.is_over, self.outcome = True, of_reply(str(reply)) if is_error else reply
-            self.took_s = self.pool.core.now - self.started
+            self.took_s = self.pool.router.now - self.started
 
     def fail(self, error: Exception) -> None:
         self.done(error)
@@ -286,9 +286,9 @@ def test_command_that_blocks_forever_ends_when_its_node_hangs(nodes: int, hangs_
     words, place, outcomes = ("BLPOP", key, 0), client.core.topology.place_of(key.encode()), list[Any]()
     request, pool = (lookup(words), place, [packed(words)]), client.core.pool("")
     if hangs_first:  # between two calls of a worker, which uses its connection again
-        link = client.core.connections.reserve(pool, ADDRESSES[0])
+        link = pool.reserve(ADDRESSES[0])
         cluster.run_for(0.1)
-        client.core.connections.release(link)
+        pool.release(link)
         cluster.pause("node1")
     client.core.submit(Exchange(pool, *request, (now, now + 1), outcomes.append, Way.ALONE, inf))
     cluster.run_for(3)
