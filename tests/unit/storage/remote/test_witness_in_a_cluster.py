@@ -3,7 +3,8 @@
 import pytest
 
 from trio_dynomite.model import Level
-from trio_dynomite.storage.remote.listed import _IDENTITY, ListedStore
+from trio_dynomite.storage.metadata import Item
+from trio_dynomite.storage.remote.listed import _METADATA, ListedStore
 from trio_dynomite.testing.disk import SimDirectory
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -55,7 +56,7 @@ def test_simulator_detects_an_endless_loop_of_flush_marker_writes(
     commit = ListedStore.commit
 
     def advance_and_commit(store: ListedStore) -> None:
-        if _IDENTITY in store._notes:
+        if _METADATA[Item.IDENTITY] in store._notes:
             store._advance_witness()
         commit(store)
 
