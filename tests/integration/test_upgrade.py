@@ -129,6 +129,20 @@ def test_older_seed_or_asking_node_is_refused(code: Code, tmp_path: Path, is_see
         assert "peer.up" not in first.log_text() + second.log_text()
 
 
+def test_seeds_of_the_last_release_and_of_this_one_answer_each_other(code: Code, tmp_path: Path) -> None:
+    with SeededNodes(tmp_path) as seeded:
+        first, second, third = (seeded.lay_out(f"node{number}", f"rack{number}") for number in (1, 2, 3))
+        run_released(first, code(LATEST))
+        run_released(third, code(LATEST))
+
+        for node, its_seed in [(first, first), (second, first), (third, second)]:
+            seeded.configure(node.name, seed(its_seed)).start()
+            node.wait_ready()
+
+        seeded.wait_joined()
+        assert [node.info("dynomite")["members"] for node in (first, second, third)] == ["3"] * 3
+
+
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize("commit", [SECOND, LATEST])
 def test_data_of_later_releases_opens_whole(

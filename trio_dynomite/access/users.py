@@ -35,8 +35,8 @@ Configured = Iterable[tuple[bytes, Sequence[bytes]]]
 Changes = list[tuple[bytes, bytes, Definition | None]]
 """For each changed user: the name, the packed timestamp, the definition or None if it was deleted."""
 _BASES = b" bases"
-"""The name of a last entry, which has pairs of a name and a base. No user has this name, and older nodes skip
-the entry for its timestamp 0."""
+"""The name of a last entry, which has pairs of a name and a base. No user has this name, and its
+timestamp is 0."""
 _FILES = b" files"
 """Like `_BASES`, with pairs of a name and the id of the file that has its change."""
 _IN_FILE = b"file"

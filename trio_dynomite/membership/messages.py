@@ -68,7 +68,7 @@ _Age = Annotated[float, msgspec.Meta(ge=0)]
 _Cluster = Annotated[int, msgspec.Meta(ge=0)]
 """The number of the sender's cluster, at the end of every message; 0 if it has none yet."""
 _Run = Annotated[int, msgspec.Meta(ge=0)]
-"""The id of the sender's run, if its cluster has no number. Older versions send none."""
+"""The id of the sender's run, if its cluster has no number."""
 
 
 class Message(msgspec.Struct, array_like=True, frozen=True):

@@ -118,7 +118,7 @@ class Expectation(Fields):
 
 @frozen
 class Claim:
-    """The identity that a node sends (`peers/identity.py`); the defaults mean an older version."""
+    """The identity that a node sends (`peers/identity.py`); the defaults mean that it has sent none."""
 
     run: int = 0
     data: int = 0

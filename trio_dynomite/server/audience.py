@@ -1,8 +1,8 @@
 """Which nodes have subscribers, so that messages go only there.
 
 A node tells all others before it confirms its first subscription, and tells each again whenever it connects.
-So a message that is published after the confirmation is sent to it. A node that has told nothing yet
-counts as having subscribers.
+So a message that is published after the confirmation is sent to it. A node that has told nothing yet counts
+as having subscribers.
 """
 
 from __future__ import annotations

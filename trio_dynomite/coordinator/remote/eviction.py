@@ -5,8 +5,8 @@ above its limit works in rounds: it samples keys on its server, chooses the leas
 those that it is primary for, and measures again. It leaves the others to their primaries, whose servers are
 about as full. A node that is fuller than these soon finds no key of its own among the least valuable, so it
 does not lose all of them. Well above its limit, it asks the primaries to delete the keys: they may have more
-memory, or an older version. It also asks if writers wait and its rounds delete nothing: a primary hears of
-uses last, so each node may take the others' keys for the least valuable.
+memory. It also asks if writers wait and its rounds delete nothing: a primary hears of uses last, so each node
+may take the others' keys for the least valuable.
 
 Writers wait while the node is behind with its own part. The server does not see reads of cached keys, so a
 sampled key that was used since it was last sampled goes last, and the server and the primary are told.
