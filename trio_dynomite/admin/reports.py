@@ -95,6 +95,8 @@ class Reports:
 
     def _compared(self, name: str, answer: Any) -> None:
         own, report = self.server.engine.node.name, _report_in(answer)
+        if own not in self.heard:  # this node is no member any more
+            return
         both = {own: self.heard[own].report} | ({name: report} if report else {})
         self.with_other_users = with_other_users(own, both)
 

@@ -202,6 +202,12 @@ def test_metrics_show_that_users_differ() -> None:
     assert warning() == [A, C]
 
 
+def test_comparison_of_users_outlives_the_own_report() -> None:
+    reports = observer(started(), A).reports  # without its own, as on a node that is no member any more
+    reports._compared(B, None)
+    assert reports.with_other_users == []
+
+
 def test_keys_unavailable_dates_from_its_cause_if_no_node_is_down() -> None:
     told = document(started())
     told["datacenters"][0]["ranges"][0]["is_writable"] = False
