@@ -1,7 +1,6 @@
 """Write files atomically: to a temporary file that is synced, then renamed."""
 
 import os
-import shutil
 import tempfile
 import time
 from collections.abc import Iterable
@@ -17,13 +16,13 @@ _STALLED_S = 60.0
 
 def free_bytes(folder: Path) -> int:
     """Return how much a new file may take: nothing without a free inode. Raises OSError."""
-    inodes = os.statvfs(folder)
-    if inodes.f_files and not inodes.f_favail:
+    system = os.statvfs(folder)
+    if system.f_files and not system.f_favail:
         try:  # some network file systems always report that
             tempfile.TemporaryFile(dir=folder).close()
         except OSError:
             return 0
-    return shutil.disk_usage(folder).free
+    return system.f_bavail * system.f_frsize
 
 
 @define(eq=False)

@@ -4,7 +4,7 @@ from contextlib import suppress
 from pathlib import Path
 from types import MappingProxyType
 
-from trio_dynomite.storage.files import is_being_written
+from trio_dynomite.storage.files import is_being_written, write_whole
 
 SNAPSHOT = "snapshot"
 EXTERNAL = "external-redis"
@@ -35,7 +35,7 @@ def read_damage(folder: Path) -> str:
 def write_damage(folder: Path, reason: str) -> None:
     """Store the error of a damaged database beside it, since it may take no writes."""
     with suppress(OSError):
-        (folder / _DAMAGED).write_text(reason, "utf-8", "replace")
+        write_whole(folder / _DAMAGED, [reason.encode("utf-8", "replace")])
 
 
 def has_data(folder: Path, engine: str) -> bool:

@@ -21,15 +21,8 @@ from trio_dynomite.data.cells import ShelvedCells
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.record import (
     COUNTS,
-    EXPIRES,
-    STAMP,
-    VALUE,
     Record,
-    author,
-    digest,
     has_body,
-    kind,
-    newest,
     text,
     tombstone,
 )
@@ -140,15 +133,4 @@ def has_elements(head: bytes) -> bool:
 def listed_head(data: bytes) -> Head:
     """Return what is known of a key without its value."""
     record = decode_head(data)
-    summary = record[COUNTS]
-    is_body = has_body(record)
-    return Head(
-        digest(record),
-        newest(record),
-        None if record[VALUE] is None else kind(record),
-        record[EXPIRES],
-        summary.due_ms if is_body else 0,
-        is_body and summary.dead > 0,
-        record[STAMP],
-        author(record),
-    )
+    return Head.of(record, record[COUNTS] if has_body(record) else None)

@@ -39,21 +39,24 @@ class Head:
     """Everything as old as this is deleted."""
     author: int = 0
 
+    @classmethod
+    def of(cls, record: Record, cells: Any) -> "Head":
+        """Return the head of a record. `cells`: its elements, or the sums of these; None if it has none."""
+        return cls(
+            digest(record),
+            newest(record),
+            None if record[VALUE] is None else kind(record),
+            record[EXPIRES],
+            0 if cells is None else cells.due_ms,
+            cells is not None and cells.dead > 0,
+            record[STAMP],
+            author(record),
+        )
+
 
 def head_of(record: Record) -> Head:
-    """Return the head of a record."""
-    body = record[COUNTS]
-    is_cells = isinstance(body, Cells)
-    return Head(
-        digest(record),
-        newest(record),
-        None if record[VALUE] is None else kind(record),
-        record[EXPIRES],
-        body.due_ms if is_cells else 0,
-        is_cells and body.dead > 0,
-        record[STAMP],
-        author(record),
-    )
+    """Return the head of a whole record."""
+    return Head.of(record, record[COUNTS] if isinstance(record[COUNTS], Cells) else None)
 
 
 class FullError(ProtocolError):
