@@ -9,9 +9,8 @@ from pathlib import Path
 
 from trio_dynomite import cli
 from trio_dynomite.cli._options import FILE
+from trio_dynomite.wording import RUN_AS
 
-_RUN_AS = "DYNOMITE_RUN_AS"
-"""Where a script that starts this program says its own name."""
 _FILE_IS_OPTION = ("certs", "cli", "join", "remove", "replace")
 _ASK_NO_ADMIN_PORT = ("", "certs", "cli", "config")
 
@@ -34,7 +33,7 @@ def suggested(options: Namespace, *arguments: str) -> str:
 
 def typed() -> str:
     """`./run`, `trio-dynomite`, or `python -m trio_dynomite`."""
-    if script := os.environ.get(_RUN_AS):
+    if script := os.environ.get(RUN_AS):
         return shlex.quote(script)
     started = Path(sys.argv[0])
     if started.name == "__main__.py":

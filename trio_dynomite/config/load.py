@@ -17,6 +17,7 @@ from trio_dynomite.config.settings import Access, Settings, Storage
 from trio_dynomite.config.sources import Place, Problem
 from trio_dynomite.config.structure import structure, unknown
 from trio_dynomite.errors import ConfigError, ConfigProblem
+from trio_dynomite.wording import RUN_AS
 
 
 def _keys(section: "attrs.Attribute[Any]") -> list[str]:
@@ -28,8 +29,6 @@ KEYS = {section.name: _keys(section) for section in attrs.fields(Settings)}
 """The sections, and what can be set in each."""
 _CHECKOUT = "DYNOMITE_RUN_IN"
 """`./run` names its checkout in this variable if it is called from elsewhere."""
-_SCRIPT = "DYNOMITE_RUN_AS"
-"""How `./run` was typed."""
 
 
 def load(
@@ -56,7 +55,7 @@ def load(
     Raises:
         ConfigError: The file cannot be read or anything in it is wrong; it holds every mistake.
     """
-    tree = sources.read_file(Path(path), env.get(_SCRIPT, "trio-dynomite"))
+    tree = sources.read_file(Path(path), env.get(RUN_AS, "trio-dynomite"))
     folder = Path(path).parent if folder is None else folder
     overrides = list(overrides)
     problems = sources.apply(tree, env, overrides, KEYS, remark)

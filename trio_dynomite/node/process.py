@@ -274,9 +274,8 @@ class NodeProcess:
     async def note_stop(self) -> None:
         """Note that the files have every write, if the node has stored them all."""
         store = self.engine.store
-        if store.metadata.members and not uses_files(
-            self.settings
-        ):  # their file may have been refused or deleted
+        # The file of the members may have been refused or deleted.
+        if store.metadata.members and not uses_files(self.settings):
             store.metadata.on_members(store.metadata.members)
         was_whole = self._has_noted_start and store.start.is_whole
         if (self.engine.roster.has_served or was_whole) and not store.health.has_unstored:

@@ -74,9 +74,8 @@ class Shares:
 
         def has(route: Route) -> bool:
             # A client may have finished its SCAN of the new primary already.
-            kept = [
-                layout for layout in known if name == "scan" or self._primary(route) not in layout.primaries
-            ]
+            primary = self._primary(route)
+            kept = [layout for layout in known if name == "scan" or primary not in layout.primaries]
             return self.has(route) or any([common(route.spans, layout.own) for layout in kept])
 
         return self.has if name == "dbsize" else has

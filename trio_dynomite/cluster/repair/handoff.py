@@ -215,10 +215,13 @@ class Handoff:
     def _clear_empty(self, slots: list[int]) -> list[int]:
         """Remove the cutoffs of empty slots, such as older versions have left. Return the other slots."""
         store = self.roster.store
+        filled = []
         for slot in slots:
-            if not len(store.records[slot]):
+            if len(store.records[slot]):
+                filled.append(slot)
+            else:
                 store.set_cutoff(slot, 0)
-        return [slot for slot in slots if len(store.records[slot])]
+        return filled
 
     def _wait_for(self, compared: Comparison) -> None:
         """Wait until the peer has all records that it lacked. If hints were dropped, compare again."""

@@ -125,13 +125,14 @@ def _perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
 
 def _count(surveyor: Surveyor, survey: CountKeys, answer: Answer) -> None:
     store, slots = surveyor.store, _slots(surveyor, survey.first, survey.last)
+    if _counts_ahead(surveyor, slots):
+        surveyor.turn.soon(lambda: _perform(surveyor, survey, answer))
+        return
     untallied = filter(store.uncounted, slots) if store.is_numbered else ()
     read = sorted({*store.filled(_edges(surveyor, slots)), *untallied})
     if store.capabilities.is_remote:
         read = sorted({*read, *store.filled([*map(store.slot_of, survey.without)])})
-    if _counts_ahead(surveyor, slots):
-        surveyor.turn.soon(lambda: _perform(surveyor, survey, answer))
-    elif store.when_open(read, lambda: _perform(surveyor, survey, answer), is_full=False):
+    if store.when_open(read, lambda: _perform(surveyor, survey, answer), is_full=False):
         found: int | bytes
         try:
             found = count_keys(surveyor, survey)

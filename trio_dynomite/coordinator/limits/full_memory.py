@@ -43,9 +43,13 @@ class FullMemory:
         return self._due_s < inf or was_near != self._is_near_limit
 
     @property
+    def is_nearly_full(self) -> bool:
+        """Whether the keys take most of `limits.max_memory`."""
+        return 0 < FULL_RATIO * self.eviction.limit <= self.eviction.used
+
+    @property
     def _is_near_limit(self) -> bool:
-        eviction = self.eviction
-        return 0 < FULL_RATIO * eviction.limit <= eviction.used and not eviction.policy.startswith("allkeys")
+        return self.is_nearly_full and not self.eviction.policy.startswith("allkeys")
 
     def tick(self) -> None:
         """Compare this node with the other replicas."""

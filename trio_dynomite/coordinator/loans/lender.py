@@ -96,10 +96,11 @@ class Lender:
 
         def change() -> None:
             keyspace.evict_lost(call.keys)
+            inherited_until = route.ready_clock if self._may_get_late_writes(route) else -1
             for key, kept in zip(call.keys, call.digests, strict=True):
                 slot = store.slot_of(key)
                 expire_before_loan(store, key, keyspace.now_ms)
-                lent.copies.append(self._copy(route, slot, key, kept))
+                lent.copies.append(self._copy(slot, key, kept, inherited_until))
                 # A replica acknowledges an offer when it has this version: the borrower reads no other.
                 offer = mixed(store.digest_here(slot, key))
                 keyspace.add_effect(OFFER, slot, key, keyspace.clock.last >> NODE_BITS, offer, 0)
@@ -110,8 +111,10 @@ class Lender:
         self.recalls.forwarder.on_read_elsewhere(PROBE, [b"", *call.keys])
         self.post.write(route, change, lambda failure: answer(None if failure else lent), for_all=True)
 
-    def _copy(self, route: Route, slot: int, key: bytes, kept: int) -> Copy:
-        """Describe a key for the borrower, which has the version with the digest `kept`."""
+    def _copy(self, slot: int, key: bytes, kept: int, inherited_until: int) -> Copy:
+        """Describe a key for the borrower, which has the version with the digest `kept`.
+
+        `inherited_until`: a late write of an earlier primary may replace a value that is no newer."""
         store, keyspace = self.post.roster.store, self.post.roster.keyspace
         record = store.records[slot].get(key, ABSENT)
         if record[VALUE] is None and 0 < record[EXPIRES] <= keyspace.now_ms:
@@ -119,12 +122,11 @@ class Lender:
         now, trail = mixed(digest(record)), self.trails.end(key)
         changes = trail.bodies if trail is not None and trail.digest == kept != now else []
         is_kept = kept != 0 and (kept == now or bool(changes))
-        is_older = record[VALUE] is not None and record[STAMP] >> NODE_BITS <= route.ready_clock
         return Copy(
             None if is_kept else b"" if record is ABSENT else encode_body(pack_record(record)),
             pack(store.floors[slot]),
             pack(store.cutoffs[slot]),
-            is_inherited=is_older and self._may_get_late_writes(route),
+            is_inherited=record[VALUE] is not None and record[STAMP] >> NODE_BITS <= inherited_until,
             is_awaited=key in store.watched.awaited,
             changes=changes,
             digest=now if changes else 0,
@@ -143,9 +145,7 @@ class Lender:
         if route is None:
             return
         replica, loans = self.post.roster.replica, self.recalls.loans
-        if (
-            replica.store.health.has_unstored
-        ):  # the journal must keep the effects: a crash would lose them here
+        if replica.store.health.has_unstored:  # the journal must keep the effects: a crash would lose them
             answer(None)
             return
         applied = Applied([], [key for key in call.keys if key not in loans], self.disk.makes_no_room())

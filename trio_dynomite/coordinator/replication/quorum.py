@@ -293,9 +293,8 @@ class VerifiedWrite(WriteReply):
         batch, self.batch = self.batch, None
         assert batch is not None
         store = self.comparing.replica.store
-        if (
-            store.health.has_unstored and store.health.failure is not None
-        ):  # a blocked client is still connected
+        # A blocked client is still connected.
+        if store.health.has_unstored and store.health.failure is not None:
             super()._finish(self.failure("the primary's storage refuses writes"))
         elif reply is not self.reply:
             super()._finish(reply)

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 NO_PRIMARY = -1
 _SLOW, _KEY_CHARACTERS = 10, 64
-_TAKEOVER_S = 0.5
+_JUST_CHANGED_S = 0.5
 _FAILING = ("disk_full", "storage_fails")
 
 
@@ -221,7 +221,7 @@ def _has_just_changed(engine: Engine, route: Route) -> bool:
     turn, times_ms = engine.turn, [engine.own.state_ms, *[peer.changed_ms for peer in route.copies]]
     ages_s = [(turn.now_ms - time_ms) / 1000 for time_ms in times_ms]
     ages_s += [turn.mono_s - peer.rings_changed_s for peer in route.copies]
-    return any([0 <= age_s < _TAKEOVER_S for age_s in ages_s])
+    return any([0 <= age_s < _JUST_CHANGED_S for age_s in ages_s])
 
 
 def standing(route: Route, own: OwnState) -> Standing:

@@ -185,7 +185,7 @@ def _of_storage(engine: Engine) -> Iterator[Trouble]:
         yield Trouble("memory_full", reason="it has reached limits.max_memory, so other replicas are primary")
     elif eviction.refuses_writes:
         yield Trouble("memory_full", reason="its keys exceed limits.max_memory, and none can be evicted")
-    elif eviction.policy == NO_EVICTION and 0 < FULL_RATIO * eviction.limit <= eviction.used:
+    elif eviction.policy == NO_EVICTION and engine.memory.is_nearly_full:
         yield Trouble("memory_nearly_full", figure=eviction.used / eviction.limit)
     elif store.health.server_fullness >= FULL_RATIO:
         yield Trouble("server_nearly_full", figure=store.health.server_fullness)

@@ -390,3 +390,8 @@ def test_crashed_node_is_empty_and_primary_again() -> None:
         assert simulation.ask(NAMES[1], Level.DC_ONE, b"SET", key, b"new") == b"+OK\r\n"
     simulation.run_for(0.5)
     assert all(held(simulation, name) == dict.fromkeys(KEYS, b"new") for name in NAMES)
+
+
+def test_plain_cache_has_only_one_repair() -> None:
+    engine = cluster(1).nodes[NAMES[0]].engine
+    assert engine.moves.handoff is engine.repair.handoff
