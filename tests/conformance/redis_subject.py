@@ -1,6 +1,6 @@
 """Our side of the comparisons with a real Valkey where the records are on a Redis: each request is a turn.
 
-What it needs is fetched before it, as `coordinator/remote/fetching.py` does; now and then the cache is
+What it needs is fetched before it, as `coordinator/remote/backend.py` does; now and then the cache is
 emptied, so that everything comes from the server again.
 """
 
