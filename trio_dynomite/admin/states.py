@@ -28,7 +28,7 @@ def enter(engine: Engine, wanted: NodeState) -> None:
         engine.set_state(wanted)
     elif wanted is not NodeState.NORMAL:
         for peer in engine.roster.peers.values():
-            peer.synced = False
+            peer.unsync()
         engine.set_state(wanted)
     elif engine.own.state is NodeState.STANDBY:
         engine.set_state(NodeState.RESUMING)

@@ -67,6 +67,7 @@ from trio_dynomite.coordinator.requests.backend import Backend
 from trio_dynomite.coordinator.requests.internal_commands import script_of, uses_of
 from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.coordinator.routing.edits import Edits, awaited_formers
+from trio_dynomite.coordinator.routing.lag import Lag
 from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
 from trio_dynomite.data.effect import FIELDS, last_clock, newest_clock
@@ -89,7 +90,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller, Request
     from trio_dynomite.data.effect import Flat
     from trio_dynomite.data.uses import Uses
-    from trio_dynomite.protocol.messages import Effects, Gap, GroupEntry, RunEntry, Slots
+    from trio_dynomite.protocol.messages import Accepts, Effects, Gap, GroupEntry, Report, RunEntry, Slots
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
 
@@ -125,6 +126,7 @@ class Engine:
     unconfirmed: UnconfirmedWrites = field(init=False)
     unsettled: Unsettled = field(init=False)
     edits: Edits = field(init=False)
+    lag: Lag = field(init=False)
     sender: Sender = field(init=False)
     executor: Executor = field(init=False)
     forwarder: Forwarder = field(init=False)
@@ -172,7 +174,7 @@ class Engine:
         self.keyspace, self.store = roster.keyspace, roster.store
         self.replica, self.broadcasts = roster.replica, roster.broadcasts
         self.counters = self.load.counters
-        self.terms, self.edits = Terms(roster), Edits(roster, self.table)
+        self.terms, self.edits, self.lag = Terms(roster), Edits(roster, self.table), Lag(roster)
         self.doubts = Doubts(roster, self.table, self.terms)
         self.unconfirmed = UnconfirmedWrites(roster, self.doubts)
         self.unsettled = Unsettled(roster, self.table, self.doubts, self.unconfirmed)
@@ -282,9 +284,10 @@ class Engine:
         self.eviction.tick()
         self.memory.tick()
         self.roster.tick()
+        self.lag.tick()
         # After the roster's tick, so that the former primary hears of it before the sync for a takeover.
         handicap = self.disk.handicap or self.memory.handicap
-        self.roster.set_handicap(handicap, is_copying=self._lets_others_write())
+        self.roster.set_handicap(handicap, is_copying=self.lag.is_lagging or self._lets_others_write())
         self.unsettled.tick()
         self.repair.tick()
         self.moves.tick()
@@ -523,8 +526,10 @@ class Engine:
             route.note_primary(primary, self.own.view_number)
         self.unconfirmed.ask()
         if is_new_view:
+            pairs = enumerate(zip(formers, primaries, strict=False))
+            unchanged = [number for number, (old, new) in pairs if old == new == self.node.name]
             for peer in self.roster.awake:
-                peer.synced = False
+                peer.unsync(unchanged)
             self.synced()
             self.roster.report_state()
         for route, former in zip(self.table.routes, formers, strict=False):
@@ -547,6 +552,12 @@ class Engine:
                 if old != new
             ]
         )
+
+    def accepts(self, peer: Peer) -> Accepts:
+        """As in `Coordinator`."""
+        routes = self.table.routes if peer.is_neighbour and self.own.state is NodeState.NORMAL else ()
+        name = peer.name
+        return tuple([(r.number, r.primary_since) for r in routes if r.is_replica and r.last_primary == name])
 
     def needs_agreement_of(self, peer: Peer) -> bool:
         """As in `Coordinator`."""
@@ -751,6 +762,10 @@ class Engine:
     def needed_among(self, unread: list[Peer]) -> list[Peer]:
         """Return those of these peers that this node must read after a change of the ring."""
         return self.table.needed_among(unread, self.roster.holdings.read)
+
+    def peer_heard(self, peer: Peer, report: Report) -> None:
+        """As in `Coordinator`."""
+        self.lag.heard(peer, report)
 
     def peer_back(self, peer: Peer) -> None:
         """A link has opened: exchange what all nodes share, and call who was passed over."""

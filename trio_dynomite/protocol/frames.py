@@ -68,7 +68,7 @@ class Ability(enum.IntEnum):
     # Its status, which changes while it runs.
     NO_QUORUM = 8  # the node may lack acknowledged writes, and must not count for quorums
     CATCHING_UP = 16  # beside NO_QUORUM: it will count soon, so requests wait for it
-    COPIES = 32  # the node has got slots that it has yet to copy: as a primary, it would let writes wait
+    COPIES = 32  # the node has yet to copy new slots or missed writes: as a primary, it would let writes wait
     LOW_MEMORY = 128  # the node or its storage server has room for deletes only
     NO_WRITES = 256  # the node's storage is full or failing: as a primary, it refuses writes
     NO_ACKS = 512  # the node cannot store the writes of others either, and acknowledges none

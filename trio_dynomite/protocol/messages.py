@@ -159,6 +159,11 @@ class Report(Message):
     steady_ms: int | None = None
 
 
+Accepts = tuple[tuple[int, int], ...]
+"""The routes for which the sender accepts the receiver as primary: the number of each, and the view number
+since which it does. A new view number ends the agreements on all other routes."""
+
+
 class Ping(Report):
     """A heartbeat."""
 
@@ -167,22 +172,24 @@ class Ping(Report):
     """Sent if the founders have changed."""
     stamp_ms: int = 0
     """The time of the sender's timestamps, if that is ahead of its clock."""
+    accepts: Accepts = ()
 
     @classmethod
-    def of(cls, report: Report, identity: Any, stamp_ms: int = 0) -> Ping:
+    def of(cls, report: Report, identity: Any, stamp_ms: int = 0, accepts: Accepts = ()) -> Ping:
         """Make a ping with this report."""
-        return cls(*astuple(report), identity=identity, stamp_ms=stamp_ms)  # type: ignore[misc]
+        return cls(*(*astuple(report), identity, stamp_ms, accepts))
 
 
 class Pong(Report):
     """Answers `Ping`."""
 
     kind = Kind.PONG
+    accepts: Accepts = ()
 
     @classmethod
-    def of(cls, report: Report) -> Pong:
+    def of(cls, report: Report, accepts: Accepts = ()) -> Pong:
         """Make a pong with this report."""
-        return cls(*astuple(report))
+        return cls(*(*astuple(report), accepts))
 
 
 class Busy(Message):

@@ -62,7 +62,7 @@ def overtake(patch: pytest.MonkeyPatch) -> None:
         (tell_what_nobody_acknowledged, 8),
         (leave_half_of_a_script, 1),
         (follow_nobody, 3),
-        (overtake, 27),
+        (overtake, 36),
     ],
 )
 def test_a_false_reply_is_found(plant: Plant, known: int, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,6 +11,7 @@ from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.routing.routes import UNREACHABLE, VERIFIED
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.node.engine_factory import build_engine
+from trio_dynomite.protocol.messages import Accepts, Report
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import EPOCH_MS
 from trio_dynomite.topology.partitioner import redis_slot
@@ -125,7 +126,7 @@ def test_a_primary_is_ready_once_a_majority_agrees(cluster: Cluster) -> None:
     cluster.up(THIRD)
     led = [route for route in cluster.engine.table.routes if route.is_primary]
     for peer in cluster.engine.roster.peers.values():
-        peer.synced = False
+        peer.unsync()
     cluster.engine.synced()
     assert not any(route.is_ready for route in led)
     cluster.agree(SECOND)
@@ -139,6 +140,53 @@ def test_a_primary_whose_replicas_disagree_is_not_ready(cluster: Cluster) -> Non
     cluster.engine.synced()
 
     assert not any(route.is_ready for route in cluster.engine.table.routes)
+
+
+def report_view(cluster: Cluster, view_number: int, accepts: Accepts) -> None:
+    """All peers, which were read in their view 5, report another one."""
+    engine = cluster.engine
+    for peer in engine.roster.peers.values():
+        peer.token, peer.ring = 5, engine.own.view.ring
+        report = Report(NodeState.NORMAL, EPOCH_MS, view_number, peer.ring, has_all_data=True)
+        engine.roster.peer_reported(peer, report, accepts)
+
+
+@pytest.mark.parametrize(("since", "is_ready"), [(4, True), (5, True), (7, False), (None, False)])
+def test_primary_stays_ready_only_if_replicas_have_accepted_it_ever_since_the_sync(
+    cluster: Cluster, since: int | None, is_ready: bool
+) -> None:
+    (route,) = [route for route in cluster.engine.table.routes if route.is_primary]
+    report_view(cluster, 7, () if since is None else ((route.number, since),))
+
+    assert route.is_ready is is_ready
+
+
+def test_agreement_that_has_outlasted_one_view_ends_with_a_later_one_for_good(cluster: Cluster) -> None:
+    (route,) = [route for route in cluster.engine.table.routes if route.is_primary]
+    report_view(cluster, 6, ((route.number, 5),))
+    report_view(cluster, 7, ())
+    report_view(cluster, 6, ((route.number, 5),))  # late, on the other connection
+
+    assert not route.is_ready
+
+
+def test_new_primary_waits_for_a_sync_only_on_the_routes_that_it_takes_over(cluster: Cluster) -> None:
+    cluster.away(THIRD, Liveness.DOWN)
+    led = [route for route in cluster.engine.table.routes if route.is_primary]
+
+    assert {route.placement.all[0]: route.is_ready for route in led} == {ME: True, THIRD: False}
+
+
+def test_replica_names_the_view_since_which_it_accepts_a_primary_again(cluster: Cluster) -> None:
+    engine = cluster.engine
+    ((number, _),) = engine.accepts(cluster.peer(THIRD))
+    of_second = engine.accepts(cluster.peer(SECOND))
+    cluster.away(THIRD, Liveness.DOWN)
+    assert not engine.accepts(cluster.peer(THIRD))
+    cluster.up(THIRD)
+
+    assert engine.accepts(cluster.peer(THIRD)) == ((number, engine.own.view_number),)
+    assert engine.accepts(cluster.peer(SECOND)) == of_second
 
 
 def test_node_whose_peers_are_down_serves_only_dc_one(cluster: Cluster) -> None:

@@ -393,12 +393,13 @@ class Acceptor:
         assert self.peer is not None
         self._alive_s = self.pinged_s = self.peer.pinged_s = self.roster.turn.mono_s
         self.roster.rhythm.pinged_s = self.pinged_s
-        self.roster.peer_reported(self.peer, ping)
+        self.roster.peer_reported(self.peer, ping, ping.accepts)
         if ping.stamp_ms:
             self.roster.follow_stamps(ping.stamp_ms)
         if ping.identity is not None:
             self.roster.identity.hear(self, Claim.read(ping.identity))
-        self.pipe.write(Pong.of(self.roster.report(self.peer)).encoded())
+        accepts = self.roster.coordinator.accepts(self.peer)
+        self.pipe.write(Pong.of(self.roster.report(self.peer), accepts).encoded())
 
     def _on_hello(self, hello: Hello) -> None:
         roster, name, datacenter, rack = self.roster, hello.name, hello.datacenter, hello.rack
@@ -424,6 +425,7 @@ class Acceptor:
         self._reader.frame_max = FRAME_MAX
         report = report_in(hello)
         identity = roster.identity.welcome(self.peer, claim, report)
+        roster.coordinator.peer_heard(self.peer, report)
         welcome = Welcome(roster.node.name, identity=identity, **asdict(roster.report(self.peer)))
         self.pipe.write(welcome.encoded())
         roster.peer_reported(self.peer, report)

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from trio_dynomite.data.effect import Flat
     from trio_dynomite.data.uses import Uses
     from trio_dynomite.model import NodeState
-    from trio_dynomite.protocol.messages import Effects, Gap, GroupEntry, RunEntry, Slots
+    from trio_dynomite.protocol.messages import Accepts, Effects, Gap, GroupEntry, Report, RunEntry, Slots
 
 
 class Coordinator(Protocol):
@@ -40,6 +40,9 @@ class Coordinator(Protocol):
     def synced(self) -> None:
         """Check which routes are ready, after this node has learned all that a peer knows."""
 
+    def accepts(self, peer: Peer) -> Accepts:
+        """Return where this node serves as a replica of `peer`, and since when."""
+
     def needs_agreement_of(self, peer: Peer) -> bool:
         """Whether this node must read a peer that does not serve, to act as a primary or to have quorums."""
 
@@ -47,6 +50,9 @@ class Coordinator(Protocol):
         """Change this node's state."""
 
     # Connections
+
+    def peer_heard(self, peer: Peer, report: Report) -> None:
+        """A peer greets, or answers with a new view. This node has not replied, nor renewed its lease."""
 
     def peer_back(self, peer: Peer) -> None:
         """A link has opened."""

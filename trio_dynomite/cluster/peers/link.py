@@ -313,7 +313,8 @@ class Link:
             self.outbox.pass_heartbeats()  # or a node with slow storage would take its peers for silent
         self._asked_s.append((self.roster.turn.mono_s, self.roster.busy_s))
         news, stamp_ms = self.roster.identity.news(self), self.roster.stamp_ms_for(self.peer)
-        self.outbox.write(Heartbeat(Ping.of(self.roster.report(self.peer), news, stamp_ms).encoded()))
+        report, accepts = self.roster.report(self.peer), self.roster.coordinator.accepts(self.peer)
+        self.outbox.write(Heartbeat(Ping.of(report, news, stamp_ms, accepts).encoded()))
 
     def flush(self) -> None:
         """Send what the turn collected."""
@@ -396,8 +397,10 @@ class Link:
     def _on_pong(self, pong: Pong) -> None:
         self.ponged_s = self.roster.turn.mono_s
         asked_s, self.peer.heard_busy_s = self._asked_s.popleft()
+        if pong.view_number != self.peer.token:  # it is equal after a long script: nobody has taken over
+            self.roster.coordinator.peer_heard(self.peer, pong)
         self.roster.renew_lease(self.peer, asked_s)
-        self.roster.peer_reported(self.peer, pong, asked_s=asked_s)
+        self.roster.peer_reported(self.peer, pong, pong.accepts, asked_s=asked_s)
 
     def _on_busy(self, busy: Busy) -> None:
         self.peer.busy_s = self.roster.turn.mono_s
@@ -425,6 +428,7 @@ class Link:
         if reason:
             self.close(reason)
             return
+        roster.coordinator.peer_heard(self.peer, report_in(welcome))
         self.is_open = self.was_welcome = True
         self.peer.clock = Offset()  # it may be another process
         asked_s, _ = self._asked_s.popleft()

@@ -29,7 +29,7 @@ class OwnState:
     has_unlearned: bool = False
     """Since it last had all data, it has got slots without copying them first."""
     is_copying: bool = False
-    """It reports that, so that another replica is primary."""
+    """It reports that, or that it lags (`routing/lag.py`), so that another replica is primary."""
     is_catching_up: bool = False
     """It will count when it has read the peers that are connected now."""
     view_number: int = 1

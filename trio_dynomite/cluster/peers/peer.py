@@ -17,6 +17,8 @@ from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import HANDICAPS, Ability
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from trio_dynomite.cluster.peers.acceptor import Acceptor
 
 NOT_YET = "not connected yet"
@@ -76,7 +78,7 @@ class Peer(Contact):
     lacks_libraries: bool = False
     """It has missed a change of functions that this node has."""
     token: int = 0
-    """Its view number at the last sync. It accepts this node's writes as primary while the number stays."""
+    """Its view number at the last sync. It accepts this node's writes until their route's primary changes."""
     synced_view: int = 0
     """This node's view number when the peer last synced with it."""
     leased_s: float = 0.0
@@ -85,6 +87,8 @@ class Peer(Contact):
     """The lease is valid: it cannot have declared this node down and accepted another primary."""
     agreed: frozenset[int] = frozenset()
     """The numbers of the routes for which it also takes this node for the primary."""
+    unchanged: frozenset[int] = frozenset()
+    """While it is not `synced`: those of them whose primary has changed on neither node since the sync."""
     is_read_in_part: bool = False
     """Whether the last sync with it has left out keys that are in doubt there."""
     expected_until_s: float = 0.0
@@ -228,7 +232,12 @@ class Peer(Contact):
 
     def accepts(self, number: int) -> bool:
         """Like `agrees`, but it may have kept its doubtful writes to itself."""
-        return self.synced and self.grants_lease and number in self.agreed
+        return self.grants_lease and number in self.agreed and (self.synced or number in self.unchanged)
+
+    def unsync(self, unchanged: Iterable[int] = ()) -> None:
+        """Have it read again. Until then, it accepts this node only for these routes, if it did so far."""
+        self.unchanged = (self.agreed if self.synced else self.unchanged).intersection(unchanged)
+        self.synced = False
 
     @property
     def may_be_primary(self) -> bool:

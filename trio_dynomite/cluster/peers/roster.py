@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.neighbours import Neighbours
     from trio_dynomite.cluster.peers.own_state import OwnState
     from trio_dynomite.cluster.peers.replica import Replica
-    from trio_dynomite.protocol.messages import Report
+    from trio_dynomite.protocol.messages import Accepts, Report
     from trio_dynomite.protocol.pipe import LinkPipe, PeerPipe
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.storage.store import Store
@@ -281,7 +281,8 @@ class Roster:
         if all([one.is_open and not one.hints for one in self.awake]):  # none has missed a write
             self.own.abilities &= ~int(Ability.WAS_ALONE)
         self.conflicts.met(peer.node.id, is_far=self.is_far(peer))
-        peer.synced, peer.agreed = False, frozenset()
+        peer.agreed = frozenset()
+        peer.unsync()
         self.coordinator.peer_back(peer)
         self.members.exchange(peer)
         self.delivery.peer_back(peer)
@@ -291,7 +292,8 @@ class Roster:
         """Put the peer in limbo when its current link has ended."""
         if peer.link is not link:
             return
-        peer.link, peer.synced = None, False
+        peer.link = None
+        peer.unsync()
         if peer.is_asleep:
             self.coordinator.routes_changed(peer)
             return
@@ -331,7 +333,9 @@ class Roster:
         elif peer.is_wiped_out is not was_wiped_out:
             self.coordinator.routes_changed(peer)
 
-    def peer_reported(self, peer: Peer, report: Report, *, asked_s: float = -inf) -> None:
+    def peer_reported(
+        self, peer: Peer, report: Report, accepts: Accepts = (), *, asked_s: float = -inf
+    ) -> None:
         """Process a peer's report: its state, clock, view number, ring, and whether it is synced.
 
         `asked_s` is when this node asked for the report, if it did."""
@@ -348,12 +352,12 @@ class Roster:
             min(peer.lacks_since_s, self.turn.mono_s) if report.abilities & _LACKS_WRITES else inf
         )
         if counted is not peer.counts_for_quorums:
-            peer.synced = False  # it has learned writes that this node may lack, too
+            peer.unsync()  # it has learned writes that this node may lack, too
             self.coordinator.routes_changed(peer)
         if report.steady_ms is not None:
             self.clocks.add_reading(peer.clock, report.steady_ms, self.turn.mono_s, is_prompt=is_prompt)
-        if peer.synced and peer.token != report.view_number:
-            self.disagree(peer)
+        if (peer.synced or peer.unchanged) and peer.token != report.view_number:
+            self.disagree(peer, [number for number, since in accepts if since <= peer.token])
         has_moved = peer.ring != ring or peer.rank != rank
         if peer.ring != ring:
             self.coordinator.send_batches()  # under the agreement that they were made under
@@ -390,7 +394,8 @@ class Roster:
     def _compare_rings(self, peer: Peer) -> None:
         """Note whether the peer has the same ring, and drop answers that depend on the old one."""
         peer.has_same_ring, peer.rings_changed_s = peer.ring == self.own.view.ring, self.turn.mono_s
-        peer.synced, peer.agreed = False, frozenset()
+        peer.agreed = frozenset()
+        peer.unsync()
         if peer.link is not None:
             peer.link.forget_digests()
 
@@ -645,7 +650,7 @@ class Roster:
             if link is not None
         )
 
-    def disagree(self, peer: Peer) -> None:
-        """Sync again with a peer whose view of the primaries has changed."""
-        peer.synced = False
+    def disagree(self, peer: Peer, unchanged: Iterable[int] = ()) -> None:
+        """Sync again with a peer whose view of the primaries has changed, except for these routes."""
+        peer.unsync(unchanged)
         self.coordinator.synced()

@@ -464,7 +464,7 @@ class Syncs:
         for sync in self:
             sync.void()
         for peer in self.roster.peers.values():
-            peer.synced = False
+            peer.unsync()
 
     def ask_for_withheld(self) -> None:
         """Read the peers again that have withheld keys or named unlisted primaries, after a pause."""
@@ -475,7 +475,7 @@ class Syncs:
             naming = roster.holdings.unlisted.keys() & serving
             for name in (roster.holdings.withheld.keys() & roster.peers.keys()) | naming:
                 roster.holdings.read.discard(name)
-                roster.peers[name].synced = False
+                roster.peers[name].unsync()
 
     def copy_again(
         self, peer: Peer, slots: list[int], then: Callable[[bool], None] = lambda complete: None
@@ -574,7 +574,7 @@ class Syncs:
     def _learned(self, peer: Peer, ended: Sync) -> None:
         """Note that this node has all data of a peer, and which primaries that accepts."""
         roster = self.roster
-        peer.synced, peer.token = True, ended.token or 0
+        peer.synced, peer.token, peer.unchanged = True, ended.token or 0, frozenset()
         peer.is_read_in_part = bool(ended.withheld)
         if not ended.withheld:  # otherwise, the next sync may still have to drop deleted keys
             peer.was_learned = True

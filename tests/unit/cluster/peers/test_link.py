@@ -110,7 +110,7 @@ def test_a_sync_whose_link_ends_between_two_pages_begins_again() -> None:
     pair, there, _ = acquainted()
     roster = pair.engines[A].roster
     peer = roster.peers[B]
-    peer.synced = False
+    peer.unsync()
     pair.turn(A, roster.syncs.tick)
     there.near.deliver()
     pair.turn(B)

@@ -1,0 +1,65 @@
+"""A node that returns from a cut or a pause **lags**: it catches up before it is primary again.
+
+A primary serves only when it has read a majority, so writes would wait for the whole backlog. A lagging node
+reports `Ability.COPIES` instead, and is primary only if no replica in sync is up. It still counts for
+quorums. No promise depends on this: a wrong guess costs a handover and its return.
+
+The node decides when it hears from a peer again, before it answers. Until then, it cannot tell whether the
+others have gone on without it, or have stopped.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from attrs import define
+
+from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.model import NodeState
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.protocol.messages import Report
+
+
+@define(eq=False)
+class Lag:
+    """Decides whether one node lags."""
+
+    roster: Roster
+    is_lagging: bool = False
+
+    def heard(self, peer: Peer, report: Report) -> None:
+        """Begin to lag if this peer has served while this node was away. Called before a lease is renewed."""
+        own = self.roster.own
+        do_both_serve = own.state is report.state is NodeState.NORMAL and report.ring == own.view.ring
+        if do_both_serve and self._is_silent(peer) and self._was_away(peer):
+            self.is_lagging = True
+            self.roster.set_handicap(own.handicap, is_copying=True)
+
+    def tick(self) -> None:
+        """Stop lagging when the serving neighbours of this datacenter are read, and at least one is."""
+        if self.is_lagging:
+            near = [peer for peer in self.roster.awake if peer.is_neighbour and not self.roster.is_far(peer)]
+            has_read = any([peer.synced for peer in near]) and not any([peer.needs_sync for peer in near])
+            self.is_lagging = bool(near) and not has_read
+
+    def _was_away(self, peer: Peer) -> bool:
+        """Whether most replicas of a range that this node shares with `peer` have been silent.
+
+        Half are enough if this node has not noticed the silence: then it was paused itself."""
+        roster, was_paused = self.roster, peer.liveness is Liveness.UP
+        for names in roster.local_groups():
+            if roster.node.name in names and peer.name in names:
+                silent = sum([self._is_silent(roster.peers[name]) for name in names if name in roster.peers])
+                if 2 * silent + was_paused > len(names):
+                    return True
+        return False
+
+    def _is_silent(self, peer: Peer) -> bool:
+        """Whether a peer has not answered for so long that it may have replaced this node.
+
+        Before a change of the ring, it may have slept."""
+        silent_s = self.roster.turn.mono_s - max(peer.leased_s, peer.rings_changed_s)
+        return silent_s > self.roster.settings.down_after_s
