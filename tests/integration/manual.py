@@ -25,6 +25,7 @@ NOT_RUN = {
     "change the system": r"(systemctl|sudo|useradd|install|git tag) |(ln -s|python3 -m venv) /opt/",
     "need systemd": r"journalctl ",
     "need a package index": r"(/opt/\S+/)?pip (install|wheel) ",
+    "need the history of a checkout": r"git show ",
     "need Cassandra": r"cqlsh ",
     "need the search module": r"redis-cli .* FT\.CREATE ",
     "need the sources of other projects": r"(\S+=\S+ )?\./runtest |T_MEMD_USE_DAEMON=|pytest pymemcache/",

@@ -162,5 +162,6 @@ def test_a_cluster_grows_and_shrinks(tmp_path: Path, hold_ports: HoldPorts) -> N
         assert re.search(r"node4\tdc1\track2\t3\t", reader.run("--weight node4", "--no-wait"))
         left = [line.split()[0] for line in reader.run("remove node4").splitlines()[1:]]
         assert sorted(left) == ["node1", "node3", "node5"]
+        reader.run("trio-dynomite rebalance")
         assert client.dbsize() == 20
     assert not reader.left

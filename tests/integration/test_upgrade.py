@@ -81,6 +81,36 @@ def test_rolling_upgrade_through_the_last_release_loses_nothing(
             assert connected.dbsize() == 0
 
 
+@pytest.mark.parametrize("restarted", [0, 2], ids="{} restarted with the edit".format)
+def test_rolling_upgrade_finishes_an_edit_and_loses_nothing(
+    make_cluster: MakeCluster, code: Code, tmp_path: Path, restarted: int
+) -> None:
+    """The edit exchanges the ranges of the two nodes in the first rack."""
+    cluster = make_cluster({"dc1": [2, 1, 1]}, sections("rocksdb", tmp_path), start=False)
+    for node in cluster:
+        run_released(node, code(LATEST))
+    cluster.start()
+    first, second, *others = cluster
+    ring, file = first.info("dynomite")["ring"], cluster.directory / "cluster.toml"
+    head, one, two, *rest = file.read_text().split("[[nodes]]")
+
+    with Writers([*cluster], QUORUM) as writers:
+        writers.wait_more()
+        file.write_text("[[nodes]]".join([head, two, one, *rest]))
+        for node in [*[first, others[0]][:restarted], *cluster]:
+            node.stop()
+            if (restarted := restarted - 1) < 0:
+                run_this(node)
+            node.start()
+            node.wait_ready()
+        wait_until(lambda: ring not in [node.info("dynomite")["ring"] for node in cluster], "the switch")
+        cluster.wait_stable()
+        writers.wait_more()
+
+    for node in (first, second):
+        assert_kept(writers, node, QUORUM)
+
+
 @pytest.mark.parametrize(("commit", "engine"), [(FIRST, "memory"), (SECOND, "rocksdb")])
 def test_older_node_is_refused_until_all_are_upgraded_and_no_key_is_lost(
     make_cluster: MakeCluster, code: Code, tmp_path: Path, commit: str, engine: str

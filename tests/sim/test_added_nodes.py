@@ -1,4 +1,4 @@
-"""A node that is added to a rack in `[[nodes]]` waits until the former owners of its ranges have let go."""
+"""A node that is added to a rack in `[[nodes]]` owns nothing before it has copied its slots."""
 
 import pytest
 
@@ -25,7 +25,7 @@ def test_an_added_node_waits_for_a_node_that_runs_with_the_old_file() -> None:
 @pytest.mark.parametrize("restart", ["", "kill; start a3 a1; wait 5"])
 def test_an_added_node_waits_for_a_stopped_node_that_it_has_never_met(restart: str) -> None:
     check(
-        f"wait 2; kill; edit a1 a2 a3; start a3 a1; wait 5; {restart}; expect-waiting a3 {MUST_RESTART} (a2)",
+        f"wait 2; kill; edit a1 a2 a3; start a3 a1; wait 5; {restart}; expect-waiting a3 start one of a2",
         nodes="a1 a2",
     )
 
@@ -50,26 +50,37 @@ def test_nodes_in_memory_keep_the_keys_of_added_nodes_while_they_restart_in_turn
 
 
 @pytest.mark.parametrize("restart", ["", "restart a2 b2 c2; wait 5"])
-def test_two_rings_have_no_quorum_together_while_nodes_restart_in_turn(restart: str) -> None:
+def test_the_ring_stays_until_all_nodes_have_restarted_with_the_new_list(restart: str) -> None:
     story = check(f"wait 2; edit {SIX}; start a2 b2 c2; restart a1; wait 5; {restart}; end")
     cluster, locks = story.stage.cluster, [f"lock:{number}" for number in range(8)]
-    assert not cluster.why_not_ready("a2")
+    assert cluster.why_not_ready("a2") == f"other nodes {MUST_RESTART} (b1, c1)"
 
-    old, new = (cluster.ask_each(name, [f"SET {lock} v NX" for lock in locks]) for name in ("b1", "a2"))
+    old, new = (cluster.ask_each(name, [f"SET {lock} v NX" for lock in locks]) for name in ("b1", "a1"))
 
-    granted = [lock for lock, reply in zip(locks, old, strict=True) if reply == "OK"]
-    assert granted
-    assert ("OK", "OK") not in zip(old, new, strict=True)
-    assert cluster.info("a2")["ranges_changing"] != "0"
-    story.then("restart b1 c1; wait 5")
-    assert cluster.ask("a2", ["EXISTS", *granted]) == len(granted)
+    assert (old, new) == (["OK"] * len(locks), [None] * len(locks))
+    assert {cluster.info(name)["ring"] for name in ("a1", "b1")} == {cluster.info("c1")["ring"]}
+    story.then("restart b1 c1; expect-ready a2 b2 c2; settle")
+    assert cluster.ask("a2", ["EXISTS", *locks]) == len(locks)
     assert {cluster.info(name)["ranges_changing"] for name in cluster.nodes} == {"0"}
 
 
-def test_added_nodes_hear_of_the_former_quorum_from_a_node_that_has_restarted_twice() -> None:
+@pytest.mark.parametrize(("storage", "partitioner"), [("memory", "murmur"), ("disk", "slots")])
+def test_restarts_in_turn_with_a_longer_list_fail_no_request(storage: str, partitioner: str) -> None:
+    in_turn = "; ".join(f"drain {name}; stop {name}; start {name}; wait 1" for name in ("a1", "b1", "c1"))
+    story = check(
+        f"load 0.03; edit {SIX}; start a2 b2 c2; wait 1; {in_turn}; end",
+        storage=storage,
+        settings={"cluster.partitioner": partitioner},
+    )
+
+    assert not [error for impact in story.stage.impacts for error in impact.errors]
+    assert story.then("expect-ready a2 b2 c2; settle").stage.cluster.stored_keys("a2")
+
+
+def test_added_nodes_make_no_quorum_with_a_replica_that_has_missed_writes() -> None:
     check(f"""
         wait 2; kill c1; wait 2; write a1; wait 2; kill; edit {SIX}
-        start c1; wait 5; restart c1; wait 5; start a2 b2 c2; wait 5; try-read a2 b2 c2
+        start c1; wait 5; restart c1; wait 5; start a2 b2 c2; wait 5; expect-waiting a2; expect-refused c1
         start a1; wait 5; expect-ready a2; read a2; end
     """)
 

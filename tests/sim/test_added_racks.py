@@ -1,4 +1,4 @@
-"""Added racks could make a quorum of their own, so they first read a majority of the former replicas."""
+"""Added racks could make a quorum of their own, so they count only when they have all acknowledged writes."""
 
 import pytest
 
@@ -86,20 +86,22 @@ def test_racks_that_join_in_any_order_make_no_quorum_without_lost_writes(starts:
     )
 
 
-def test_racks_that_join_do_not_wait_for_former_replicas_that_have_died_in_memory() -> None:
-    check(
-        "kill a1 b1; wait 2; add d1; add e1; start d1 e1; wait 8; read d1; write e1; end",
+def test_racks_join_when_the_voters_that_have_died_in_memory_are_forgotten() -> None:
+    story = check(
+        "kill a1 b1; wait 2; add d1; add e1; start d1 e1; wait 12; expect-waiting d1 start a1, b1; end",
         storage="memory",
         seeds=SEEDS,
     )
+
+    story.then("forget a1; forget b1; expect-ready d1 e1; read d1; write e1")
 
 
 @pytest.mark.parametrize("added", ["d1", "d1 e1"])
 def test_added_racks_do_not_let_the_former_quorum_be_forgotten(added: str) -> None:
     cluster = waiting_for_b1_and_c1(added)
 
-    for name in cluster.running:
-        assert "start b1 or c1" in cluster.ask(name, "CLUSTER FORGET b1")
+    assert list(filter(cluster.accepts_clients, cluster.running)) == ["a1"]
+    assert "start b1 or c1" in cluster.ask("a1", "CLUSTER FORGET b1")
 
 
 def test_a_node_of_another_datacenter_does_not_let_the_former_quorum_be_forgotten() -> None:
@@ -115,7 +117,7 @@ def test_a_node_of_another_datacenter_does_not_let_the_former_quorum_be_forgotte
 def test_a_replica_that_lost_writes_does_not_let_the_last_writer_be_forgotten() -> None:
     cluster = check(f"{WAITING_FOR_B1}; end", settings=NO_SEEDS_NEEDED).stage.cluster
 
-    for name in cluster.running:
+    for name in ("a1", "c1"):
         assert "may have acknowledged writes" in cluster.ask(name, "CLUSTER FORGET b1")
 
 
@@ -124,15 +126,15 @@ def test_the_first_plan_waits_for_the_former_quorum_that_it_removes() -> None:
 
     reply = cluster.admin("a1", "/api/plan", remove="b1,c1", whole_racks=True)
 
-    assert reply == {"error": "the first plan needs all owners: start or upgrade b1, c1"}
+    assert reply["error"].startswith("a change of the ring needs a majority of a1, b1, c1: start b1, c1")
 
 
-def test_the_first_plan_waits_for_a_former_replica_that_only_others_wait_for() -> None:
-    cluster = check(f"{WAITING_FOR_B1}; end", settings=NO_SEEDS_NEEDED).stage.cluster
+def test_the_removal_of_the_last_writer_waits_for_it() -> None:
+    story = check(f"{WAITING_FOR_B1}; end", settings=NO_SEEDS_NEEDED)
 
-    reply = cluster.admin("a1", "/api/plan", remove="b1", whole_racks=True)
+    story.stage.cluster.admin("a1", "/api/plan", remove="b1", whole_racks=True)
 
-    assert reply == {"error": "the first plan needs all owners: start or upgrade b1"}
+    story.then(f"wait 8; {refused('a1 c1')}; expect-problem a1 move_stuck; start b1; wait 8; read a1")
 
 
 @WITH_AND_WITHOUT_SEEDS
@@ -193,7 +195,7 @@ def test_an_added_rack_writes_at_dc_one_beside_a_replica_that_lost_writes(settin
     replies = story.stage.cluster.ask_each("a1", [f"SET {key} v" for key in range(20)], level="DC_ONE")
 
     assert set(replies) == {"OK"}
-    story.then("expect-refused c1 NOREPLICAS")
+    story.then("expect-refused a1 NOREPLICAS; expect-waiting c1")
 
 
 @WITH_AND_WITHOUT_SEEDS

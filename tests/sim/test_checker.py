@@ -16,7 +16,7 @@ def test_full_stop_in_memory_is_a_loss_unless_the_documented_limits_apply():
 
 
 def test_cluster_that_waits_for_an_operator_is_stuck():
-    with pytest.raises(BrokenPromiseError, match=r"^stuck: a1 is not ready"):
+    with pytest.raises(BrokenPromiseError, match=r"^stuck: a1 takes part in a move"):
         check("kill; edit a1", nodes="a1 a2")
 
 

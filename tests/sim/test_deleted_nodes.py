@@ -1,4 +1,4 @@
-"""Nodes that are deleted from `[[nodes]]` may have the only copies of writes. The others wait, or say so."""
+"""A node that is deleted from `[[nodes]]` stays an owner until others have its writes, or give them up."""
 
 import pytest
 
@@ -9,11 +9,11 @@ COLLECTING = {"repair.interval": 2.0, "repair.tombstone_grace": 0.3}
 A1_MISSES_WRITES = "wait 2; kill a1; wait 1; write b1 string; kill"
 FOUR = "a1 a2 b1 b2"
 WITHOUT_A_RANGE = "kill a2 b2; edit a1 b1; wait 2"
-HAD_THEM = "that had them are not in [[nodes]] (a2, b2)"
+NEEDED = "replicas_deleted"
 
 
 def test_the_range_of_a_deleted_node_is_copied_from_another_rack() -> None:
-    check("kill; edit a1 b1 b2; start; expect-ready a1; end", nodes=FOUR)
+    check("kill; edit a1 b1 b2; start; expect-ready a1", nodes=FOUR)
 
 
 def test_nodes_in_memory_drop_a_node_one_restart_after_the_other() -> None:
@@ -21,7 +21,7 @@ def test_nodes_in_memory_drop_a_node_one_restart_after_the_other() -> None:
         """
         kill c2; edit a1 b1 c1
         restart a1; expect-ready a1; restart b1; expect-ready b1; restart c1; expect-ready c1
-        expect-keys c1 all DC_QUORUM; end
+        expect-keys c1 all DC_QUORUM; settle; expect-members a1 a1 b1 c1
         """,
         nodes="a1 b1 c1 c2",
         storage="memory",
@@ -31,8 +31,8 @@ def test_nodes_in_memory_drop_a_node_one_restart_after_the_other() -> None:
 def test_the_deletion_of_the_only_replica_needs_an_accepted_loss() -> None:
     check(
         """
-        kill; edit a1; start; wait 5; expect-waiting a1 the nodes that had them are not in [[nodes]] (a2)
-        accept-loss a1; expect-keys a1 some; end
+        kill; edit a1; start; wait 5; expect-problem a1 replicas_deleted; try-read a1
+        accept-loss a1; wait 5; expect-members a1 a1; expect-keys a1 some; expect-no-problem a1 node_down; end
         """,
         nodes="a1 a2",
     )
@@ -42,8 +42,8 @@ def test_a_new_name_for_the_only_replica_needs_an_accepted_loss() -> None:
     check(
         """
         wait 2; kill; edit a1 a3; start; wait 5
-        expect-waiting a3 nodes that may have them are not in [[nodes]] (a2)
-        accept-loss a3; wait 4; expect-keys a3 some; end
+        expect-waiting a3 start one of a2; expect-problem a3 replicas_deleted
+        accept-loss a3; wait 8; expect-keys a3 some; end
         """,
         nodes="a1 a2",
     )
@@ -53,30 +53,28 @@ def test_a_new_name_for_one_of_two_replicas_copies_from_the_other() -> None:
     check("wait 2; kill; edit a1 a3 b1; start; wait 5; expect-ready a3; end", nodes="a1 a2 b1")
 
 
-@pytest.mark.parametrize(
-    ("listed", "ending"),
-    [("a1 b1 b2", "kill a2; expect-ready a1"), ("a1 b1", "accept-loss a1; wait 4; expect-keys a1 some")],
-    ids=["a replica stays", "they have the last copy"],
-)
-def test_an_empty_node_waits_while_deleted_nodes_serve(listed: str, ending: str) -> None:
-    check(
-        f"""
-        edit {listed}; restart a1; wait 4.5; expect-waiting a1 still serve, but are not in [[nodes]]
-        {ending}; end
-        """,
-        nodes=FOUR,
-        storage="memory",
-    )
+@pytest.mark.parametrize("storage", ["memory", "disk"])
+@pytest.mark.parametrize("listed", ["a1 b1 c1", "a1 a2 b1 b2", "a1 b1 b2 c1 c2"])
+def test_deleted_nodes_that_still_run_hand_their_keys_over(listed: str, storage: str) -> None:
+    in_turn = "; ".join(f"restart {name}; expect-ready {name}; wait 1" for name in listed.split())
+    story = check(f"edit {listed}; {in_turn}; wait 12; end", nodes="a1 a2 b1 b2 c1 c2", storage=storage)
+    cluster = story.stage.cluster
+    deleted = min(set(cluster.nodes) - set(listed.split()))
+
+    assert cluster.why_not_ready(deleted).endswith("can be stopped")
+    assert set(cluster.ask_each(deleted, [f"SET key:{number} v" for number in range(20)])) == {"OK"}
+    assert not cluster.problems("a1")
+    story.then(f"settle; expect-members a1 {listed}")
 
 
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 def test_restarts_in_turn_without_all_replicas_of_a_range_need_an_accepted_loss(storage: str) -> None:
-    """In memory, b1 learns the former ring from a1."""
+    """In memory, each node learns the ring from the other."""
     check(
         f"""
-        {WITHOUT_A_RANGE}; restart a1; wait 4.5; expect-waiting a1 {HAD_THEM}
-        restart b1; wait 4.5; expect-waiting a1 {HAD_THEM}; expect-waiting b1 {HAD_THEM}
-        accept-loss a1; wait 4; expect-keys b1 some; end
+        {WITHOUT_A_RANGE}; restart a1; wait 4.5; expect-problem a1 {NEEDED}
+        restart b1; wait 4.5; expect-problem b1 {NEEDED}; try-read a1 b1
+        accept-loss a1; wait 8; expect-no-problem b1 {NEEDED}; expect-keys b1 some; end
         """,
         nodes=FOUR,
         storage=storage,
@@ -86,13 +84,28 @@ def test_restarts_in_turn_without_all_replicas_of_a_range_need_an_accepted_loss(
 def test_a_wiped_node_learns_of_deleted_replicas_and_remembers_them() -> None:
     check(
         f"""
-        {WITHOUT_A_RANGE}; kill; wipe a1; start; wait 4.5
-        expect-waiting a1 {HAD_THEM}; expect-waiting b1 {HAD_THEM}
-        kill; start a1; wait 4.5; expect-waiting a1
-        wipe b1; start b1; wait 4.5; expect-waiting a1 {HAD_THEM}; end
+        {WITHOUT_A_RANGE}; kill; wipe a1; start; wait 4.5; expect-problem a1 {NEEDED}
+        kill; wipe b1; start; wait 8; expect-problem b1 {NEEDED}; try-read b1; end
         """,
         nodes=FOUR,
     )
+
+
+@pytest.mark.parametrize(("nodes", "listed"), [("a1 b1", "b1"), ("a1 b1 c1 d1", "c1 d1")])
+def test_deleted_voters_that_have_no_writes_of_their_own_need_no_accepted_loss(
+    nodes: str, listed: str
+) -> None:
+    check(f"wait 2; kill; edit {listed}; start", nodes=nodes)
+
+
+def test_one_wrong_file_deletes_no_node() -> None:
+    story = check("wait 2; end")
+    story.stage.cluster.edit("a1", on="a1")
+
+    story.then("restart a1; wait 35; expect-members a1 a1 b1 c1; write a1; read b1")
+
+    assert story.stage.cluster.info("a1")["ring"] == story.stage.cluster.info("b1")["ring"]
+    assert "move_stuck" in story.stage.cluster.problems("b1")
 
 
 def test_a_node_with_the_new_list_does_not_wait_for_unknown_writes_of_the_former_ring() -> None:
@@ -108,7 +121,7 @@ def test_a_replica_that_may_lack_quorum_writes_waits_for_the_deleted_majority() 
     check("""
         kill a1; wait 1; write b1 string; kill; set consistency.write DC_QUORUM
         edit a1 b1; start a1; wait 5
-        edit a1; restart a1; wait 5; expect-waiting a1 not in [[nodes]] (b1, c1)
+        edit a1; restart a1; wait 5; expect-refused a1; expect-problem a1 replicas_deleted
         edit a1 b1; kill; start; wait 5; read a1; end
     """)
 
@@ -152,14 +165,13 @@ def test_no_collection_of_tombstones_drops_the_writes_of_the_deleted_majority(co
 
 @pytest.mark.parametrize("begins_alone", [False, True])
 def test_added_replica_does_not_end_the_wait_for_a_deleted_majority(begins_alone: bool) -> None:
-    deleted = "not in [[nodes]] (b1, c1)"
     alone = "start d1; wait 5; expect-info d1 state NORMAL; start a1; wait 5"
     check(
         f"""
         {A1_MISSES_WRITES}; edit a1 d1; backup last a1; restore last a1
-        {alone if begins_alone else f"start; wait 5; expect-waiting d1 {deleted}"}
-        expect-waiting a1 {deleted}
-        accept-loss a1; wait 4; expect-keys d1 all DC_QUORUM; expect-no-problem d1 replicas_deleted; end
+        {alone if begins_alone else "start; wait 5"}
+        wait 3; expect-waiting d1; expect-refused a1; expect-problem a1 {NEEDED}
+        accept-loss a1; wait 8; expect-keys d1 all DC_QUORUM; expect-no-problem d1 replicas_deleted; end
         """,
         settings=COLLECTING | QUORUM_WRITES,
     )
@@ -201,26 +213,20 @@ def test_a_deleted_datacenter_does_not_count_for_the_former_ring() -> None:
     check("kill; edit a1 b1 c1; start a1 b1; wait 5; read a1; end", nodes="a1 b1 c1 x1 y1")
 
 
-def test_deleted_racks_that_still_run_count_for_the_former_ring() -> None:
-    story = check("edit a1 b1 c1; restart a1 b1; wait 5; end", nodes="a1 b1 c1 d1 e1")
-    cluster = story.stage.cluster
-    serving = list(filter(cluster.accepts_clients, ["a1", "b1"]))
-    assert serving
-    for name in serving:
-        # A forwarded request has the same deadline on both nodes, so chance would choose its error.
-        key = cluster.key_of(name)
-        for reply in cluster.ask_each(name, [f"GET {key}", f"SET {key} v"]):
-            assert reply.startswith("NOREPLICAS DC_QUORUM needs a majority of the replicas that were")
-
-    story.then("restart c1; wait 5; read a1")
+def test_deleted_racks_that_still_run_count_until_they_have_left() -> None:
+    check(
+        """
+        edit a1 b1 c1; restart a1 b1; wait 5; write a1; read b1
+        restart c1; wait 10; expect-waiting e1 can be stopped
+        """,
+        nodes="a1 b1 c1 d1 e1",
+    )
 
 
 def replaced(*lists: str) -> str:
-    """The steps of a full stop for each list, after which the first datacenter serves."""
+    """The steps of a full stop for each list, after which all nodes serve."""
     return "; ".join(
-        f"kill; edit {listed}; start {near}; expect-ready {near}; read {near}; wait 2"
-        for listed in lists
-        for near in [listed.removesuffix(" x1")]
+        f"kill; edit {listed}; start; expect-ready {listed}; wait 3; read {listed}" for listed in lists
     )
 
 
@@ -230,9 +236,9 @@ def test_edits_that_have_ended_block_no_later_one_while_a_node_is_down(has_old_f
     check(
         f"""
         wait 2; {replaced("a2 b1 c1 x1", "a2 b2 c1 x1", "a2 b2 c2 x1")}
-        kill c2; restart a2 b2; wait 5; {with_old_file}; start x1; wait 3
+        kill c2 x1; restart a2 b2; wait 5; {with_old_file}; start x1; wait 3
         read a2 b2; expect-info a2 ranges_changing 0; expect-info b2 ranges_changing 0
-        kill; start; expect-ready a2; read a2; end
+        kill; start; expect-ready a2 b2 c2; read a2; end
         """,
         nodes="a1 b1 c1 x1",
         settings=QUORUM_WRITES,

@@ -206,16 +206,16 @@ def test_a_node_with_a_damaged_snapshot_waits_for_stopped_replicas(way: str, key
     )
 
 
-def test_a_joining_node_asks_to_start_only_the_owners_that_are_down() -> None:
+def test_a_new_node_names_the_seeds_for_which_the_owners_wait() -> None:
     """A cold start of three racks of two. The owners wait for the seeds b0 and c0, and a0 for the owners."""
     tokens = {f"nodes.{rack}{at}.tokens": (token,) for rack in "abc" for at, token in enumerate((63, 31))}
     cluster = SimCluster("a0 a1 b0 b1 c0 c1", storage="disk", seeds="a0 b0 c0", settings=tokens)
     for names in ("a1 b1", "a0"):
         cluster.start(names)
         cluster.wait(8)
-    assert cluster.why_not_ready("a0").endswith(": see `status` about a1, b1")
+    assert "needs the other nodes of cluster.seeds" in cluster.why_not_ready("a0")
 
-    cluster.kill("b1")
-    cluster.wait(2)
+    cluster.start()
+    cluster.wait_settled()
 
-    assert cluster.why_not_ready("a0").endswith(": see `status` about a1, or start one of b1")
+    assert {name for slot in range(20) for name in cluster.replicas("a0", str(slot))} == set(cluster.nodes)

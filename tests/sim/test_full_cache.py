@@ -165,7 +165,6 @@ def test_a_stopped_node_with_another_list_of_nodes_is_left_out_of_collections() 
     cluster.edit("a1 b1 c1 c2", on="c1")
     cluster.start("c1")
     cluster.wait(1.0)
-    assert not cluster.status("a1")["cluster"]["is_agreed"]
     cluster.kill("c1")
     cluster.wait(3.0)
     assert cluster.connect("a1").pipeline(*DELETES) == [1] * 4
@@ -213,7 +212,7 @@ def test_a_minority_whose_keys_only_expire_evicts_no_quorum_write() -> None:
 
 
 def test_a_minority_that_collects_alone_leaves_no_part_of_a_collection() -> None:
-    cluster = cache("a1 b1 c1", "allkeys-lru")
+    cluster = cache("a1 b1 c1", "allkeys-lru", NO_HINTS)  # a flood of hints could make the majority collect
     cluster.ask("a1", "HSET {t}old first 1")
     cluster.wait(0.1)
     cluster.isolate("c1")

@@ -36,20 +36,14 @@ def test_nodes_in_memory_wait_for_those_with_disks_after_a_full_stop(racks: str,
     with_disks(racks, steps, seeds=SEEDS)
 
 
-@pytest.mark.parametrize(
-    ("edit", "reason"),
-    [("", f"{SILENT} (c1)"), ("edit a1 b1", "not in [[nodes]] (c1)")],
-    ids=["down", "deleted"],
-)
-def test_listed_nodes_in_memory_wait_for_the_only_disk_until_the_loss_is_accepted(
-    edit: str, reason: str
-) -> None:
+@pytest.mark.parametrize("edit", ["", "edit a1 b1"], ids=["down", "deleted"])
+def test_listed_nodes_in_memory_wait_for_the_only_disk_until_the_loss_is_accepted(edit: str) -> None:
     starts = "start a1; wait 4; start b1; wait 4" if edit else "start a1 b1; wait 10"
     with_disks(
         "c",
         f"""
-        kill; {edit}; {starts}; expect-waiting a1 {reason}
-        accept-loss a1; wait 4; expect-keys b1 none DC_QUORUM
+        kill; {edit}; {starts}; expect-waiting a1 {SILENT} (c1)
+        accept-loss a1; wait 6; expect-keys b1 none DC_QUORUM
         """,
     )
 
@@ -86,7 +80,9 @@ def test_a_new_rack_does_not_end_the_wait_for_a_stopped_disk(first: str, second:
 def test_nodes_wait_for_the_former_replica_with_a_disk_and_not_the_one_in_memory(
     edited: str, gap_s: float
 ) -> None:
-    steps = f"kill; edit {edited}; start b2; wait {gap_s}; start a1; wait 8; {waiting('a1 b2', 'b1')}"
+    steps = (
+        f"kill; edit {edited}; start b2; wait {gap_s}; start a1; wait 8; expect-waiting a1 (b1); try-read b2"
+    )
     with_disks("b", steps, nodes="a1 b1 b2")
 
 
@@ -102,12 +98,12 @@ def test_a_node_that_gets_a_disk_in_a_full_stop_still_waits_for_the_others(resta
     )
 
 
-def test_a_node_in_memory_forgets_a_wrong_list_that_it_has_never_served_with() -> None:
+def test_a_node_in_memory_keeps_its_ring_although_its_list_is_wrong() -> None:
     story = check("change-storage a2 memory; start; settle; wait 3; end", nodes="a1 a2", is_cold=True)
     cluster = story.stage.cluster
     cluster.add("a3", storage="memory")
     cluster.edit("a2 a3", on="a2")
-    story.then("restart a2; wait 5; expect-waiting a2")
+    story.then("restart a2; wait 5; expect-keys a2 some")
 
     cluster.edit("a1 a2", on="a2")
 
@@ -119,10 +115,9 @@ def test_nodes_in_memory_that_have_copied_their_former_ranges_again_are_a_source
 
 
 @pytest.mark.parametrize("change", ["", "change-storage a1 disk in-place; change-storage a2 disk in-place"])
-def test_a_node_that_serves_without_its_former_range_is_no_source_after_restarts(change: str) -> None:
+def test_a_node_that_has_lost_its_range_waits_for_the_deleted_replica_after_restarts(change: str) -> None:
     restarts = "; ".join(
-        f"restart {name}; wait 5; expect-waiting b2 not in [[nodes]] (b1)"
-        for name in ("b2", "a1", "a2", "b2")
+        f"restart {name}; wait 5; expect-waiting a1 (b1); try-read" for name in ("b2", "a1", "a2", "b2")
     )
     with_disks("b", f"kill; edit a2 a1 b2; {change}; start; wait 6; {restarts}", nodes="a1 a2 b1 b2")
 
@@ -138,11 +133,9 @@ def test_a_node_that_has_begun_empty_stops_serving_when_it_meets_older_nodes(res
     )
 
     cluster = story.stage.cluster
-    key = next(key for key in "abcdefgh" if "c2" in cluster.replicas("c2", key))
-    refusal = f"NOREPLICAS {cluster.why_not_ready('c2')}"
 
-    assert cluster.ask("c2", f"GET {key}", level="DC_ONE") == refusal
-    assert cluster.ask("c2", f"SET {key} new NX", level="DC_ONE") == f"{refusal}; nothing was written"
+    assert not [key for key in "abcdefgh" if "c2" in cluster.replicas("c2", key)]
+    assert not cluster.accepts_clients("c2")
     story.then("start c1; expect-ready c2")
 
 

@@ -120,7 +120,7 @@ def test_a_quorum_read_before_a_write_returns_no_older_value_than_an_earlier_rea
     cluster.heal()
     cluster.cut("a1", "c1")
     cluster.delay("c1", "b1", 0.2, is_one_way=True)  # so the primary syncs with b1 before that has the write
-    cluster.wait(3)
+    cluster.wait(0.8)  # a moment later, it syncs again, because c1 has caught up
 
     assert cluster.ask("c1", f"GET {key}") == "new"
     assert key not in cluster.stored_keys("a1")

@@ -207,7 +207,7 @@ def test_quorum_dbsize_fails_on_a_wiped_node_that_has_reached_no_seed() -> None:
     assert cluster.ask("a1", "DBSIZE").startswith("NOREPLICAS")
 
 
-def test_quorum_dbsize_fails_on_a_replica_whose_peers_have_another_ring() -> None:
+def test_quorum_dbsize_works_on_a_replica_whose_peers_have_another_list() -> None:
     cluster = filled()
     cluster.wait(2)
     cluster.edit("a1 a2 b1 c1")
@@ -216,4 +216,4 @@ def test_quorum_dbsize_fails_on_a_replica_whose_peers_have_another_ring() -> Non
     cluster.start("b1 c1")
     cluster.wait(5)
 
-    assert cluster.ask("a1", "DBSIZE").startswith("NOREPLICAS")
+    assert cluster.ask("a1", "DBSIZE") == len(KEYS)

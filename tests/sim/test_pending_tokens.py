@@ -43,6 +43,10 @@ def slots(cluster, node):
     return cluster.ask_each("a1", [f"CLUSTER KEYSLOT {key}" for key in cluster.stored_keys(node)])
 
 
+def why_stuck(cluster):
+    return str([one for one in cluster.status("a1")["problems"] if one["kind"] == "move_stuck"])
+
+
 def have_begun_a_ring(cluster, nodes):
     return any([cluster.logged("members.introduced", node) for node in nodes.split()])
 
@@ -90,8 +94,9 @@ def test_a_new_rack_waits_for_a_node_that_is_killed_while_it_copies(is_forgotten
     cluster.wait(0.3)
     cluster.kill("b1")
     cluster.wait(6)
+    cluster.wait_until(lambda: "b1 does not answer" in why_stuck(cluster), every_s=2)
     assert min(slots(cluster, "b2")) > 31
-    assert cluster.why_not_ready("b2").endswith("start b1, or use CLUSTER FORGET")
+    assert cluster.why_not_ready("b2").startswith("it has copied its slots, and waits for other nodes")
 
     if is_forgotten:
         assert cluster.ask("a1", "CLUSTER FORGET b1") == "OK"
@@ -120,6 +125,41 @@ def test_an_empty_node_that_has_served_alone_copies_first_after_cluster_meet(ask
     cluster.wait_settled()
     assert owners(cluster) == "a1 a2"
     assert is_readable(cluster)
+
+
+@pytest.mark.parametrize("partitioner", ["slots", "murmur"])
+@pytest.mark.parametrize("is_completed", [False, True])
+def test_the_first_node_of_a_new_rack_gets_all_keys_only_after_rebalance(partitioner, is_completed):
+    half = 32 if partitioner == "slots" else 1 << 31
+    tokens = {"nodes.a1.tokens": (half - 1,), "nodes.a2.tokens": (2 * half - 1,)}
+    cluster = filled("a1 a2", tokens | {"cluster.partitioner": partitioner})
+    join(cluster, "b1", half - 1, QUICKLY)
+    cluster.wait(5)
+    assert "has fewer nodes than the other racks" in cluster.why_not_ready("b1")
+    assert not cluster.stored_keys("b1")
+
+    if is_completed:
+        join(cluster, "b2", 2 * half - 1, QUICKLY)
+    else:
+        assert cluster.admin("a1", "/api/plan", rebalance=True)["slots_to_move"] == 64
+    cluster.wait_settled()
+
+    assert cluster.stored_keys("b1") == (cluster.stored_keys("a1") if is_completed else set(KEYS))
+
+
+@pytest.mark.parametrize("storage", ["memory", "disk"])
+def test_an_owner_with_edited_tokens_keeps_its_slots_until_the_new_owner_has_copied(storage):
+    tokens = {"nodes.a1.tokens": (31,), "nodes.a2.tokens": (63,), "nodes.b1.tokens": (63,)}
+    story = check("wait 2; end", nodes="a1 a2 b1", seeds="a1 b1", storage=storage, settings=tokens)
+    cluster = story.stage.cluster
+    ring, before = cluster.info("b1")["ring"], cluster.stored_keys("a1")
+    cluster.configure({"nodes.a1.tokens": (5,)}, on="a1")
+
+    story.then("restart a1; expect-ready a1")
+    assert cluster.info("a1")["ring"] == ring
+
+    story.then("wait 1; settle; wait 2")
+    assert cluster.stored_keys("a1") < before
 
 
 def test_an_owner_that_restarts_empty_stays_in_the_ring():
@@ -157,9 +197,9 @@ def test_a_drained_node_takes_no_tokens_and_its_rack_says_so():
     cluster.wait(8)
 
     assert owners(cluster) == "a1"
-    assert cluster.why_not_ready("b1") == "it waits for b2, which is drained: let it serve again"
+    assert cluster.why_not_ready("b1")
+    assert "b2 is drained: let it serve again" in why_stuck(cluster)
     problems = cluster.status("a1")["problems"]
-    assert [one["nodes"] for one in problems if one["kind"] == "tokens_pending"] == [["b1"], ["b2"]]
     assert "data_missing" not in [one["kind"] for one in problems], "it would advise to give data up"
 
     cluster.admin("b2", "/api/state", state="NORMAL")

@@ -1,4 +1,4 @@
-"""A node whose place in `[[nodes]]` has changed copies its new ranges before it serves, or says why not."""
+"""A node whose place in `[[nodes]]` has changed serves its former ranges until it has copied the new ones."""
 
 import pytest
 
@@ -12,10 +12,19 @@ MOVED_AFTER_A_BACKUP = "backup old a1; kill; edit a2 a1; start; wait 10; kill; r
 
 
 @pytest.mark.parametrize(("nodes", "partitioner"), RINGS)
-def test_reordered_nodes_copy_their_ranges_before_they_serve(nodes: str, partitioner: str) -> None:
+def test_reordered_nodes_exchange_their_ranges(nodes: str, partitioner: str) -> None:
     reordered = " ".join(reversed(nodes.split()))
     settings = {"cluster.partitioner": partitioner}
-    check(f"kill; edit {reordered}; start; expect-ready a1; end", nodes=nodes, settings=settings)
+    story = check("end", nodes=nodes, settings=settings)
+    keys = story.stage.cluster.stored_keys("a1")
+
+    story.then(f"kill; edit {reordered}; start; expect-ready a1; settle; wait 2")
+
+    assert story.stage.cluster.stored_keys("a2") == keys
+
+
+def test_a_slot_that_a_token_divides_is_learned_by_the_owner_of_its_other_part() -> None:
+    check("kill; edit a3 a1 a2; start", nodes="a1 a2 a3", settings={"cluster.partitioner": "murmur"})
 
 
 @pytest.mark.parametrize(("nodes", "partitioner"), RINGS)
@@ -51,21 +60,26 @@ def test_nodes_are_reordered_one_restart_after_the_other() -> None:
     )
 
 
-def test_a_moved_range_waits_for_its_former_owner_also_after_a_restart() -> None:
-    waits = "wait 5; expect-waiting a1 missing: the nodes that have them do not answer (a2)"
-    check(
-        f"kill; edit a2 a1; start a1; {waits}; restart a1; {waits}; start a2; expect-ready a1; end",
-        nodes="a1 a2",
-    )
+def test_a_node_keeps_its_range_while_the_former_owner_of_its_new_one_is_down() -> None:
+    story = check("end", nodes="a1 a2")
+    cluster = story.stage.cluster
+    own = [key for key in cluster.stored_keys("a1") if cluster.ask("a1", f"EXISTS {key}")]
+    story.then("kill; edit a2 a1")
+
+    for start in ("start", "restart"):
+        story.then(f"{start} a1; wait 11; expect-problem a1 move_stuck")
+        assert cluster.ask("a1", ["EXISTS", *own]) == len(own)
+
+    story.then("settle")
 
 
 @pytest.mark.parametrize("is_undone", [False, True])
 def test_a_range_that_has_moved_between_two_backups_needs_an_accepted_loss(is_undone: bool) -> None:
-    undo = "kill; edit a1 a2; start; wait 5; expect-waiting a2 from before their move (a1); accept-loss a2"
+    lacks = "start; wait 5; expect-waiting a1 from before their move (a2)"
     check(
         f"""
-        {MOVED_AFTER_A_BACKUP}; start; wait 5; expect-waiting a1 from before their move (a2)
-        {undo if is_undone else "accept-loss a1"}; wait 4; expect-keys a1 some; end
+        {MOVED_AFTER_A_BACKUP}; {lacks}; {f"kill; edit a1 a2; {lacks}" if is_undone else ""}
+        accept-loss a1; wait 8; expect-keys a1 some; end
         """,
         nodes="a1 a2",
     )
@@ -77,7 +91,7 @@ def test_an_added_node_waits_for_a_range_that_its_restored_former_owner_lacks(re
     check(
         f"""
         {MOVED_AFTER_A_BACKUP}; edit a2 a1 a3; start; wait 10; {before_its_first_snapshot}
-        expect-waiting a3 from before their move; end
+        expect-waiting a3 see `status` about a1; expect-waiting a1 from before their move; end
         """,
         nodes="a1 a2",
     )
@@ -87,35 +101,30 @@ def test_a_wiped_former_owner_is_no_source() -> None:
     check(
         """
         kill; wipe a1; edit a2 a1 b1; start a2; wait 5; start a1; wait 5
-        expect-waiting a2 the nodes that have them do not answer (b1)
-        start b1; expect-ready a2; end
+        expect-waiting a1 do not answer (b1); start b1; expect-ready a1 a2
         """,
         nodes="a1 a2 b1",
     )
 
 
-def test_moved_range_refuses_writes_until_its_former_owner_has_given_it_up() -> None:
-    """After an edit that is undone, that owner would serve without them."""
-    story = check("kill; edit a3 a1 a2; start a1 a2; wait 8; expect-waiting a2; end", nodes="a1 a2 a3")
+def test_a_rack_switches_only_when_all_its_new_owners_have_copied() -> None:
+    story = check("kill; edit a3 a1 a2; start a1 a2; wait 8; end", nodes="a1 a2 a3")
     cluster = story.stage.cluster
-    assert not cluster.why_not_ready("a1")
 
-    assert cluster.ask("a1", "SET {c} v", level="DC_ONE").startswith("NOREPLICAS")
-    story.then("kill a2; wait 3")
-    assert cluster.ask("a1", "SET {c} v", level="DC_ONE").startswith("NOREPLICAS")
+    assert cluster.ask("a1", "SET {c} v", level="DC_ONE") == "OK"
+    assert cluster.replicas("a1", "{c}") == ["a1"]
 
     story.then("settle")
-    assert cluster.ask("a1", "SET {c} v", level="DC_ONE") == "OK"
+    assert (cluster.replicas("a1", "{c}"), cluster.ask("a1", "GET {c}")) == (["a3"], "v")
 
 
 @pytest.mark.parametrize("restart", ["", "restart a1 a3; wait 5"])
-def test_a_node_that_was_down_during_an_edit_waits_for_the_owners_in_between(restart: str) -> None:
+def test_a_node_that_was_down_during_two_edits_gets_its_slots_from_their_last_owners(restart: str) -> None:
     check(
         f"""
         wait 2; kill; edit a2 a1 a3; start a1 a2; wait 12
         kill; edit a3 a2 a1; start a1; wait 12
-        start a3; wait 5; {restart}; expect-waiting a3 the nodes that have them do not answer (a2)
-        start a2; expect-ready a3; end
+        start a3; wait 5; {restart}; try-read a1 a3
         """,
         nodes="a1 a2 a3",
         settings=COLLECTING,
@@ -170,11 +179,15 @@ def test_an_older_copy_waits_for_the_node_that_had_its_slots_in_between() -> Non
     story, moved = from_before_two_edits("SET {} new")
 
     story.then("""
-        start a1 a2 a4; wait 5; expect-waiting a2 the nodes that have them do not answer (a3)
-        start a3; wait 2
+        start a1 a2 a4; wait 5
     """)
+    cluster = story.stage.cluster
+    replies = cluster.ask_each("a1", [f"GET {key}" for key in moved], level="DC_ONE")
+    assert {reply.split()[0] for reply in replies} == {"NOREPLICAS"}
 
-    assert set(story.stage.cluster.ask("a2", ["MGET", *moved], level="DC_ONE")) == {"new"}
+    story.then("start a3; wait 10")
+
+    assert set(cluster.ask("a2", ["MGET", *moved], level="DC_ONE")) == {"new"}
 
 
 def test_an_older_copy_that_starts_first_loses_the_keys_that_were_deleted_in_between() -> None:
@@ -205,5 +218,5 @@ def test_an_empty_cluster_serves_after_one_wrong_file_was_corrected() -> None:
 def test_a_copy_of_a_cluster_under_another_name_serves_only_with_all_its_ranges(
     nodes: str, serves: bool
 ) -> None:
-    expected = "expect-ready a1" if serves else "expect-waiting a1 not in [[nodes]]"
+    expected = "expect-ready a1" if serves else "expect-problem a1 replicas_deleted"
     check(f"kill; edit {nodes}; set cluster.name copy; start; wait 5; {expected}; end", nodes="a1 a2 b1 b2")

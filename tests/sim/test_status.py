@@ -82,19 +82,6 @@ def test_a_drained_node_is_a_warning() -> None:
     assert cluster.problems("a1") == {"node_drained": "c1 is drained"}
 
 
-def test_status_does_not_advise_to_start_a_node_that_is_being_removed() -> None:
-    cluster = SimCluster.started("a1 a2 b1 c1")
-    cluster.kill("a2 a1")
-    cluster.edit("a1 b1 c1", on="a1")
-    cluster.start("a1")
-    cluster.wait(5.0)
-
-    (down,) = [one for one in cluster.status("b1")["problems"] if one["kind"] == "node_down"]
-
-    assert (down["nodes"], down["command"]) == (["a2"], "")
-    assert "start only nodes that the new list has" in down["advice"]
-
-
 def test_the_first_status_waits_for_the_report_of_a_far_node() -> None:
     cluster = SimCluster.started("a1 x1")
     cluster.ask("x1", ["EVAL", "while true do end", 1, "k"], level="DC_ONE")

@@ -34,14 +34,14 @@ def restart_without_b2(cluster: SimCluster, *, stopped: str) -> None:
     cluster.wait(6)
 
 
-def test_a_quorum_that_needs_a_stopped_former_replica_is_refused_at_once() -> None:
+def test_a_quorum_that_needs_a_stopped_deleted_replica_is_refused_at_once() -> None:
     cluster, (key, other, *_) = filled()
     restart_without_b2(cluster, stopped="")
     writes = product(["a1", "a2", "b1"], [f"SET {key} new", f"MSET {key} new {other} new"])
 
     for name, command in [*writes, ("a2", f"GET {key}"), ("b1", f"GET {key}")]:
         reply = cluster.ask(name, command, within_s=0.2)
-        assert reply.startswith("NOREPLICAS DC_QUORUM needs a majority of the replicas that were before")
+        assert reply.startswith("NOREPLICAS DC_QUORUM needs 2 replicas")
 
 
 def test_a_node_without_a_copy_shows_that_its_quorum_reads_fail() -> None:
@@ -53,23 +53,20 @@ def test_a_node_without_a_copy_shows_that_its_quorum_reads_fail() -> None:
     assert datacenter["readable_ratio"] == 0.5
 
 
-def test_a_read_that_all_replicas_refuse_until_its_deadline_is_no_timeout() -> None:
+def test_a_node_with_the_former_list_counts_for_quorums() -> None:
     cluster, moved = filled()
     restart_without_b2(cluster, stopped="a1 a2 b1 b2")
 
-    assert {reply.split()[0] for reply in values(cluster, "a1", moved)} == {"NOREPLICAS"}
+    assert values(cluster, "a1", moved) == {"v"}
 
 
-def test_a_read_that_an_added_node_cannot_serve_goes_to_another_replica() -> None:
+def test_all_keys_are_listed_before_the_last_node_has_restarted() -> None:
     story = check("""
         wait 2; edit a1 a2 b1 c1; start a2; wait 5; restart a1; wait 5; restart b1; wait 5
         expect-keys a1 all DC_QUORUM; end
     """)
-    cluster = story.stage.cluster
 
-    assert cluster.ask("a1", "DBSIZE").startswith("NOREPLICAS")  # it needs all primaries
-    story.then("restart c1; wait 5")
-    assert cluster.ask("a1", "DBSIZE") == 16
+    assert story.stage.cluster.ask("a1", "DBSIZE") == 16
 
 
 def with_an_unknown_write(*, at: str, missing: str) -> tuple[SimCluster, str]:
@@ -100,10 +97,6 @@ def test_an_unknown_write_that_waits_for_a_replica_keeps_no_other_range_from_ser
 
     assert not cluster.why_not_ready("a1")
     assert values(cluster, "a1", keys_of(cluster, "a1"), "DC_ONE") == {"v"}
-    if "b1" in early:
-        (problem,) = [one for one in cluster.status("a2")["problems"] if one["kind"] == "writes_in_doubt"]
-        assert "c1" in str(problem)
-        assert cluster.why_not_ready("b1")
     cluster.start(late)
     cluster.wait(5)
     assert values(cluster, "b1", KEYS) == {"v", "new"}
@@ -120,36 +113,13 @@ def test_an_unknown_write_in_other_slots_keeps_no_primary_from_writing() -> None
     assert set(cluster.ask_each("a1", [f"SET {other} new" for other in keys_of(cluster, "a1")])) == {"OK"}
 
 
-def half_edited(**options: object) -> SimCluster:
-    """Only b1 has restarted with the new list, so it is a primary that no replica accepts."""
-    cluster, _ = filled(**options)
+def test_writes_succeed_and_status_names_the_nodes_that_have_not_restarted() -> None:
+    cluster, _ = filled()
     cluster.edit(WITHOUT_B2)
     cluster.kill("b1")
     cluster.start("b1")
-    cluster.wait(5)
-    return cluster
+    cluster.wait(35)
 
-
-def test_the_status_of_a_node_with_the_former_list_shows_that_writes_fail() -> None:
-    cluster = half_edited()
-    cluster.status("a1")
-    cluster.wait(3)
-
-    status = cluster.status("a1")
-
-    problem = status["problems"][0]
-    assert problem["since"] <= status["time"] - 3.0
-    assert problem["text"] == "Clients get NOREPLICAS"
-    assert problem["advice"].startswith("Nodes run with different [[nodes]].")
-
-
-def test_a_write_that_another_primary_holds_until_its_deadline_is_not_unknown() -> None:
-    """It gives up a fortieth of the timeout earlier, which here is more than one tick of its clock."""
-    cluster, replies = half_edited(settings={"timeouts.request": 4.0}), []
-    for name, key in product(["a1", "a2", "c1"], KEYS):
-        replies.append(cluster.connect(name).send(f"SET {key} new"))
-        cluster.wait(0.003)
-
-    cluster.wait(5)
-
-    assert {reply.split()[0] for (reply,) in replies} == {"OK", "NOREPLICAS"}
+    for name in cluster.nodes:
+        assert set(cluster.ask_each(name, [f"SET {key} new" for key in KEYS])) == {"OK"}
+    assert "have different rings or lists" in cluster.problems("a1")["rings_differ"]

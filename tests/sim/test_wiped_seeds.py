@@ -114,7 +114,7 @@ def test_a_wiped_node_that_has_copied_from_another_wiped_one_still_needs_its_see
     check(
         """
         kill; wipe a1 b1; start a1; wait 6; start b1; wait 6
-        expect-refused b1 cluster.seeds; expect-refused a1 cluster.seeds; end
+        expect-waiting b1 cluster.seeds; expect-refused a1 cluster.seeds; end
         """,
         nodes="a1 b1 c1 d1",
         seeds="a1 c1 d1",

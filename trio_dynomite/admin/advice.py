@@ -52,14 +52,14 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{name} does not count for quorums",
             "{reason}",
-            f"Start or reconnect the other nodes, with the same [[nodes]]. {_IF_LOST}",
+            f"Start or reconnect the other nodes. {_IF_LOST}",
         ),
         "replicas_deleted": Advice(
             WARNING,
             "{name} may lack writes of nodes that were deleted",
-            "Most replicas of its keys are no longer in [[nodes]] ({raw_reason}). Only they have the writes"
-            " that it has missed, also those at a quorum level. Until you decide, tombstones grow.",
-            "To get these, list the nodes again and start them. To give them up, restart {name} once with:",
+            "These nodes are down, and may have keys or quorum writes that no other has ({raw_reason}). So"
+            " they stay in the ring. Until you decide, requests that need them fail, and tombstones grow.",
+            "To get these, start them with their former file. To give them up, restart {name} once with:",
             "--set storage.accept_loss=true",
         ),
         "writes_in_doubt": Advice(
@@ -408,7 +408,8 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{name} reports a stuck move of slots",
             "{raw_reason}.",
-            "It goes on by itself afterwards. To leave the slots where they are:",
+            "It goes on by itself afterwards. To leave the slots where they are, undo the edit of the file,"
+            " or run:",
             ("rebalance", "--cancel"),
         ),
         "share_refused": Advice(
@@ -425,17 +426,16 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
         ),
         "rings_differ": Advice(
             WARNING,
-            "{everybody} have different rings",
-            "They know different nodes, or different tokens.",
-            "Give all of them the same configuration. To see the ring of each:",
+            "{everybody} have different rings or lists",
+            "They know different nodes or tokens, or an edit of [[nodes]] has not reached all of them.",
+            "Restart all of them with the same configuration. To see the ring of each:",
             "CLUSTER NODES",
         ),
         "tombstones_held": Advice(
             NOTICE,
             "{name} cannot collect tombstones",
             "{nodes} must receive the deletions first. Until then, tombstones use memory.",
-            "Start {them}, or take {them} out of the cluster permanently. For a datacenter that you have"
-            " deleted from [[nodes]], stop it and restart each node once with storage.accept_loss=true.",
+            "Start {them}, or take {them} out of the cluster permanently.",
         ),
     }
 )

@@ -9,6 +9,7 @@ from trio_dynomite.admin.permission import may_read
 from trio_dynomite.admin.replies import json_reply
 from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
+from trio_dynomite.topology.steps import why_incomplete
 from trio_dynomite.wording import counted
 
 if TYPE_CHECKING:
@@ -18,15 +19,31 @@ if TYPE_CHECKING:
     from trio_dynomite.admin.site import Site
     from trio_dynomite.coordinator.engine import Engine
 
+_HAS_COPIED = "has copied its slots, and waits for other nodes: see `status`"
 _NO_CLUSTER = "if no node has kept its data, delete `joins` or `replaces` from the file of one"
+
+
+def _why_no_tokens(engine: Engine) -> str:
+    from_file, learning = engine.moves.from_file, engine.moves.learning
+    if from_file.is_deleted:
+        has_left = engine.roster.members.plans.has_left
+        return f"it was deleted from [[nodes]], and {'can be stopped' if has_left else 'hands its keys over'}"
+    if names := ", ".join(from_file.with_other_list):
+        return f"other nodes must restart with this node in [[nodes]] ({names})"
+    plan, node = engine.roster.members.plans.plan, engine.node
+    if plan is not None and (node.datacenter, node.rack) in plan.incomplete:
+        return why_incomplete((node.datacenter, node.rack))
+    doing = learning.obstacle or (
+        _HAS_COPIED if learning.slots and learning.has_copied else "copies the slots of its tokens"
+    )
+    return from_file.obstacle or f"it {doing}"
 
 
 def why_not_ready(engine: Engine) -> str:
     """Why the node does not serve; "" when it does."""
     state = engine.own.state
-    if state is NodeState.NORMAL and engine.moves.pending.is_waiting:
-        doing = engine.moves.learning.obstacle or "copies the slots of its tokens"
-        return engine.roster.holdings.waits_for or engine.moves.pending.obstacle or f"it {doing}"
+    if state is NodeState.NORMAL and engine.moves.from_file.is_waiting:
+        return engine.roster.holdings.waits_for or _why_no_tokens(engine)
     if state is NodeState.NORMAL and engine.moves.awaits_rack:
         return "its rack has no copy of the keys yet"
     if state is NodeState.NORMAL:

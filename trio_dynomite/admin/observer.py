@@ -81,8 +81,7 @@ class Observer:
         listed = frozenset([node.name for node in server.settings.nodes if node.may_be_first])
         engines = [server.settings.engine_of(node) for node in server.settings.nodes]
         has_servers = any([name in kinds.SERVED for name in engines])
-        is_edited = not (engine.roster.members.is_open or result["cluster"]["is_agreed"])
-        settings = Settings(server.settings.hints.max_window, listed, has_servers, is_edited)
+        settings = Settings(server.settings.hints.max_window, listed, has_servers)
         result["problems"] = find_problems(result, troubles, settings)
         result["status"] = status_of(result["problems"])
         return result

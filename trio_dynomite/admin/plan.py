@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -31,13 +31,19 @@ _CONFLICT = 409
 
 async def show(site: Site, request: Request) -> Response:
     """The plan that this node uses."""
-    return json_reply(summary(_base(site)))
+    plan = site.engine.roster.members.plans.plan
+    return json_reply(summary(plan or _base(site)))
 
 
 async def change(site: Site, request: Request) -> Response:
     """Make the next version, or only show it."""
     asked, proposals = await given(request, _CHANGE), site.engine.moves.proposals
     refuse_if_starting(site.engine)
+    plan, wanted = site.engine.roster.members.plans.plan, {field for field, value in asked.items() if value}
+    if plan is not None and plan.follows_files and plan.incomplete and wanted == {"rebalance"}:
+        return await _propose(
+            site, request, partial(Proposal, partial(replace, incomplete=()), is_from_file=True)
+        )
     base, leavers = _base(site), _names(asked, "remove")
     known = site.engine.roster.members.known
     if not asked.get("ignore_unknown") and (unknown := [name for name in leavers if name not in known]):
@@ -45,20 +51,30 @@ async def change(site: Site, request: Request) -> Response:
     configured = await _configured_weights(site, [one for one in _names(asked, "add") if not base.share(one)])
     edit = partial(_edited, asked, site.engine.table.view.nodes, configured)
     try:
-        preview = edit(proposals.updated(_base(site)))
+        preview = edit(replace(proposals.updated(_base(site)), follows_files=False))
     except changes.PlanError as refusal:
         raise RefusedError(_CONFLICT, str(refusal)) from None
     if asked.get("preview"):
         return json_reply(summary(preview))
-    if not base.version and _only_removes_former_members(asked, site.engine.table.view.nodes):
+    if (not base.version or base.follows_files) and _only_removes_former_members(
+        asked, site.engine.table.view.nodes
+    ):
         return await show(site, request)  # that is done, and must not fail for want of a first plan
+    return await _propose(
+        site, request, partial(Proposal, edit, adopts=asked.get("adopt", False), leavers=leavers)
+    )
+
+
+async def _propose(
+    site: Site, request: Request, make: Callable[[Callable[[str], None]], Proposal]
+) -> Response:
     refusals, is_done = list[str](), trio.Event()
 
     def done(refusal: str) -> None:
         refusals.append(refusal)
         is_done.set()
 
-    site.observer.turn(lambda: proposals.add(Proposal(edit, done, asked.get("adopt", False), leavers)))
+    site.observer.turn(lambda: site.engine.moves.proposals.add(make(done)))
     await is_done.wait()
     if refusals[0]:
         raise RefusedError(_CONFLICT, refusals[0])
@@ -133,8 +149,8 @@ def summary(plan: Plan) -> dict[str, Any]:
     """The plan for programs and the command line."""
     nodes, moving = list[dict[str, Any]](), 0
     for (datacenter, name), rack in plan.racks().items():
-        owned, target = slot_counts(rack, OWNED), slot_counts(rack, TARGET)
-        moving += sum([len(move.slots) for move in moves_between(rack, OWNED, TARGET)])
+        owned, target = (slot_counts(rack, layout, plan.ring_size) for layout in (OWNED, TARGET))
+        moving += sum([len(move.slots) for move in moves_between(rack, OWNED, TARGET, plan.ring_size)])
         nodes += [
             {"name": one.name, "datacenter": datacenter, "rack": name, "weight": one.weight}
             | {"slots": owned[one.name], "target_slots": target[one.name], "is_leaving": one.is_leaving}

@@ -46,10 +46,6 @@ _UNREACHABLE = "The nodes are down, or the network to them is. In that case they
 _NO_ROOM = "Replicas cannot store them, so clients get MISCONF, OOM or NOREPLICAS. Most reads continue."
 _TAKEOVER = "Another node is becoming primary for these keys. That takes about two seconds; reads continue."
 _COPYING = "Their new primary first copies what it lacks. Writes fail if that exceeds timeouts.request."
-_EDITED = (
-    "Nodes run with different [[nodes]]. Restart those with the old list, one at a time, and start only"
-    " nodes that the new list has."
-)
 
 Document = Mapping[str, Any]
 Problem = dict[str, Any]
@@ -65,8 +61,6 @@ class Settings:
     """The nodes that the cluster's file is known to list. Others may have their own, from `join`."""
     has_storage_servers: bool = False
     """A node that has lost its server closes its ports, so its peers cannot tell it from one that ended."""
-    is_edited: bool = False
-    """Whether a peer runs with other `[[nodes]]`, so that a node that is down may have been deleted."""
 
 
 def status_of(problems: Sequence[Problem]) -> str:
@@ -150,7 +144,7 @@ def _unavailable(
         needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
         here = [node for node in nodes.values() if node["datacenter"] == datacenter["name"]]
         is_whole = _INCOMPLETE.isdisjoint([one.kind for one in reported])
-        may_be_takeover = is_whole and not (settings.is_edited or _is_cut(reported, nodes))
+        may_be_takeover = is_whole and not _is_cut(reported, nodes)
         if where and not any([node["liveness"] == "up" for node in here]):
             text, details = f"No node{where} can be reached", (_UNREACHABLE, *_start(missing))
         elif full and all([part["is_readable"] for part in lost]):
@@ -163,7 +157,6 @@ def _unavailable(
         else:
             text = f"Clients{where} get NOREPLICAS"
             way_out = _way_out(datacenter, [nodes[name] for name in missing], lost, refusing, is_whole)
-            way_out = (_EDITED, "") if settings.is_edited else way_out
             details = _needs(datacenter, lost, nodes.values()), *way_out
         yield _problem("keys_unavailable", CRITICAL, missing, since, text, *details)
 
@@ -259,8 +252,6 @@ def _down(document: Document, nodes: Sequence[Mapping[str, Any]], text: str, set
     if kept:
         until = f" until {_clock(since + settings.hint_window_s)}" if settings.hint_window_s else ""
         reasons.append(f"{_count(kept)} hint{'s are' if kept != 1 else ' is'} kept for {whom}{until}.")
-    if settings.is_edited:
-        return _problem("node_down", WARNING, names, since, text, " ".join(reasons), _EDITED)
     start = "Start"
     if settings.has_storage_servers:
         start = "A node that still runs may be waiting for its storage server: see its log. Otherwise, start"

@@ -18,7 +18,6 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.acceptor import Answer
 from trio_dynomite.cluster.peers.batch import nothing_done, unguarded_keys
 from trio_dynomite.cluster.peers.broadcast import Broadcasts, Common, Topic
-from trio_dynomite.cluster.peers.initial_sync import former_partners
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
@@ -66,7 +65,6 @@ from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
 from trio_dynomite.coordinator.requests.backend import Backend
 from trio_dynomite.coordinator.requests.internal_commands import script_of, uses_of
 from trio_dynomite.coordinator.requests.request import over_limit
-from trio_dynomite.coordinator.routing.edits import Edits, awaited_formers
 from trio_dynomite.coordinator.routing.lag import Lag
 from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
@@ -125,7 +123,6 @@ class Engine:
     doubts: Doubts = field(init=False)
     unconfirmed: UnconfirmedWrites = field(init=False)
     unsettled: Unsettled = field(init=False)
-    edits: Edits = field(init=False)
     lag: Lag = field(init=False)
     sender: Sender = field(init=False)
     executor: Executor = field(init=False)
@@ -174,7 +171,7 @@ class Engine:
         self.keyspace, self.store = roster.keyspace, roster.store
         self.replica, self.broadcasts = roster.replica, roster.broadcasts
         self.counters = self.load.counters
-        self.terms, self.edits, self.lag = Terms(roster), Edits(roster, self.table), Lag(roster)
+        self.terms, self.lag = Terms(roster), Lag(roster)
         self.doubts = Doubts(roster, self.table, self.terms)
         self.unconfirmed = UnconfirmedWrites(roster, self.doubts)
         self.unsettled = Unsettled(roster, self.table, self.doubts, self.unconfirmed)
@@ -494,12 +491,10 @@ class Engine:
     def routes_changed(self, peer: Peer | None = None) -> None:
         """Update all routes; or those of a peer that connected, disconnected or changed its state."""
         table = self.table
-        self.edits.begin()
         for route in table.routes:
             if peer is None or _concerns(route) or peer.name in route.placement.all:
                 route.lacks_keys = self._lacks_keys(route)
                 route.refresh(self.node.name, self.own)
-        self.edits.end()
         self.roster.choose_neighbours(self._sharing())
         primaries = [self.node.name if route.is_primary else route.primary_name for route in table.routes]
         if primaries != self.own.primaries:
@@ -515,7 +510,6 @@ class Engine:
                 yield from route.learners
                 for former in route.formers:
                     yield from former.others
-        yield from former_partners(self.roster)
         yield from filter(None, map(self.roster.peers.get, self.replica.beside))
 
     def _primaries_changed(self, primaries: list[str]) -> None:
@@ -566,18 +560,11 @@ class Engine:
         is_near = not self.roster.is_far(peer)
         return self.own.has_all_data and (
             (is_near and self.roster.holdings.is_behind)
-            or peer.name in awaited_formers(self.table)
             or any([peer in one.copies and one.lacks_serving for one in self.table.routes])
         )
 
-    def why_not_serve(self) -> str:
-        """As in `Edits`."""
-        return self.edits.why_not_serve()
-
     def synced(self) -> None:
         """Check which routes are ready, after a sync with a peer or a change of its agreement."""
-        if awaited_formers(self.table):  # it may have been the last former replica to read
-            self.turn.soon(self.routes_changed)
         for route in self.table.routes:
             if route.is_replica:
                 route.lacks_keys = self._lacks_keys(route)
@@ -656,7 +643,6 @@ class Engine:
                 roster.peers[node.name].node = node
         roster.neighbours.members_changed()
         view = self._view(nodes, self.table.view.epoch + 1)
-        self.edits.before_ring(view)
         self._set_table(make_routes(view, self.node, roster.peers, self.keyspace, self._before(view)))
         changes = {"joined": [peer.name for peer in joined], "left": [peer.name for peer in left]}
         self.log("ring.adopted", epoch=view.epoch, members=len(nodes), ring=f"{view.ring:x}", **changes)
@@ -675,6 +661,8 @@ class Engine:
         members = self.roster.members
         if members.plans.plan is not None:
             serving = members.plans.nodes(members.known, FORMER)
+        elif not members.is_open:
+            return None
         elif self.roster.holdings.ring is not None and view.ranges == self.table.view.ranges:
             return self.table  # no key moves, as when a member announces another port
         else:

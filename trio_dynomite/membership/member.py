@@ -40,7 +40,7 @@ class Status(enum.IntEnum):
 
 @frozen(kw_only=True)
 class Member:
-    """A node as gossip describes it. Others change only its status, or make it own its pending tokens."""
+    """A node as gossip describes it. Others change only its status, or make it an owner of a new ring."""
 
     name: str
     datacenter: str
@@ -60,7 +60,7 @@ class Member:
     client_tls_port: int = 0
     shard_tls_port: int = 0
     pending: tuple[int, ...] = ()
-    """The configured tokens of a new node, which has none until it has copied their slots."""
+    """The tokens that a file gives it, while it is not known to own them."""
     is_durable: bool | None = None
     """Whether its data outlives it. Older versions neither announce that nor pass it on."""
 

@@ -6,7 +6,7 @@ import msgspec
 from attrs import evolve
 
 from trio_dynomite.membership.member import Member, decode_member, encode_member
-from trio_dynomite.model import FormerRange, NodeState
+from trio_dynomite.model import NodeState
 
 
 class _Stored(msgspec.Struct, frozen=True):
@@ -18,9 +18,8 @@ class _Stored(msgspec.Struct, frozen=True):
     plan: bytes = b""
     founders: tuple[int, ...] = ()
     is_beside_disks: bool = False
-    former_ranges: tuple[FormerRange, ...] = ()
     since_ms: int = 0
-    """These two are as in `Holdings` and `Runs`, which are lost with the data."""
+    """As in `Runs`, which is lost with the data."""
     saved_syncs: int = 0
     """As in `Holdings`."""
 
@@ -36,15 +35,14 @@ def encode_members(
     founders: Iterable[int] = (),
     *,
     is_beside_disks: bool = False,
-    former_ranges: Iterable[FormerRange] = (),
     since_ms: int = 0,
     saved_syncs: int = 0,
 ) -> bytes:
     """Encode the members that `node` knows, forgotten ones too. Their states end with their processes."""
     packed = [encode_member(evolve(member, state=NodeState.UNKNOWN)) for member in members]
-    ids, ranges = tuple(sorted(founders)), tuple(sorted(former_ranges))
+    ids = tuple(sorted(founders))
     return msgspec.msgpack.encode(
-        _Stored(cluster, node, packed, plan, ids, is_beside_disks, ranges, since_ms, saved_syncs)
+        _Stored(cluster, node, packed, plan, ids, is_beside_disks, since_ms, saved_syncs)
     )
 
 
@@ -57,11 +55,6 @@ def founders_of(data: bytes, cluster: str) -> tuple[int, ...]:
     """Return the founders of the cluster that the members belong to, if it has this name."""
     stored = _decoder.decode(data)
     return stored.founders if stored.cluster == cluster else ()
-
-
-def former_ranges_of(data: bytes) -> tuple[FormerRange, ...]:
-    """Return the former ranges that were stored with the members."""
-    return _decoder.decode(data).former_ranges
 
 
 def since_ms_of(data: bytes) -> int:

@@ -153,8 +153,8 @@ def _roster_settings(
 ) -> RosterSettings:
     node, cluster = settings.node(name), settings.cluster
     other = evolve(cluster, primaries=next(one for one in PRIMARIES if one != cluster.primaries))
-    has_tokens = node.tokens is not None or not cluster.may_be_planned
     rack_size = sum([one.place == node.place for one in settings.nodes]) if node.may_be_first else None
+    has_tokens = node.tokens is not None or not cluster.may_be_planned
     is_divided = not has_tokens and (rack_size or 0) > 1
     here = {one.name for one in settings.nodes if (one.host, one.place) == (node.host, node.place)}
     return RosterSettings(
@@ -168,6 +168,7 @@ def _roster_settings(
         siblings=frozenset(here - {name} if cluster.processes != 1 else ()),
         replaces=node.replaces or "",
         spreads=settings.cluster.spreads,
+        spreads_in_file=settings.cluster.spreads,
         request_s=settings.timeouts.request,
         heartbeat_s=settings.timeouts.heartbeat,
         down_after_s=settings.timeouts.down_after,

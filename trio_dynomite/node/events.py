@@ -30,7 +30,7 @@ WARNINGS = {
     ),
     "quorum.refused": "start the other nodes; if they are lost, see docs/runbooks.md",
     "doubt.waiting": "start or reconnect these replicas; if they are lost, see docs/runbooks.md",
-    "data.unread": "to get the writes that only these deleted nodes have, list them again and start them",
+    "data.unread": "to get the writes that only these deleted nodes have, start them with their former file",
     "data.given_up": "remove storage.accept_loss before the next start",
     "stop.unsent": "use `trio-dynomite drain` before a stop, raise timeouts.stop, or turn snapshots on",
     "members.file_failed": _CHECK_DISK,

@@ -290,12 +290,15 @@ class NodeProcess:
             start_soon("certificates", self.certificates.run)
         if self.storage is not None:
             await start("storage connection", partial(self._keep_storage, self.storage))
-        if reason := self.engine.roster.identity.why_no_seeds():
-            raise ConfigError("the configuration", (ConfigProblem("cluster.seeds", reason),))
-        if reason := self.engine.roster.members.why_no_copy():
-            raise ConfigError("the configuration", (ConfigProblem("cluster.name", reason),))
-        if conflict := self.engine.roster.members.why_against_plan():
-            raise ConfigError("the configuration", (ConfigProblem("nodes", conflict),))
+        last = self.engine.roster.members.last_ring
+        checks = {
+            "cluster.seeds": last.why_no_seeds,
+            "cluster.name": last.why_no_copy,
+            "nodes": last.why_not_listed,
+        }
+        for setting, why_not in checks.items():
+            if reason := why_not():
+                raise ConfigError("the configuration", (ConfigProblem(setting, reason),))
         await self.services.nursery.start(self._note_start)
         await start("pulse", self._pulse)
         if self.snapshots is not None:

@@ -492,22 +492,17 @@ class Progress(Fields):
     weight: int = 1
     """That of its configuration."""
     awaited: tuple[str, ...] = ()
-    """The former replicas that it must read after an edit of `[[nodes]]`."""
+    """In 0.3.0, the former replicas that it must read after an edit of `[[nodes]]`."""
     awaits_seeds: bool = False
     """It may be wiped or restored, and no seed has confirmed its ring."""
+    node_list: int | None = None
+    """The digest of its `[[nodes]]`; 0 with seeds. 0.3.0 sends none, and takes no plan that follows files."""
 
 
 class AskProgress(NodeCall):
     """Asks how far a node is in a move."""
 
     name, answer_form = b"progress", Progress
-
-
-class AskWhyNeeded(NodeCall):
-    """Asks why a member that is down must not be forgotten, by the former replicas that a node knows."""
-
-    name = b"why needed"
-    member: str
 
 
 # Doubts (`coordinator/replication/doubts.py`).

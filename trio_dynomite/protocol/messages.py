@@ -76,11 +76,9 @@ class History(Fields):
     saw_later_run: bool = False
     """In a WELCOME: the sender has known a run of the caller that the caller's data does not."""
     elders: tuple[str, ...] = ()
-    """In a WELCOME: the nodes of the sender's former ring, if the caller was not in it."""
     former_ranges: tuple[FormerRange, ...] = ()
-    """In a WELCOME: the ranges of a ring before the caller's."""
     deleted_far: tuple[str, ...] = ()
-    """The nodes of deleted datacenters, for which the sender keeps tombstones (`peers/unlisted.py`)."""
+    """Only 0.3.0 uses these three."""
     is_emptied: bool = False
     """The sender knows that data was lost, and has yet to copy its ranges."""
     since_ms: int = 0
@@ -88,9 +86,8 @@ class History(Fields):
     keys: int = 0
     """How many keys the sender has, if the two were apart."""
     past_rings: tuple[PastRing, ...] = ()
-    """In a WELCOME: the sender's (`peers/past_rings.py`)."""
     other_ring: PastRing | None = None
-    """In a WELCOME: the ring of the sender's data, if the caller runs with another one."""
+    """Only 0.3.0 uses these two."""
     lost_ranges: tuple[LostRange, ...] = ()
     """The ranges whose replicas have all lost their data (`peers/lost_ranges.py`)."""
     found_ms: int = 0
@@ -466,7 +463,7 @@ class Slots(Message):
     equal_cutoffs: tuple[tuple[bytes, list[int]], ...] = ()
     """Packed cutoffs, each with the equal slots of this page that have it. Only after `wants_cutoffs`."""
     former_ranges: tuple[FormerRange, ...] = ()
-    """For a node that still copies: the ranges of all former rings that the sender waits for."""
+    """Only 0.3.0 uses it."""
     is_no_source: bool = False
     """The sender has lost the data of its former ranges, or its data began after them."""
     held: tuple[tuple[int, int], ...] | None = None

@@ -59,7 +59,7 @@ def why_unsettled(nodes: Nodes) -> str:
         engine = node.engine
         if engine.own.state is not NodeState.NORMAL or not engine.own.has_all_data:
             return f"{name} lacks data, or is {engine.own.state.name}"
-        if engine.moves.pending.is_waiting or engine.moves.is_busy:
+        if engine.moves.from_file.is_waiting or engine.moves.is_busy:
             return f"{name} takes part in a move"
         for peer in engine.roster.awake:
             if peer.name in nodes and not (peer.is_serving and peer.has_all_data and peer.has_same_ring):

@@ -20,20 +20,26 @@ class PlanError(DynomiteError):
 def join(
     plan: Plan, name: str, place: Place, weight: int | None = None, rack_size: int | None = None
 ) -> Plan:
-    """Give a node a share of its rack, or keep one that is leaving.
-
-    A new rack waits for more nodes, or its first one would get all keys. It is complete when it is as large
-    as the smallest rack, or has the `rack_size` that the node expects."""
+    """Give a node a share of its rack, or keep one that is leaving."""
     share = plan.share(name)
     if share is not None and not share.is_leaving:
         return plan
     share = replace(share or Share(name, place), is_leaving=False)
+    return balanced(with_new_rack(plan, _with_weight(share, weight or share.weight), rack_size), [place])
+
+
+def with_new_rack(plan: Plan, share: Share, rack_size: int | None) -> Plan:
+    """Add a share, whose rack may be new.
+
+    A new rack waits for more nodes, or its first one would get all keys. It is complete when it is as large
+    as the smallest rack, or has the `rack_size` that the node expects."""
+    place = share.place
     if all([one.is_leaving and not one.tokens for one in plan.racks().get(place, [])]):
         plan = replace(plan, incomplete=tuple(sorted({*plan.incomplete, place})))
-    plan = plan.with_shares([_with_weight(share, weight or share.weight)])
+    plan = plan.with_shares([share])
     if rack_size is not None and len(_staying(plan.racks()[place])) >= rack_size:
         plan = replace(plan, incomplete=tuple([one for one in plan.incomplete if one != place]))
-    return balanced(_without_needless_waits(plan), [place])
+    return _without_needless_waits(plan)
 
 
 def take_place(plan: Plan, name: str, place: Place, old: str) -> Plan:
@@ -97,6 +103,8 @@ def forget(plan: Plan, names: Collection[str]) -> Plan:
     If a rack has lost the last node that was to stay, the others stay, and so does its replica."""
     lost = [share for share in plan.shares if share.name in names]
     plan = plan.without(names)
+    if plan.follows_files:  # the remaining tokens divide their racks
+        return _without_needless_waits(plan)
     for place in {share.place for share in _staying(lost)}:
         if not _staying(rack := plan.racks().get(place, [])):
             plan = plan.with_shares([replace(share, is_leaving=not share.tokens) for share in rack])

@@ -1,8 +1,8 @@
 """The plan: the ring as a stored value with a version, and the moves that lead to its next shape.
 
-A plan replaces the tokens that nodes announce. It still describes the ring by tokens, so the first version
-can be the ring that a cluster has, and no key moves. `planner.py` computes shares, `changes.py` and
-`steps.py` make the next version, and `coordinator/moves/` agrees on it and carries it out.
+A plan replaces the tokens that nodes announce or list. It still describes the ring by tokens, so the first
+version can be the ring that a cluster has, and no key moves. `planner.py` computes shares. `changes.py`,
+`listed.py` and `steps.py` make the next version, and `coordinator/moves/` agrees on it and carries it out.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ VOTERS_MAX = 5
 WEIGHT_MAX = 1000
 Place = tuple[str, str]
 """A datacenter and a rack."""
-Tokens = tuple[Annotated[int, msgspec.Meta(ge=0, lt=SLOT_COUNT)], ...]
+Tokens = tuple[Annotated[int, msgspec.Meta(ge=0, lt=1 << 32)], ...]
 T = TypeVar("T")
 
 
@@ -79,6 +79,10 @@ class Plan(msgspec.Struct, array_like=True, frozen=True):
     """The members that this version forgets, with their incarnations."""
     may_lack_owners: bool = False
     """It was begun by nodes that may have been wiped. Owners that it lacks were not removed."""
+    follows_files: bool = False
+    """The nodes' files give the targets, not the planner."""
+    ring_size: int = 0
+    """The number of positions, if these are not the slots."""
 
     @classmethod
     def of(cls, nodes: Iterable[Node], origin: int, *, spreads: bool) -> Plan:
@@ -132,7 +136,7 @@ class Plan(msgspec.Struct, array_like=True, frozen=True):
     def moves(self) -> list[Move]:
         """Return the slots that are being copied."""
         racks = [rack for place, rack in self.racks().items() if place not in self.incomplete]
-        return [move for rack in racks for move in moves_between(rack, OWNED, TARGET)]
+        return [move for rack in racks for move in moves_between(rack, OWNED, TARGET, self.ring_size)]
 
     def voters(self) -> list[str]:
         """Return the owners that decide on the next version: an odd number, spread over the racks."""
@@ -154,34 +158,41 @@ def _in_turn(lists: Iterable[list[T]]) -> list[T]:
     return [item for items in zip_longest(*lists) for item in items if item is not None]
 
 
-def stretches(rack: Iterable[Share], layout: Layout) -> Iterator[tuple[range, str]]:
-    """Iterate over the slots of a rack in order, with their owners. A rack without tokens has none."""
+def stretches(rack: Iterable[Share], layout: Layout, ring_size: int = 0) -> Iterator[tuple[range, str]]:
+    """Iterate over the positions of a rack in order, with their owners. A rack without tokens has none."""
     ends = sorted([(token, share.name) for share in rack for token in layout(share)])
     first = 0
-    for last, name in [*ends, (SLOT_COUNT - 1, ends[0][1])] if ends else ():
+    for last, name in [*ends, ((ring_size or SLOT_COUNT) - 1, ends[0][1])] if ends else ():
         if first <= last:
             yield range(first, last + 1), name
         first = last + 1
 
 
-def slot_counts(rack: Collection[Share], layout: Layout) -> dict[str, int]:
-    """Return how many slots each node of a rack has."""
+def slot_counts(rack: Collection[Share], layout: Layout, ring_size: int = 0) -> dict[str, int]:
+    """Return how many slots each node of a rack has. A divided one counts for all its owners."""
     counts = dict.fromkeys([share.name for share in rack], 0)
-    for slots, name in stretches(rack, layout):
-        counts[name] += len(slots)
+    for positions, name in stretches(rack, layout, ring_size):
+        counts[name] += len(_slots_of(positions[0], positions[-1], ring_size))
     return counts
 
 
-def moves_between(rack: Collection[Share], before: Layout, after: Layout) -> Iterator[Move]:
+def _slots_of(first: int, last: int, ring_size: int) -> range:
+    size = ring_size // SLOT_COUNT or 1
+    return range(first // size, last // size + 1)
+
+
+def moves_between(
+    rack: Collection[Share], before: Layout, after: Layout, ring_size: int = 0
+) -> Iterator[Move]:
     """Iterate over the slots of a rack whose owners differ in two layouts."""
     if all([before(share) == after(share) for share in rack]) or not any(map(after, rack)):
         return
     old, new = (Rack.of("", {share.name: layout(share) for share in rack}) for layout in (before, after))
     first = 0
-    for last in sorted({*old.tokens, *new.tokens, SLOT_COUNT - 1}):
+    for last in sorted({*old.tokens, *new.tokens, (ring_size or SLOT_COUNT) - 1}):
         source = old.owner(last) if old.tokens else None
         if source != new.owner(last):
-            yield Move(range(first, last + 1), source, new.owner(last))
+            yield Move(_slots_of(first, last, ring_size), source, new.owner(last))
         first = last + 1
 
 
@@ -194,7 +205,9 @@ def decode_plan(data: bytes) -> Plan:
         plan = _decoder.decode(data)
         for (_, name), rack in plan.racks().items():
             for layout in (OWNED, TARGET, FORMER):
-                Rack.of(name, {share.name: layout(share) for share in rack})
+                tokens = Rack.of(name, {share.name: layout(share) for share in rack}).tokens
+                if max(tokens, default=0) >= (plan.ring_size or SLOT_COUNT):
+                    raise ValueError(f"token {max(tokens)} is not on the ring")
     except (ValueError, RecursionError) as error:
         raise ProtocolError(f"not a plan: {error}") from None
     return plan

@@ -52,7 +52,7 @@ def next_step(plan: Plan, progress: Mapping[str, Progress], down: Collection[str
             return Step(plan.with_shares([replace(one, tokens=one.target, former_weight=0) for one in rack]))
         awaited += takers
     obstacle = _obstacle(awaited, progress) or _obstacle(leavers, progress, "let it connect, or stop it")
-    return Step(obstacle=obstacle or _why_incomplete(plan))
+    return Step(obstacle=obstacle or next(map(why_incomplete, plan.incomplete), ""))
 
 
 def _switched(plan: Plan) -> list[Place]:
@@ -71,7 +71,7 @@ def _takers(plan: Plan, place: Place, before: Layout, after: Layout) -> list[str
     """Return the nodes that get slots of a rack. If the rack leaves, those that keep its keys."""
     rack, staying = plan.racks()[place], [share for share in plan.shares if not share.is_leaving]
     if any(map(after, rack)):
-        learners = {move.learner for move in moves_between(rack, before, after)}
+        learners = {move.learner for move in moves_between(rack, before, after, plan.ring_size)}
         return [share.name for share in staying if share.name in learners]
     owners = [share for share in staying if share.tokens]
     return [share.name for share in [one for one in owners if one.place[0] == place[0]] or owners]
@@ -92,8 +92,7 @@ def _obstacle(
     return ""
 
 
-def _why_incomplete(plan: Plan) -> str:
-    if not plan.incomplete:
-        return ""
-    rack = "/".join(plan.incomplete[0])
+def why_incomplete(place: Place) -> str:
+    """Say why a new rack does not copy yet."""
+    rack = "/".join(place)
     return f"{rack} has fewer nodes than the other racks: start more, or run `trio-dynomite rebalance`"

@@ -200,7 +200,7 @@ TROUBLES = [
     (
         Trouble("rings_differ", NOW - 60, ["b1", "c1"]),
         "warning",
-        "a1, b1 and c1 have different rings",
+        "a1, b1 and c1 have different rings or lists",
     ),
     (Trouble("tombstones_held", NOW - 90_000, ["b1"]), "notice", "a1 cannot collect tombstones"),
     (Trouble("certificate_expires", NOW, figure=20.5), "warning", "A certificate of a1 expires in 20 days"),

@@ -8,7 +8,6 @@ from attrs import evolve
 
 from trio_dynomite.cluster.peers.own_state import OwnState
 from trio_dynomite.cluster.peers.sync import Sync
-from trio_dynomite.coordinator.moves.pending import Pending
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
@@ -150,35 +149,21 @@ def test_gossip_of_another_rack_takes_no_share_away():
 
 def test_a_stored_plan_rules_out_another_rack():
     members = planned()._node("c1").engine.roster.members
-    assert members.why_against_plan() is None
+    assert not members.last_ring.why_not_listed()
 
     members.known["c1"] = evolve(members.own, rack="other")
 
-    assert "/other: change the file back" in members.why_against_plan()
+    assert "/other: change the file back" in members.last_ring.why_not_listed()
 
 
 def test_a_file_without_seeds_must_list_the_nodes_of_the_stored_plan():
     members = planned()._node("c1").engine.roster.members
-    members.is_open = False
-    assert members.why_against_plan() is None
+    members.is_open, members.listed = False, {name: one.node for name, one in members.known.items()}
+    assert not members.last_ring.why_not_listed()
 
-    del members.known["a1"]
+    del members.listed["a1"]
 
-    assert "also has a1: put cluster.seeds back" in members.why_against_plan()
-
-
-def test_a_new_rack_waits_while_a_replica_of_any_of_its_nodes_lacks_data(monkeypatch):
-    cluster = with_keys("a1", {"nodes.a1.tokens": (63,), "repair.move_rate": 3000})
-    with monkeypatch.context() as patch:
-        patch.setattr(Pending, "_why_wait", lambda self: "waits" if self.roster.node.name == "b2" else "")
-        nodes = [join(cluster, "b1", tokens=(31,)), join(cluster, "b2", tokens=(63,))]
-        cluster.wait(0.3)
-        cluster.wait_until(lambda: all([node.engine.moves.learning.has_copied for node in nodes]))
-        cluster.wait(0.5)
-        assert {node for key in KEYS for node in cluster.replicas("a1", key)} == {"a1"}
-
-    cluster.wait_settled()
-    assert {node for key in KEYS for node in cluster.replicas("a1", key)} == {"a1", "b1", "b2"}
+    assert "also has a1: put cluster.seeds back" in members.last_ring.why_not_listed()
 
 
 # Primaries

@@ -285,8 +285,6 @@ class Acceptor:
             assert self.peer is not None
             page.latecomers = tuple(self.roster.latecomers.entries())
             page.unknown_until = dict(page.latecomers).get(self.peer.name, b"")
-            if not self.peer.has_all_data:  # racks may have joined since the WELCOME, or one after another
-                page.former_ranges = tuple(sorted(self.roster.holdings.former_ranges))
             page.held, page.held_ms = self.roster.holdings.held, self.roster.holdings.held_ms
             page.is_no_source = self.roster.holdings.is_no_source(self.peer.ring)
             self.peer.synced_view = self.roster.own.view_number
@@ -414,7 +412,6 @@ class Acceptor:
             reason = roster.members.introduce(members) or roster.members.why_refuse(name, datacenter, rack)
             if reason:
                 refusal = Refuse(reason)
-                roster.identity.note_refused(name, datacenter)
         if refusal is not None:
             self._refuse(name, refusal)
             return
@@ -424,7 +421,7 @@ class Acceptor:
         roster.introduced(self)
         self._reader.frame_max = FRAME_MAX
         report = report_in(hello)
-        identity = roster.identity.welcome(self.peer, claim, report)
+        identity = roster.identity.welcome(self.peer, claim)
         roster.coordinator.peer_heard(self.peer, report)
         welcome = Welcome(roster.node.name, identity=identity, **asdict(roster.report(self.peer)))
         self.pipe.write(welcome.encoded())

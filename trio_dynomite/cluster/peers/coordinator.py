@@ -34,9 +34,6 @@ class Coordinator(Protocol):
     def routes_changed(self, peer: Peer | None = None) -> None:
         """Update all routes; or those of a peer that connected, disconnected or changed its state."""
 
-    def why_not_serve(self) -> str:
-        """Why an edit of `[[nodes]]` keeps this node from serving; "" if none does."""
-
     def synced(self) -> None:
         """Check which routes are ready, after this node has learned all that a peer knows."""
 

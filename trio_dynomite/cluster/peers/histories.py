@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.holdings import Missing, is_left_out, ranges_of
+from trio_dynomite.cluster.peers.holdings import Missing
 from trio_dynomite.cluster.peers.initial_sync import begin_again
 from trio_dynomite.cluster.peers.lost_ranges import LostRanges, missed_loss_ms
 from trio_dynomite.cluster.peers.setbacks import Setbacks
-from trio_dynomite.protocol.messages import History, Report
+from trio_dynomite.protocol.messages import History
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.tombstones import slots_with_garbage
 
@@ -35,39 +35,21 @@ class Histories:
     lost_ranges: LostRanges = field(factory=LostRanges)
     setbacks: Setbacks = field(factory=Setbacks)
 
-    def own(self, caller: Peer | None, report: Report | None, callee: str | None) -> History:
+    def own(self, caller: Peer | None, callee: str | None) -> History:
         """The history for a call to `callee`, or for the answer to a caller."""
         roster, setbacks = self.roster, self.setbacks
-        history = roster.runs.history(caller.node if caller else None, roster.own.view.nodes)
-        if caller is not None and report is not None:
-            self._tell_edits(history, caller, report)
+        history = roster.runs.history(caller.node if caller else None)
+        if caller is not None:
             others = [name for name in self._replicas if name != caller.name]
             history.setbacks_of_peers = setbacks.of_peers(others)
         history.lost_ranges, history.found_ms = self.lost_ranges.known, self.lost_ranges.found_ms
         history.setbacks, history.blanks = setbacks.own, setbacks.blanks
-        history.newest_ms, history.deleted_far = setbacks.newest_ms, tuple(roster.unlisted.awaited)
+        history.newest_ms = setbacks.newest_ms
         if (peer := roster.peers.get(caller.name if caller else callee or "")) is not None:
             history.heard_ms = roster.conflicts.heard_ms(peer.node.id)
             if not peer.is_up:
                 history.keys = self._keys
         return history
-
-    def _tell_edits(self, history: History, caller: Peer, report: Report) -> None:
-        """Add the former ranges that a caller may need."""
-        roster, holdings = self.roster, self.roster.holdings
-        # With seeds, members stay in the ring until they are forgotten, which accepts a loss. But a file can
-        # add replicas, which must wait for the former ones as this node does.
-        is_edited = not roster.members.is_open or bool(holdings.former_ranges)
-        if is_edited and (
-            not report.has_all_data
-            or caller.name in roster.runs.were_behind
-            or is_left_out(caller.name, holdings.former_ranges)
-        ):
-            history.former_ranges = holdings.ranges_before(report.ring)
-        history.past_rings = holdings.past.rings
-        if holdings.ring is not None and holdings.ring.ring != report.ring and not roster.members.is_open:
-            have_run = all(map(roster.runs.has_met, holdings.ring.nodes.keys() - {roster.node.name}))
-            history.other_ring = holdings.past.dated(ranges_of(holdings.ring), have_run=have_run)
 
     def hear(self, peer: Peer, history: History | None) -> None:
         """Process the history of a peer that connects."""
@@ -78,21 +60,13 @@ class Histories:
         is_news = bool(history.runs_ms) and self._note_age(peer, history)  # without runs, no store is open
         self._note_lost_ranges(peer, history)
         self._note_setbacks(peer, history)
-        is_near = not self.roster.is_far(peer)
-        if history.heard_ms and not is_near:
+        if history.heard_ms and self.roster.is_far(peer):
             self.roster.conflicts.last_heard_by(peer.node.id, history.heard_ms)
-        is_news |= self.roster.runs.hear(peer.name, history, self.roster.turn.now_ms, is_near=is_near)
+        is_news |= self.roster.runs.hear(peer.name, history)
         if history.saw_later_run and self.roster.store.is_restored:
             self.roster.holdings.may_predate_moves |= self.roster.holdings.is_behind
-        if not self.roster.members.is_open:
-            is_news |= self.roster.holdings.note_past(peer.name, history, self.roster.own.view)
         for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):
             self.roster.conflicts.wiped(node, began_ms)
-        # Data that has lived through the edit knows the datacenter itself, or has given it up.
-        if self.roster.identity.awaits_deleted and (
-            self.roster.holdings.ring is None or history.saw_later_run
-        ):
-            is_news |= self.roster.unlisted.inherit(history.deleted_far, self.roster.own.view.nodes)
         if is_news:
             self.roster.identity.keep()
 

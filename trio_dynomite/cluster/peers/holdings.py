@@ -1,10 +1,8 @@
 """Holdings: the ranges that a node's data has completely, and which nodes have the others.
 
 They are stored with the data, as the last ring in which an initial sync was complete. So a node notices
-ranges that it lacks after `[[nodes]]` was edited, after it got another node's backup, or after it was
-stopped while it copied. It does not serve them before it has read a node that has them. Without seeds, a node
-that starts empty learns the former ring from its peers. So does one that was down during an edit
-(`past_rings.py`).
+ranges that it lacks after the ring has changed, after it got another node's backup, or after it was stopped
+while it copied. It does not serve them before it has read a node that has them.
 
 A node that starts empty and alone cannot tell that from a cold start. If it then meets an older node that has
 more keys, or has lost its data, it takes its ring back, and copies as if it had started last.
@@ -20,22 +18,19 @@ majority with it.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-import msgspec
 from attrs import define, field, frozen
 
-from trio_dynomite.cluster.peers.past_rings import PastRings
 from trio_dynomite.membership.member import Member, decode_member, encode_member
 from trio_dynomite.membership.ring import is_on_ring, nodes_of
-from trio_dynomite.membership.stored import decode_members, former_ranges_of, saved_syncs_of
+from trio_dynomite.membership.stored import decode_members, saved_syncs_of
 from trio_dynomite.model import FormerRange, Node
-from trio_dynomite.topology.spans import Spans, are_covered, common, spans_of, union
+from trio_dynomite.topology.spans import Spans, are_covered, common, union
 from trio_dynomite.topology.view import Placement, View
 
 if TYPE_CHECKING:
-    from trio_dynomite.protocol.messages import History
     from trio_dynomite.storage.store import Store
 
 
@@ -54,8 +49,13 @@ def _slots_of(name: str, view: View) -> Spans:
     return union([(slots[0], slots[-1]) for slots, names in _holders(ranges_of(view)) if name in names])
 
 
+def members_of(stored: Mapping[str, Any]) -> list[Member]:
+    """The members of the ring of some stored holdings; none if they have no ring."""
+    return list(map(decode_member, stored.get("ring", ())))
+
+
 def _ring_of(stored: Mapping[str, Any], view: View) -> View:
-    return View.of([decode_member(packed).node for packed in stored["ring"]], view.partitioner)
+    return View.of([member.node for member in members_of(stored)], view.partitioner)
 
 
 def _common(one: range, other: range) -> range:
@@ -66,11 +66,6 @@ def _holders(ranges: Iterable[FormerRange]) -> Iterator[tuple[range, frozenset[s
     """Iterate over the slots of each range, with its replicas in all datacenters."""
     for first, last, replicas in sorted(ranges):
         yield range(first, last + 1), frozenset(Placement(replicas).all)
-
-
-def is_left_out(name: str, ranges: Collection[FormerRange]) -> bool:
-    """Whether there are former ranges, and a node had none of them."""
-    return bool(ranges) and not any([name in Placement(replicas).all for _, _, replicas in ranges])
 
 
 @frozen
@@ -101,22 +96,12 @@ class Holdings:
     """Peers that this node has copied from since its ring last changed."""
     withheld: dict[str, set[int]] = field(factory=dict)
     """For some of them, the slots that they have not sent completely, because of writes in doubt."""
-    unlisted: dict[str, set[str]] = field(factory=dict)
-    """For some of them, their primaries that are not in this node's `[[nodes]]`."""
     former_ring: View | None = None
-    """`ring` at the start; with seeds, before owners were last added."""
-    former_ranges: set[FormerRange] = field(factory=set)
-    """The ranges of former rings that peers or the data remember, until their replicas were read."""
-    past: PastRings = field(factory=PastRings)
-    """Empty with seeds."""
-    with_other_past: set[str] = field(factory=set)
-    """Peers whose ring before this node's edit was not `ring`, so that they may never have had its ranges."""
-    unread: list[str] = field(factory=list)
-    """A majority of former replicas that was deleted from `[[nodes]]`, and that this node does without."""
-    unread_before: frozenset[str] = frozenset()
-    """`unread` at the start."""
+    """`ring` at the start."""
+    held_ms: int = 0
+    """Since when the data has had `ring`; 0 without one."""
     elders: set[str] = field(factory=set)
-    """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
+    """Nodes that run with an older `[[nodes]]`, so that they may have its ranges. Used without a `ring`."""
     seen_with_keys: set[str] = field(factory=set)
     """Peers that had keys when this node met them without a `ring`. Their ranges have no cold start."""
     is_wiped: bool = False
@@ -147,8 +132,6 @@ class Holdings:
     """It was behind in this run, and has read enough replicas since."""
     were_most_behind: bool = False
     """When it caught up, so were most replicas of one of its ranges. Quorum writes may be lost."""
-    is_behind_on_formers: bool = False
-    """It has caught up after an edit, so not on the ranges that it gave up."""
     waits_for: str = ""
     """Why the initial sync cannot end, if only an operator or a returning node can change that."""
     _missing: tuple[View, list[Missing]] | None = None
@@ -157,16 +140,6 @@ class Holdings:
     def former_nodes(self) -> Mapping[str, Node]:
         """The nodes of `former_ring`."""
         return {} if self.former_ring is None else self.former_ring.nodes
-
-    @property
-    def held_ms(self) -> int:
-        """Since when the data has had `ring`; 0 without one."""
-        return 0 if self.ring is None else self.past.held_ms
-
-    @property
-    def is_being_added(self) -> bool:
-        """Whether peers still wait for the end of the edit that has added this node."""
-        return is_left_out(self.me, self.past.ranges())
 
     def recall(self, stored: Mapping[str, Any] | None, store: Store, view: View) -> None:
         """Read the stored holdings. Data without any is of an older version.
@@ -178,22 +151,18 @@ class Holdings:
         self.saved_syncs = saved_syncs_of(store.last_members)
         if stored:
             self.syncs = stored.get("syncs", 0)
-            self.former_ranges |= msgspec.convert(stored.get("former_ranges", ()), set[FormerRange])
             self.seen_with_keys.update(stored.get("seen_with_keys", ()))
             self.is_wiped = stored.get("is_wiped", False)
-            self.unread = list(stored.get("unread", ()))
-            self.unread_before = frozenset(self.unread)
         if store.is_superseded:
             return
         if stored and "ring" in stored:
             self.owner, self.ring = stored["owner"], _ring_of(stored, view)
             self.former_ring, self.is_guess, self.is_emptied = self.ring, stored.get("is_guess", False), False
-            self.began_ms = stored.get("began_ms", 0)
+            self.began_ms, self.held_ms = stored.get("began_ms", 0), stored.get("held_ms", 0)
             self.first_ring = stored.get("first_ring", 0)
             self.may_predate_moves = store.start.may_lack_writes or stored.get("may_predate_moves", False)
             self.may_predate_moves |= self.owner == self.me and self.syncs < self.saved_syncs
             self.held = union(stored.get("held", _slots_of(self.owner, self.ring)))
-            self.former_ranges.update(self.ranges_before(view.ring))
         elif stored is None and store.is_restored:
             own = {slot for part in self.missing(view) for slot in part.slots}
             used = {slot for slot, records in enumerate(store.records) if len(records)}
@@ -206,26 +175,17 @@ class Holdings:
                 self.elders.update([node.name for node in mates if node is not me])
 
     def remember(self, last_members: bytes, cluster: str, view: View) -> None:
-        """Note the rings of data that was lost, which show edits since. A plan shows these by itself."""
+        """Note the ring of data that was lost, unless it had a plan."""
         owner, members, plan = decode_members(last_members, cluster)
         if plan or owner != self.me or not all([is_on_ring(m, view.partitioner.ring_size) for m in members]):
             return
         nodes = nodes_of(members)
-        if not any([node.tokens for node in nodes]):
-            return
-        self.former_ring = View.of(nodes, view.partitioner)
-        self.former_ranges.update(former_ranges_of(last_members))
-        if self.former_ring.ring != view.ring:
-            self.former_ranges.update(ranges_of(self.former_ring))
+        if any([node.tokens for node in nodes]):
+            self.former_ring = View.of(nodes, view.partitioner)
 
     def stored(self) -> dict[str, Any]:
         """The holdings in the form that `recall` reads."""
-        both = {
-            "is_behind": self.is_behind,
-            "former_ranges": sorted(self.former_ranges),
-            "unread": self.unread,
-            **self.past.stored(),
-        }
+        both = {"is_behind": self.is_behind, "held_ms": self.held_ms}
         if self.ring is None:
             peers = {"elders": sorted(self.elders), "seen_with_keys": sorted(self.seen_with_keys)}
             return both | peers | {"has_lost_data": self.is_emptied, "is_wiped": self.is_wiped}
@@ -233,61 +193,6 @@ class Holdings:
         doubts = {"is_guess": self.is_guess, "may_predate_moves": self.may_predate_moves}
         origin = {"began_ms": self.began_ms, "first_ring": self.first_ring, "syncs": self.syncs}
         return both | doubts | origin | {"owner": self.owner, "ring": ring, "held": self.held}
-
-    def ranges_before(self, ring: int) -> tuple[FormerRange, ...]:
-        """The ranges of the last ring that this node remembers, other than the one with this number."""
-        view = self.ring if self.ring is None or self.ring.ring != ring else self.former_ring
-        if view is None or view.ring == ring:
-            return tuple(sorted(self.former_ranges))
-        return ranges_of(view)
-
-    def recall_past(self, stored: Mapping[str, Any], view: View, has_met: Callable[[str], bool]) -> None:
-        """Read the past rings, and add the one that an edit has just replaced."""
-        self.past.recall(stored)
-        if self.former_ring is not None and self.former_ring.ring != view.ring:
-            have_run = all(map(has_met, self.former_nodes.keys() - view.nodes.keys()))
-            self.past.note_own(self.past.dated(ranges_of(self.former_ring), have_run=have_run))
-
-    def note_past(self, name: str, history: History, view: View) -> bool:
-        """Note a peer's past rings, and wait for the replicas of those missed. Return whether any is new."""
-        before = self.past.rings, len(self.former_ranges)
-        self.past.note(history.past_rings)
-        # Without an edit here, the peer's other ring may be the next one, or a mistake.
-        if self.ring is not None and self.ring.ring != view.ring:
-            self.past.note([history.other_ring] if history.other_ring else [])
-            if history.former_ranges and history.former_ranges != ranges_of(self.ring):
-                self.with_other_past.add(name)
-            self._missing = None
-        if self.ring is not None and self.past.rings != before[0]:
-            self.former_ranges |= self.past.ranges(self.past.read_ms, besides=ranges_of(view))
-        return before != (self.past.rings, len(self.former_ranges))
-
-    def deleted(self, view: View) -> set[str]:
-        """The nodes that `view` lacks, and whose writes this node has not given up."""
-        formers = {name for _, names in _holders(self.former_ranges) for name in names}
-        return formers.union(self.unread) - view.nodes.keys()
-
-    def lost_for_others(self) -> set[int]:
-        """The slots that this node had in a former ring, if it has started empty.
-
-        Their new owners can only get them here: the other former replicas refuse them until they restart."""
-        formers = _holders(self.former_ranges) if self.ring is None else ()
-        return {slot for slots, names in formers if self.me in names for slot in slots}
-
-    def formers_of(self, part: Missing) -> list[frozenset[str]]:
-        """The other nodes that had a missing part: a set for each former range in it."""
-        if part.formers is None:
-            return self._groups(self.former_ranges, part)
-        return [part.formers, *self._groups(self.past.missed, part)]
-
-    def earlier_holders(self, part: Missing) -> list[frozenset[str]]:
-        """Like `formers_of`, for all past rings."""
-        return self._groups(self.past.ranges(), part)
-
-    def _groups(self, ranges: set[FormerRange], part: Missing) -> list[frozenset[str]]:
-        # With Dynomite's partitioners, two ranges can share a slot. That only makes the node more careful.
-        groups = [names - {self.me} for slots, names in _holders(ranges) if _common(slots, part.slots)]
-        return [names for names in groups if names and names != part.replicas]
 
     def is_no_source(self, ring: int) -> bool:
         """Whether a node with this ring must not rely on this one for the ranges of a former ring."""
@@ -314,7 +219,6 @@ class Holdings:
         self.found = union(self.found + held)
         self.read.add(name)
         self.withheld.pop(name, None)
-        self.unlisted.pop(name, None)
         if withheld:
             self.withheld[name] = withheld
 
@@ -344,13 +248,9 @@ class Holdings:
         """Note that the data has all of this node's ranges in `view`."""
         self.syncs = max(self.syncs, self.saved_syncs) + 1
         if self.ring is None or self.ring.ring != view.ring:
-            self.past.held_ms, self.past.is_shared = now_ms, False
+            self.held_ms = now_ms
         if self.ring is None:
-            self.past.note_read()  # it has `former_ranges` from its peers
-            formers = [names for _, names in _holders(self.former_ranges) if self.me in names]
-            has_formers = bool(formers) and all([names & (self.read - self.no_sources) for names in formers])
-            self.first_ring = 0 if has_formers else view.ring
-            self.held = spans_of(self.lost_for_others()) if has_formers else ()
+            self.first_ring, self.held = view.ring, ()
         elif view.ring != self.first_ring:
             self.first_ring = 0
         self._hold(view)
@@ -362,10 +262,8 @@ class Holdings:
     def take_back(self) -> None:
         """Note that the data has no range completely after all."""
         self.ring = self.former_ring = self._missing = None
-        self.began_ms = self.first_ring = 0
+        self.began_ms = self.first_ring = self.held_ms = 0
         self.held = ()
-        self.former_ranges.clear()
-        self.past.rings = ()
 
     def missing(self, view: View) -> list[Missing]:
         """The parts of this node's ranges in `view` that the data lacks."""
@@ -374,7 +272,7 @@ class Holdings:
         return self._missing[1]
 
     def _find_missing(self, view: View) -> Iterator[Missing]:
-        slot_of, former, between = view.partitioner.slot_of_position, self.ring, self._held_by_others(view)
+        slot_of, former = view.partitioner.slot_of_position, self.ring
         for part in view.ranges:
             if self.me not in part.placement.all:
                 continue
@@ -383,9 +281,6 @@ class Holdings:
             if former is None:
                 yield Missing(slots, replicas, None)
                 continue
-            for theirs, names in between:
-                if both := _common(theirs, slots):
-                    yield Missing(both, replicas, names)
             first, last = bisect_left(former.bounds, part.first), bisect_left(former.bounds, part.last)
             for before in former.ranges[first : last + 1]:
                 if self.owner not in before.placement.all:
@@ -396,16 +291,8 @@ class Holdings:
                     guessed = self.owner if self.me in before.placement.all else None
                     yield Missing(lacking, replicas, frozenset(formers), guessed)
 
-    def _held_by_others(self, view: View) -> list[tuple[range, frozenset[str]]]:
-        """The ranges that only others had in rings between `ring` and `view`. A copy here may be outdated."""
-        if self.ring is None or self.ring.ring == view.ring:
-            return []
-        holders = _holders(self.past.missed.difference(ranges_of(self.ring), ranges_of(view)))
-        return [(slots, names) for slots, names in holders if names.isdisjoint((self.owner, self.me))]
-
     def may_get_from(self, name: str, view: View) -> bool:
         """Whether the peer `name` may have missing data, and was not read yet."""
         return name not in self.read and any(
-            part.formers is None or name in part.replicas.union(part.formers, *self.earlier_holders(part))
-            for part in self.missing(view)
+            part.formers is None or name in part.replicas | part.formers for part in self.missing(view)
         )

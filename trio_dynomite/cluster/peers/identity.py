@@ -24,7 +24,6 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 from attrs import define
 
-from trio_dynomite.cluster.peers.holdings import has_other_slots
 from trio_dynomite.cluster.peers.likeness import expectation, find_namesake, is_alike
 from trio_dynomite.cluster.peers.seeds import address_of
 from trio_dynomite.data.stamp import milliseconds
@@ -32,7 +31,7 @@ from trio_dynomite.membership.member import decode_member
 from trio_dynomite.membership.stored import founders_of, is_beside_disks, since_ms_of
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import Ability
-from trio_dynomite.protocol.messages import Claim, Refuse, Report
+from trio_dynomite.protocol.messages import Claim, Refuse
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
@@ -49,7 +48,7 @@ LATER_S = 1.0
 _FOREIGN_S = 60.0
 """A refused node that has not called for this time has stopped."""
 _UNMET = "this node has yet to meet its own cluster"
-_encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
+_encode = msgspec.msgpack.encode
 Founders = frozenset[int]
 
 
@@ -83,7 +82,7 @@ class Identity:
             return
         self._has_begun = bool(self.run)
         roster, store = self.roster, self.roster.store
-        kept = _decode(store.metadata.identity) if store.metadata.identity else {}
+        kept = roster.members.last_ring.identity
         is_copy = kept.get("cluster") != self._cluster_name  # to begin another cluster
         is_own = kept.get("node") == roster.node.name
         if self.run:
@@ -108,7 +107,11 @@ class Identity:
             roster.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
             if store.start.has_lost_data:
                 roster.runs.since_ms = since_ms_of(store.last_members) if store.last_members else 0
-        holdings = self._holdings_of_copy(kept) if is_copy else kept.get("holdings")
+        holdings = kept.get("holdings")
+        if is_copy:  # it needs no former replica, and its new peers must not seem to be older
+            holdings = (
+                holdings | {"began_ms": 0} if holdings and roster.members.last_ring.has_other_slots else None
+            )
         roster.holdings.recall(holdings, store, roster.members.presumed_ring)
         roster.holdings.is_emptied &= self.is_durable or is_beside_disks(store.start.members)
         if roster.holdings.is_emptied and store.last_members:
@@ -116,18 +119,7 @@ class Identity:
         roster.members.keep()
         if is_own and not is_copy:
             self._recall_partitions(kept)
-        if not (is_copy or roster.members.is_open):
-            roster.holdings.recall_past(kept.get("holdings") or {}, roster.own.view, roster.runs.has_met)
-            roster.unlisted.recall(kept, roster.own.view.nodes, roster.turn.mono_s)
-            if self.awaits_deleted:
-                roster.unlisted.await_deleted(kept, roster.own.view.nodes, roster.holdings.former_nodes)
         self.keep()
-
-    def _holdings_of_copy(self, kept: dict[str, Any]) -> dict[str, Any] | None:
-        """A copy needs no former replica, unless `[[nodes]]` moves its ranges. Then that is an edit."""
-        roster, stored = self.roster, kept.get("holdings", {})
-        is_edit = not roster.members.is_open and has_other_slots(stored, roster.node.name, roster.own.view)
-        return stored | {"began_ms": 0} if is_edit else None  # or its new peers would seem to be older
 
     def _recall_partitions(self, kept: dict[str, Any]) -> None:
         """Outdated data may lack the end of a partition. Each failover since would look like a conflict."""
@@ -141,22 +133,6 @@ class Identity:
                 roster.conflicts.recall(
                     node.id, since_ms, heard_ms, has_relay=is_near and not kept["was_alone"]
                 )
-
-    def why_no_seeds(self) -> str:
-        """Why seeds cannot be turned on yet; "" if they can. With them, deleted nodes count as forgotten.
-
-        Ask before the stored identity is replaced."""
-        roster, stored = self.roster, self.roster.store.metadata.identity
-        kept = _decode(stored) if stored and roster.members.is_open else {}
-        had_no_seeds = "awaited" in kept and kept["cluster"] == self._cluster_name
-        if not had_no_seeds or roster.settings.accepts_loss:
-            return ""
-        if not (awaited := ", ".join(kept["awaited"] or roster.members.replaced())):
-            return ""
-        return (
-            f"nodes that were deleted from [[nodes]] may have data that this node lacks ({awaited}): start"
-            " without cluster.seeds until status shows no problem, or once with storage.accept_loss=true"
-        )
 
     def keep(self) -> None:
         """Store the identity, with the holdings, which describe the same data, and the times of starts."""
@@ -173,7 +149,7 @@ class Identity:
         if store.capabilities.can_list:
             stored["holdings"] = self.roster.holdings.stored()
             if not self.roster.members.is_open:
-                stored["awaited"] = sorted(self.roster.holdings.deleted(self.roster.own.view))
+                stored["awaited"] = sorted(self.roster.peers.keys() - self.roster.members.listed.keys())
             elif seeds := self.roster.members.seeds.stored():
                 stored["seeds"] = seeds
             stored["unknown_until"] = dict(self.roster.latecomers.entries())
@@ -184,10 +160,9 @@ class Identity:
             if stored["apart"] or not self.roster.has_served:  # a replica may yet tell of a loss
                 stored["found_ms"] = histories.lost_ranges.found_ms
             stored |= self.roster.runs.stored(self.roster.peers)
-        stored |= self.roster.unlisted.stored(self.roster.turn.mono_s)
         if self.run and (identity := _encode(stored)) != store.metadata.identity:
             store.metadata.keep_identity(identity)
-        self.roster.members.keep_past()
+        self.roster.members.keep_age()
 
     @property
     def _cluster_name(self) -> str:
@@ -222,21 +197,11 @@ class Identity:
         """Whether this node's records are there when it starts again."""
         return self.roster.node.name in self.durable_nodes
 
-    @property
-    def awaits_deleted(self) -> bool:
-        """Whether the writes of a deleted datacenter count for more than the memory that tombstones take."""
-        roster = self.roster
-        if roster.members.is_open or roster.settings.accepts_loss:
-            return False
-        return self.is_durable and (roster.store.capabilities.is_on_disk or roster.settings.writes_quorums)
-
-    def claim(
-        self, caller: Peer | None = None, report: Report | None = None, *, callee: str | None = None
-    ) -> list[Any] | None:
+    def claim(self, caller: Peer | None = None, *, callee: str | None = None) -> list[Any] | None:
         """The identity for a call to `callee`, or for the answer to a caller; None if none is sent."""
         if not self.run:
             return None
-        history, expects = self.roster.histories.own(caller, report, callee), None
+        history, expects = self.roster.histories.own(caller, callee), None
         if callee is not None:
             away = (peer.node for peer in self.roster.peers.values() if not peer.is_up)
             expects = expectation(callee, self.roster.members.seeds.all, away, self._running())
@@ -247,11 +212,11 @@ class Identity:
 
     # Incoming connections
 
-    def welcome(self, peer: Peer, claim: Claim, report: Report) -> list[Any] | None:
+    def welcome(self, peer: Peer, claim: Claim) -> list[Any] | None:
         """Accept the identity of a caller, and return the one for the answer."""
         self.join(claim.founders)
         self.roster.histories.hear(peer, claim.history)
-        return self.claim(peer, report)
+        return self.claim(peer)
 
     def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refuse | None:
         """Why the caller cannot be the first of `members`; None if it can."""
@@ -305,13 +270,6 @@ class Identity:
             return ""
         return f"{_UNMET}, and knows no {name!r}: give it cluster.seeds that run"
 
-    def note_refused(self, name: str, datacenter: str) -> None:
-        """Note a caller of this cluster that was refused."""
-        roster = self.roster
-        listed, now_s = roster.own.view.nodes, roster.turn.mono_s
-        if not roster.members.is_open and roster.unlisted.note_call(name, datacenter, listed, now_s):
-            self.keep()
-
     def why_foreign(self, claim: Claim, *, is_familiar: bool = True) -> str | None:
         """Why a node belongs to another cluster of the same name; None if it does not."""
         if not claim.founders or not self.founders or claim.founders & self.founders:
@@ -347,7 +305,6 @@ class Identity:
     def met(self, peer: Peer, claim: Claim) -> None:
         """Note the identity of a peer that accepted this node; drop connections of other processes with its
         name."""
-        self._note_if_deleted(peer)
         peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
         self.roster.histories.hear_answer(peer, claim.history)
         for acceptor in list(self.roster.acceptors):
@@ -367,7 +324,6 @@ class Identity:
             if self.roster.members.is_unknown_to(peer):
                 self.roster.holdings.elders.add(peer.name)
                 self.keep()
-            self._note_if_deleted(peer)
         is_welcome = any(other.is_up for other in self.roster.peers.values())
         if refusal.code == TAKEN and not is_welcome and not self.is_taken:
             self.is_taken = True
@@ -380,23 +336,6 @@ class Identity:
     def has_met(self, peer: Peer) -> bool:
         """Whether a peer has accepted this node's data at some time. Older versions tell no runs."""
         return peer.was_learned or self.roster.runs.has_met(peer.name)
-
-    def has_deleted_us(self, peer: Peer) -> bool:
-        """Whether this node was deleted from the `[[nodes]]` with which a peer last ran."""
-        members = self.roster.members
-        return not members.is_open and members.is_unknown_to(peer) and self.has_met(peer)
-
-    def _note_if_deleted(self, peer: Peer) -> None:
-        """Note that this node misses deletions, if a peer has run without it until now.
-
-        A minority keeps its tombstones only within a datacenter, and if a node has a disk. Otherwise, its
-        cutoff must not drop records here: the rest may have acknowledged them."""
-        roster, peers = self.roster, self.roster.peers.values()
-        is_safe = self.durable_nodes and not roster.is_far(peer)
-        if self.has_deleted_us(peer) and (
-            is_safe or 2 * sum(map(roster.members.is_unknown_to, peers)) > len(peers)
-        ):
-            roster.runs.unlisted_ms = roster.turn.now_ms
 
     def unproven(self, peer: Peer, reason: str) -> None:
         """Handle a peer with another secret or authority. That counts as a refusal, whichever is wrong."""
@@ -481,9 +420,12 @@ class Identity:
         here[self.roster.node.name] = self.data
         if members.is_open:  # there is no list of all nodes: all known ones must be connected
             return list(here.values()) if members.seeds.are_among(here) else []
-        electors = set(self.durable_nodes or members.known)
+        owners = {name for name, node in roster.own.view.nodes.items() if node.tokens}
+        electors = owners.intersection(self.durable_nodes) or owners
         voices = [data for name, data in here.items() if name in electors]
-        return voices if 2 * len(voices) > len(electors) and 2 * len(here) > len(members.known) else []
+        return (
+            voices if 2 * len(voices) > len(electors) and 2 * len(here.keys() & owners) > len(owners) else []
+        )
 
 
 def _two(name: str, yours: int, own: int) -> str:

@@ -9,8 +9,6 @@ from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.cluster.peers.sync import knows_formers
 from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.frames import Ability
-from trio_dynomite.topology.view import Placement
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.holdings import Missing
@@ -33,11 +31,10 @@ def warm_up(roster: Roster, waited_s: float) -> None:
     is_time = waited_s > roster.settings.warm_up_s and not roster.syncs
     if (unheard and not is_time) or roster.syncs.to_copy():
         return
-    reason = _why_unlisted(roster, unheard) or _why_wait(roster) or roster.coordinator.why_not_serve()
+    reason = _why_wait(roster)
     if is_time and roster.settings.accepts_loss and not roster.has_served and not roster.identity.is_refused:
         if reason:
             roster.log("data.given_up", reason=reason)
-        roster.holdings.unread = []
         _finish(roster)
     elif not reason and (not unheard or _may_begin(roster, unheard)):
         _finish(roster)
@@ -67,14 +64,11 @@ def _finish(roster: Roster) -> None:
     if not roster.has_served:
         roster.note_minority()
     roster.holdings.complete(roster.own.view, roster.turn.now_ms)
-    check_past(roster)
     check_quorums(roster)
     roster.identity.keep()
     records = roster.store.records
-    # After a kill, the former `[[nodes]]` would count the slots that it has given away as complete.
-    is_edited = not roster.members.is_open and before is not None and before.ring != roster.own.view.ring
     has_grown = before is not None and bool(missing)  # former owners give up empty slots, too
-    if is_edited or has_grown or any(len(records[slot]) for part in missing for slot in part.slots):
+    if has_grown or any(len(records[slot]) for part in missing for slot in part.slots):
         roster.unsaved.copied(partial(_note_saved, roster, roster.holdings.syncs))
     if roster.own.state is not NodeState.NORMAL:
         roster.coordinator.set_state(NodeState.NORMAL)
@@ -104,31 +98,6 @@ def begin_again(roster: Roster, name: str) -> None:
         roster.coordinator.set_state(NodeState.WRITES_ONLY)
 
 
-def check_past(roster: Roster) -> None:
-    """Update the past rings with what the peers have reported."""
-    past = roster.holdings.past
-    if roster.members.is_open or not roster.own.has_all_data:
-        return
-    before = past.is_shared, past.rings
-    past.is_shared = past.is_shared or _is_ring_shared(roster)
-    if past.rings and not roster.holdings.former_ranges and _have_all_stored_ring(roster):
-        past.rings = ()
-    if before != (past.is_shared, past.rings):
-        roster.identity.keep()
-
-
-def _is_ring_shared(roster: Roster) -> bool:
-    ring, here = roster.own.view.ring, roster.node.datacenter
-    return any([peer.ring == ring and peer.node.datacenter == here for peer in roster.awake])
-
-
-def _have_all_stored_ring(roster: Roster) -> bool:
-    ring, peers = roster.own.view.ring, roster.peers.values()
-    return all(
-        [one.ring == ring and one.has_all_data and not one.abilities & Ability.UNSAVED for one in peers]
-    )
-
-
 def check_quorums(roster: Roster) -> None:
     """Decide whether this node counts for quorums, and report a change to its peers."""
     own, holdings = roster.own, roster.holdings
@@ -147,8 +116,7 @@ def check_quorums(roster: Roster) -> None:
             connected = {peer.name for peer in roster.peers.values() if peer.is_open}
             is_catching_up = not _may_have_lost_writes(roster, read | connected)
         else:
-            holdings.is_behind_on_formers = bool(_former_groups(roster))
-            groups = [names for names in _quorum_groups(roster) if roster.node.name in names]
+            groups = [names for names in roster.local_groups() if roster.node.name in names]
             holdings.were_most_behind = any([_are_most_behind(roster, names) for names in groups])
             roster.runs.caught_up()
             roster.identity.keep()
@@ -165,14 +133,14 @@ def _is_ring_confirmed(roster: Roster) -> bool:
 
 
 def _may_lack_owners(roster: Roster) -> bool:
-    """Like `Members.may_lack_others`, also if this node knows others, but no owner confirms its ring."""
+    """Like `Members.may_lack_others`, also if no owner, or node that will be one, confirms its ring."""
     members, nodes = roster.members, roster.own.view.nodes
     if members.may_lack_others:
         return True
     if not (members.unmet_seeds or (members.lacks_list and roster.holdings.may_predate_moves)):
         return False
     agreeing = [peer.name for peer in roster.peers.values() if peer.is_up and peer.has_same_ring]
-    return not any([nodes[name].tokens for name in agreeing if name in nodes])
+    return not any([nodes[name].tokens or members.known[name].pending for name in agreeing if name in nodes])
 
 
 def _may_lack_most(roster: Roster) -> bool:
@@ -183,7 +151,7 @@ def _may_lack_most(roster: Roster) -> bool:
     members, peers = roster.members, roster.peers.values()
     place = members.own.datacenter, members.own.rack
     is_one_rack = {(peer.node.datacenter, peer.node.rack) for peer in peers} == {place}
-    has_met_none = members.known.keys() <= members.suggested.keys()
+    has_met_none = members.known.keys() <= members.listed.keys()
     cannot_count = members.lacks_list and (is_one_rack or not has_met_none)
     if not (cannot_count or members.seeds.are_most_unmet(members.known, or_half=is_one_rack)):
         return False
@@ -203,7 +171,7 @@ def _may_have_lost_writes(roster: Roster, read: set[str]) -> str:
     if roster.settings.accepts_loss or not roster.store.capabilities.can_list:
         return ""
     awaited: set[str] = set()
-    for names in _quorum_groups(roster):
+    for names in roster.local_groups():
         others = [roster.peers[name] for name in names if name in roster.peers]
         unread = [peer for peer in others if peer.name not in read]
         if roster.node.name in names and 2 * (len(unread) + 1) > len(names):
@@ -214,24 +182,6 @@ def _may_have_lost_writes(roster: Roster, read: set[str]) -> str:
 
 def _are_most_behind(roster: Roster, names: tuple[str, ...]) -> bool:
     return 2 * (len(roster.runs.were_behind.intersection(names)) + 1) > len(names)
-
-
-def _quorum_groups(roster: Roster) -> set[tuple[str, ...]]:
-    """The local replicas of each range, now and before an edit of `[[nodes]]`."""
-    return roster.local_groups() | _former_groups(roster)
-
-
-def _former_groups(roster: Roster) -> set[tuple[str, ...]]:
-    """With a plan, there are none: its moves wait for a majority that counts for quorums."""
-    formers = roster.holdings.former_ranges if roster.members.plans.plan is None else ()
-    return {Placement(replicas).in_datacenter(roster.node.datacenter) for _, _, replicas in formers}
-
-
-def former_partners(roster: Roster) -> list[Peer]:
-    """The peers that this node must read because it is behind, even if they share no slot any more."""
-    groups = _former_groups(roster) if roster.holdings.is_behind else ()
-    names = {name for group in groups if roster.node.name in group for name in group}
-    return [roster.peers[name] for name in sorted(names) if name in roster.peers]
 
 
 def may_have_data(roster: Roster, peer: Peer) -> bool:
@@ -248,29 +198,14 @@ def _why_wait(roster: Roster) -> str:
     return ""
 
 
-def _why_unlisted(roster: Roster, unheard: list[Peer]) -> str:
-    """Why this node waits for nodes that were deleted from its `[[nodes]]`; "" if it does not."""
-    names = _unlisted(roster, unheard)
-    if not names or _may_begin(roster, unheard):
-        return ""
-    return f"nodes that may have its keys still serve, but are not in [[nodes]] ({', '.join(names)})"
-
-
-def _unlisted(roster: Roster, peers: list[Peer]) -> list[str]:
-    """The primaries of these peers that this node cannot read. They may have the only copy of a range."""
-    return sorted({name for peer in peers for name in roster.holdings.unlisted.get(peer.name, ())})
-
-
 def _why_missing(roster: Roster, part: Missing) -> str:
     withholding = roster.holdings.withholding(part) & roster.peers.keys()
     read, replicas = (
         roster.holdings.read - withholding,
         [roster.peers[name] for name in sorted(part.replicas)],
     )
-    if serving := [peer for peer in replicas if peer.name in read and peer.is_serving and peer.has_all_data]:
-        # With another `[[nodes]]`, a peer has all data of other ranges.
-        has_part = roster.members.is_open or any(peer.has_same_ring for peer in serving)
-        return "" if has_part else _why_unread(roster, part, read)
+    if any([peer.name in read and peer.is_serving and peer.has_all_data for peer in replicas]):
+        return ""
     if doubting := sorted(name for name in withholding if may_have_data(roster, roster.peers[name])):
         return f"the nodes that have them wait for the outcome of writes in doubt ({', '.join(doubting)})"
     if part.formers is not None:
@@ -282,16 +217,14 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         sources = (formers & read) - roster.holdings.no_sources
         is_lacking = not sources or _must_find(roster, part)
         reason = _why_moved(roster, sorted(formers - read)) if is_lacking else ""
-        return reason or _why_unread(roster, part, read) or _why_handed_over(roster, part, formers, sources)
+        return reason or _why_handed_over(roster, part, formers, sources)
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
     if awaited := _elders(roster, part):
         if roster.members.is_open:
             return f"nodes that may have them do not answer ({awaited})"
         return f"nodes that may have them must restart with this node in [[nodes]] ({awaited})"
-    if not roster.members.is_open and (removed := roster.holdings.elders - roster.own.view.nodes.keys()):
-        return f"nodes that may have them are not in [[nodes]] ({', '.join(sorted(removed))})"
-    if reason := _why_unread(roster, part, read) or _why_others_lack(roster, part, read):
+    if reason := _why_others_lack(roster, part, read):
         return reason
     # Lost data shows that this is no cold start: any one replica may have the last copy.
     is_emptied = roster.holdings.is_emptied
@@ -307,34 +240,20 @@ def _why_missing(roster: Roster, part: Missing) -> str:
     return ""
 
 
-def _why_unread(roster: Roster, part: Missing, read: set[str]) -> str:
-    """Why a part cannot be served, because no node was read that had one of the former ranges in it."""
-    holdings = roster.holdings
-    sources, groups = read - holdings.no_sources, holdings.formers_of(part)
-    if not all([names & (sources - holdings.with_other_past) for names in groups]):
-        groups += holdings.earlier_holders(part)
-    unread = [sorted(names - read) for names in groups if not names & sources]
-    return next(filter(None, [_why_moved(roster, names) for names in unread]), "")
-
-
 def _elders(roster: Roster, part: Missing) -> str:
     """The unread nodes that may have had a range before this node was added: its replicas, and this rack.
 
-    In memory, these may have restarted empty. Then any node that runs with the former list may have it.
-    Until a peer has told the former ring, those nodes are also the only ones that are known to be older."""
-    peers, here = roster.peers.values(), (roster.node.datacenter, roster.node.rack)
-    is_untold = not (roster.members.is_open or roster.holdings.former_ranges)
-    members = roster.members
-    has_joined = roster.members.is_open and any(peer.is_serving for peer in peers)
+    Without seeds, those that refuse it run with the former `[[nodes]]`, and may have any range."""
+    members, peers, here = roster.members, roster.peers.values(), (roster.node.datacenter, roster.node.rack)
+    has_joined = members.is_open and any(peer.is_serving for peer in peers)
     return ", ".join(
         peer.name
         for peer in peers
         if (peer.name in roster.holdings.elders or has_joined)
         and (
-            is_untold
+            not members.is_open
             or peer.name in part.replicas
             or (peer.node.datacenter, peer.node.rack) == here
-            or (not members.is_open and members.is_unknown_to(peer) and not members.keeps_data(peer.name))
         )
         and peer.name not in roster.holdings.read
         and may_have_data(roster, peer)
@@ -356,26 +275,19 @@ def _why_handed_over(roster: Roster, part: Missing, formers: frozenset[str], sou
     names, may_be_backup = ", ".join(sorted(sources or formers)), roster.holdings.may_predate_moves
     if sources:
         return f"their former nodes do not have them, as after a restore from before their move ({names})"
-    if may_be_backup and roster.members.is_open and formers.isdisjoint(roster.peers):
+    if may_be_backup and formers.isdisjoint(roster.peers):
         return f"this node's data is older than the removal of their former nodes ({names})"
     return ""
 
 
 def _why_others_lack(roster: Roster, part: Missing, read: set[str]) -> str:
     """Why an empty node must not serve a range that nodes with data lack. They would trust it."""
-    holdings, sources = roster.holdings, read - roster.holdings.no_sources
+    sources = read - roster.holdings.no_sources
     if not _must_find(roster, part):
         return ""
     replicas = [roster.peers[name] for name in sorted(part.replicas & sources)]
     if waiting := [peer.name for peer in replicas if peer.has_same_ring and not peer.has_all_data]:
         return f"their replicas lack them, too ({', '.join(waiting)})"
-    groups = holdings.formers_of(part) or (holdings.earlier_holders(part) if holdings.is_being_added else [])
-    formers = frozenset[str]().union(*groups)
-    # If it or a former owner was wiped, no backup is needed to explain the loss.
-    was_wiped = holdings.is_emptied or (holdings.is_behind and not holdings.is_being_added)
-    is_added = holdings.seen_with_keys and not was_wiped
-    if is_added and groups and all([names & sources for names in groups]):
-        return _why_handed_over(roster, part, formers, formers & sources)
     return ""
 
 
@@ -395,9 +307,6 @@ def _why_moved(roster: Roster, formers: list[str]) -> str:
     peers = [roster.peers[name] for name in formers if name in roster.peers]
     if awaited := [peer.name for peer in peers if may_have_data(roster, peer)]:
         return f"the nodes that have them do not answer ({', '.join(awaited)})"
-    deleted = [] if roster.members.is_open else [name for name in formers if name not in roster.peers]
-    if deleted and (roster.identity.durable_nodes or roster.holdings.is_emptied or not peers):
-        return f"the nodes that had them are not in [[nodes]] ({', '.join(deleted)})"
     return ""
 
 
@@ -435,10 +344,6 @@ def _may_begin(roster: Roster, unheard: list[Peer]) -> bool:
         return True
     silent = [peer for peer in unheard if _is_silent(roster, peer)]
     if 2 * len(silent) < len(roster.peers) + 1:
-        return True
-    # Peers with another `[[nodes]]` are copied, but never synced. Their restart waits for this node.
-    copied = [peer for peer in silent if not peer.has_same_ring and peer.name in roster.holdings.read]
-    if copied == silent and not roster.members.is_open and not _unlisted(roster, copied):
         return True
     learned = [peer for peer in roster.peers.values() if peer.is_serving and peer.synced]
     known = {slot for peer in learned for slot in roster.replica.slots_shared_with(peer)}

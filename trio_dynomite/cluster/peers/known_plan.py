@@ -4,15 +4,17 @@ Plans travel and are stored with the members. A node takes a plan only when it k
 node that is no member owns nothing: that is how CLUSTER FORGET works on a planned ring.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 import msgspec
-from attrs import define, evolve
+from attrs import define, evolve, field
 
 from trio_dynomite.membership.member import Member, Status
 from trio_dynomite.membership.ring import nodes_of
 from trio_dynomite.model import Node
 from trio_dynomite.protocol.calls import Vote
+from trio_dynomite.topology.changes import PlanError
+from trio_dynomite.topology.listed import renamed_places
 from trio_dynomite.topology.plan import (
     OWNED,
     TARGET,
@@ -39,6 +41,8 @@ class KnownPlan:
     """The encoded plan, and this node's vote on its next version."""
     has_left: bool = False
     """This node was removed, so it does not ask for a share again."""
+    listed: Collection[Node] = field(factory=tuple)
+    """Without seeds, the nodes of the file. It may give the racks of the plan other names."""
 
     @property
     def packed(self) -> bytes:
@@ -54,7 +58,7 @@ class KnownPlan:
         plan, before = decode_plan(packed), self.plan
         if before is not None and not plan.supersedes(before):
             return False
-        if not all([share.name in members for share in plan.shares]) or why_misplaced(members[self.me], plan):
+        if not all([share.name in members for share in plan.shares]) or self.why_not(members[self.me], plan):
             return False
         if before is None:
             owners = {name for name, node in last_ring.items() if node.tokens}
@@ -66,11 +70,29 @@ class KnownPlan:
         self.plan, self.vote = plan, msgspec.structs.replace(NO_VOTE, plan=packed)
         return True
 
+    def why_not(self, member: Member, plan: Plan | None) -> str | None:
+        """Why a member cannot run in the rack that it names: the rack of its share would lose a replica."""
+        if plan is not None and self.listed:
+            try:
+                renamed_places(plan.shares, self.listed)
+            except PlanError as refusal:
+                return str(refusal)
+            return None
+        share = plan and plan.share(member.name)
+        if not share or share.place == (member.datacenter, member.rack):
+            return None
+        return (
+            f"the ring's plan has {member.name} in {'/'.join(share.place)}, and its file in"
+            f" {member.datacenter}/{member.rack}: change the file back. To move the node, stop it, `remove`"
+            " it, and start it without its directory"
+        )
+
     def facts(self) -> dict[str, int]:
         """The version, and this node's number of slots now and after the moves."""
         share = self.plan and self.plan.share(self.me)
         rack = self.plan.racks()[share.place] if self.plan and share else []
-        slots, target = (slot_counts(rack, layout).get(self.me, 0) for layout in (OWNED, TARGET))
+        size = self.plan.ring_size if self.plan else 0
+        slots, target = (slot_counts(rack, layout, size).get(self.me, 0) for layout in (OWNED, TARGET))
         return {"version": self.plan.version if self.plan else 0, "slots": slots, "target_slots": target}
 
     def stored(self) -> bytes:
@@ -94,7 +116,8 @@ class KnownPlan:
         """The nodes of the ring, with their tokens. The rack of a share overrides an announced one."""
         if self.plan is None:
             return with_owner(nodes_of(members.values()))
-        shares = {share.name: share for share in self.plan.shares}
+        places = renamed_places(self.plan.shares, self.listed)
+        shares = {one.name: msgspec.structs.replace(one, place=places[one.place]) for one in self.plan.shares}
         present = [members[name] for name in sorted(members) if _is_member(members[name])]
         return with_owner([_placed(member.node, shares.get(member.name), layout) for member in present])
 
@@ -103,18 +126,6 @@ class KnownPlan:
         named = self.plan.forgotten if self.plan else ()
         found = [(members[name], incarnation) for name, incarnation in named if name in members]
         return [evolve(one, incarnation=incarnation, status=Status.FORGOTTEN) for one, incarnation in found]
-
-
-def why_misplaced(member: Member, plan: Plan | None) -> str | None:
-    """Why a member cannot run in the rack that it names: the rack of its share would lose a replica."""
-    share = plan and plan.share(member.name)
-    if not share or share.place == (member.datacenter, member.rack):
-        return None
-    return (
-        f"the ring's plan has {member.name} in {'/'.join(share.place)}, and its file in"
-        f" {member.datacenter}/{member.rack}: change the file back. To move the node, stop it, `remove` it,"
-        " and start it without its directory"
-    )
 
 
 def _placed(node: Node, share: Share | None, layout: Layout) -> Node:

@@ -44,7 +44,7 @@ class LostRanges:
         if holdings.ring is None and (holdings.is_wiped or holdings.is_emptied):
             # A wiped peer may have copied the keys of its other ranges already.
             survivors = (holdings.seen_with_keys - runs.were_behind) | runs.saw_later_run
-            lost = [one for one in missing if not survivors & one.replicas.union(*holdings.formers_of(one))]
+            lost = [one for one in missing if not survivors & one.replicas]
         self.is_in_this_run |= bool(lost)
         self.hear([(part.slots[0], part.slots[-1], now_ms) for part in lost], has_served=True)
 

@@ -7,10 +7,12 @@ versions of a member, the one with the higher precedence wins (`membership/membe
 The plan of the ring travels with them (`known_plan.py`). If a change affects the ring, the ring is rebuilt
 (`Engine.adopt`).
 
-A node with configured tokens and no data announces them as **pending**, without an incarnation, so what
-others know of it stays valid. If they know it as an owner, or nobody serves, it owns its tokens immediately.
-Otherwise it is new in a running cluster, and copies first (`coordinator/moves/pending.py`). It assumes the
-same of the other processes of its machine, which its file cannot help listing.
+The tokens of a file are **pending** until the node's data or a peer shows their node as an owner. They have
+no incarnation, so what others know stays valid. Only a node that begins a cluster makes them real. A node
+that is new in a running one asks the plan for its slots, and copies them first (`coordinator/moves/`).
+
+Without seeds, the members are the nodes of the file, and those of the ring that the file lacks. The ring is
+the plan, or else the one that the node's data has, or else that of a peer with data, or else the file's.
 """
 
 from __future__ import annotations
@@ -23,20 +25,16 @@ from typing import TYPE_CHECKING, Any
 import xxhash
 from attrs import define, evolve, field
 
-from trio_dynomite.cluster.peers.known_plan import KnownPlan, why_misplaced
+from trio_dynomite.cluster.peers.known_plan import KnownPlan
+from trio_dynomite.cluster.peers.last_ring import LastRing
 from trio_dynomite.cluster.peers.latecomers import LATECOMERS
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.cluster.peers.seeds import SOURCE, Address, Seeds, address_of
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
 from trio_dynomite.membership.ring import as_owner, is_on_ring, is_token_taken, overruled, why_not_beside
-from trio_dynomite.membership.stored import (
-    decode_members,
-    encode_members,
-    is_beside_disks,
-    plan_of_other_cluster,
-)
-from trio_dynomite.model import FormerRange, Node, NodeState
+from trio_dynomite.membership.stored import decode_members, encode_members, is_beside_disks
+from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.calls import (
     ExchangeMembers,
     Forgetting,
@@ -47,6 +45,8 @@ from trio_dynomite.protocol.calls import (
 )
 from trio_dynomite.protocol.frames import PROTOCOL
 from trio_dynomite.storage.authors import has_other_authors
+from trio_dynomite.topology.listed import digest_of, renamed_places
+from trio_dynomite.topology.plan import Plan
 from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
@@ -97,7 +97,7 @@ class Members:
     on_left: Callable[[Peer], None] = lambda peer: None
     """Called with a peer that has left the cluster."""
     _has_begun: bool = False
-    _kept_past: tuple[set[FormerRange], int] | None = None
+    _kept_since_ms: int | None = None
     _lacks_members: bool = False
     """The data is of an older version, which did not store the members."""
     had_others: bool = False
@@ -117,11 +117,12 @@ class Members:
     _digest: int | None = None
     _incarnation: int = 0
     """The lowest with which this run announces itself."""
-    suggested: dict[str, tuple[int, ...]] = field(factory=dict)
-    """The tokens that its file gives to each node."""
+    listed: dict[str, Node] = field(init=False)
+    """The nodes of its file."""
 
     def __attrs_post_init__(self) -> None:
-        self.plans = KnownPlan(self.roster.node.name)
+        self.listed = {name: member.node for name, member in self.known.items()}
+        self.plans = KnownPlan(self.roster.node.name, listed=self.listed.values())
         self.roster.latecomers.on_heard = self._spread_latecomers
         self.roster.replica.unread_until = partial(self.roster.latecomers.latest, self._is_unread)
         self.roster.broadcasts.listen(PlanChanged, self._on_plan)
@@ -138,7 +139,7 @@ class Members:
         self.is_open, self.is_introduced, self.wait_s = True, False, wait_s
         self.seeds.silent = [SOURCE]  # opening the ports can take longer than `wait_s`
         self._incarnation = self.own.incarnation
-        self.suggested = {name: member.tokens for name, member in self.known.items()}
+        self.plans.listed = ()
         if self.roster.settings.without_seeds:
             self._put(evolve(self.own, incarnation=0))
 
@@ -160,28 +161,23 @@ class Members:
         return bool(self.own.pending) and not self.own.incarnation
 
     def _withhold_tokens(self, stored: list[Member]) -> None:
-        """Make the tokens pending, unless the data is that of an owner."""
-        own, store, settings = self.own, self.roster.store, self.roster.settings
-        was_pending = any([one.name == own.name and one.pending for one in stored])
-        is_new = was_pending or not (stored or store.is_restored)
-        if is_new and settings.has_tokens and store.capabilities.can_list and not settings.accepts_loss:
-            self._withhold()
-            announced = [one for one in stored if one.incarnation and one.status is not Status.FORGOTTEN]
-            self._was_learner = any([one.tokens for one in announced])
-            for one in self._unheard_siblings():
+        """Make the tokens of the file pending, except those of the stored owners."""
+        store, names = self.roster.store, [one.name for one in stored]
+        is_of_older_version = store.is_restored and not stored
+        if is_of_older_version or not store.capabilities.can_list or self.roster.settings.accepts_loss:
+            return
+        owners = [one for one in stored if one.tokens and one.status is not Status.FORGOTTEN]
+        for one in [one for one in self.known.values() if one.tokens and one.name not in names]:
+            if one is not self.own:
                 self._put(evolve(one, tokens=(), pending=one.tokens))
+        is_known = self.own.name in names or not stored  # with another node's data, it takes that one's place
+        if self.own.tokens and is_known and self.own.name not in [one.name for one in owners]:
+            self._withhold()
+            self._was_learner = any([one.incarnation for one in owners])
 
-    def _unheard_siblings(self) -> list[Member]:
-        """The other processes of this machine that have not announced themselves."""
-        siblings = self.roster.settings.siblings
-        return [one for one in self.known.values() if one.name in siblings and not one.incarnation]
-
-    def _stop_withholding(self, told: Collection[Member] = ()) -> None:
-        """Own the pending tokens. If this node is not new, neither are processes that only its file knows."""
-        names = {member.name for member in told}
-        siblings = [one for one in self._unheard_siblings() if self._may_be_owner and one.name not in names]
-        for one in (self.own, *siblings):
-            self._put(as_owner(one))
+    def _unheard(self) -> list[Member]:
+        """The members that may yet turn out to be owners, as they are then."""
+        return [as_owner(one) for one in self.known.values() if one.pending and not one.incarnation]
 
     def _withhold(self) -> None:
         self._withheld_s = self.roster.turn.mono_s
@@ -217,48 +213,35 @@ class Members:
             self._withhold_if_unused()
         return encode_member(self._now(self.own))
 
-    def own_tokens(self, others: Iterable[Member] = ()) -> None:
-        """Become the owner of the pending tokens, in one change of the ring with these other new nodes."""
-        # Two incarnations higher, because a node may just be announcing its pending tokens with the next.
-        owners = [
-            evolve(as_owner(one), incarnation=after(after(one.incarnation)), status=Status.ALIVE)
-            for one in others
-        ]
-        self._stop_withholding()
-        for member in owners:
-            self._put(member)
-        self._renew(owners)
+    def _own_tokens(self) -> None:
+        self._put(as_owner(self.own))
+        self._renew()
 
-    def _is_made_owner(self, member: Member) -> bool:
-        """Whether this entry comes from a node of this rack that has taken the tokens for both."""
-        own = self.own
-        is_ours = member.name == own.name and member.tokens == own.pending
-        is_newer = 0 < own.incarnation < member.incarnation and member.status is not Status.FORGOTTEN
-        return bool(own.pending) and is_ours and is_newer
-
-    def _renew(self, news: Iterable[Member] = ()) -> None:
+    def _renew(self) -> None:
         self._announce(self.own.tokens)
         self.keep()
         self._update_ring()
-        self._spread([self.own, *news])
+        self._spread([self.own])
 
     def _find_out(self, name: str, told: list[Member]) -> str | None:
         """Decide from all members that node `name` knows whether this node is new.
 
-        Return why it cannot join, if an older node has not checked its pending tokens."""
+        Return why it cannot join, if its tokens are taken."""
         by_name = {member.name: member for member in told}
         us, teller = by_name.get(self.own.name), by_name.get(name)
         if not self._may_be_owner or us is None or teller is None:
             return None
         owners = [evolve(member, pending=()) for member in self.known.values()]
-        if reason := why_not_beside(self.own, owners, self._ring_size):
+        reason = why_not_beside(self.own, owners, self._ring_size)
+        if reason and self.roster.settings.has_tokens:
             return reason
-        if teller.state is NodeState.NORMAL:
-            is_new = bool(us.pending) or us.status is Status.FORGOTTEN
+        if teller.state is NodeState.NORMAL or (teller.tokens and teller.incarnation):
+            is_new = not us.tokens or us.status is Status.FORGOTTEN
             if is_new and (not self.roster.has_served or self._is_empty):
+                self._put(evolve(self.own, pending=()) if reason else self.own)
                 self._renew()
             else:
-                self.own_tokens()
+                self._own_tokens()
         return None
 
     @property
@@ -266,20 +249,29 @@ class Members:
         return any([self.state_of(member) is NodeState.NORMAL for member in self.known.values()])
 
     def _begin_ring(self) -> None:
-        """Own the tokens, since no serving node was reached. If there is none, so do all that start now."""
-        if not self._does_any_serve:
-            others = [one for one in self.known.values() if one is not self.own]
-            starting = [as_owner(one) for one in others if one.pending and not one.incarnation]
-            for member in starting:
+        """Own the tokens, since no owner was reached. If there is none, so do all others that are known."""
+        has_owner = any([one.tokens and one.incarnation for one in self.known.values()])
+        others = [one for one in self._unheard() if one.name != self.own.name]
+        if others and not (has_owner or self._does_any_serve or self.roster.holdings.ring):
+            for member in others:
                 self._put(member)
-            if starting:
-                self._spread(starting)
-        self.own_tokens()
+            self._spread(others)
+        if self._may_be_owner:
+            self._own_tokens()
+        else:
+            self.keep()
+            self._update_ring()
 
     # Across restarts
 
+    @property
+    def last_ring(self) -> LastRing:
+        """What the last run has stored."""
+        roster, partitioner = self.roster, self.roster.own.view.partitioner
+        return LastRing(roster.store, roster.settings, partitioner, self.own, self.listed, self.is_open)
+
     def begin(self, *, had_no_seeds: bool) -> None:
-        """Read the members from the open store. Without seeds, the configuration replaces them.
+        """Read the members from the open store.
 
         They are not stored yet, since the holdings may need the former ones."""
         is_first, self._has_begun = not self._has_begun, True
@@ -301,9 +293,50 @@ class Members:
             self._recall(owner, stored, plan)
         elif self.is_open and is_first:
             self._withhold_tokens([])
-        elif is_beside_disks(data):
-            self._note_durability(decode_members(data, self.roster.settings.cluster)[1])
+        elif not self.is_open:
+            self._recall_ring()
         self.on_plan()
+
+    def _recall_ring(self) -> None:
+        """Without seeds, go on with the ring of the last run."""
+        owner, stored, plan = self.last_ring.members
+        if is_beside_disks(self.roster.store.last_members):
+            self._note_durability(stored)
+        self.plans.recall(plan, is_own=owner == self.own.name)
+        self._use_ring(stored if self.plans.plan is not None else self.last_ring.ring())
+
+    def _use_ring(self, members: list[Member]) -> None:
+        """Without seeds, take the nodes and tokens of the plan, or else of `members`.
+
+        A deleted node that has left stays a member while it runs, so that it can forward requests."""
+        plan = self.plans.plan
+        if plan is None and not any([one.tokens for one in members]):
+            return
+        if plan is None:
+            plan = Plan.of([one.node for one in members], 0, spreads=True)
+        places = renamed_places(plan.shares, self.listed.values())
+        shares, peers = {share.name: share for share in plan.shares}, self.roster.peers
+        for name, member in ({one.name: one for one in members} | self.known).items():
+            if share := shares.get(name):
+                datacenter, rack = places[share.place]
+                self._put(evolve(member, datacenter=datacenter, rack=rack, tokens=share.tokens))
+            elif name in self.listed or (name in peers and peers[name].liveness is not Liveness.DOWN):
+                self._put(evolve(member, tokens=()))
+            else:
+                self.known.pop(name, None)
+        self._update_ring()
+
+    def _fits_file(self, members: list[Member]) -> bool:
+        plan = Plan.of([one.node for one in members], 0, spreads=True)
+        are_on_ring = all([is_on_ring(one, self._ring_size) for one in members])
+        return are_on_ring and not self.plans.why_not(self.own, plan)
+
+    @property
+    def _has_only_file(self) -> bool:
+        """Whether nothing but the file tells this node of the ring."""
+        if self.plans.plan is not None or self.roster.holdings.ring is not None:
+            return False
+        return digest_of(self.roster.own.view.nodes.values()) == digest_of(self.listed.values())
 
     @property
     def presumed_ring(self) -> View:
@@ -317,46 +350,6 @@ class Members:
             known = self.known.get(member.name)
             if known is not None and known is not self.own and member.is_durable is not None:
                 self._put(evolve(known, is_durable=member.is_durable))
-
-    def replaced(self) -> list[str]:
-        """The stored members that the file lacks, if it has new nodes instead. Ask before `begin`."""
-        if not (data := self.roster.store.metadata.members):
-            return []
-        owner, stored, _ = decode_members(data, self.roster.settings.cluster)
-        names = {one.name for one in stored}
-        has_new = owner == self.own.name and not names.issuperset(self.known)
-        return sorted(names - self.known.keys()) if has_new else []
-
-    def why_no_copy(self) -> str:
-        """Why the data of a cluster with another name cannot be used; "" if it can. Ask before `begin`."""
-        data, settings, former = (
-            self.roster.store.metadata.members,
-            self.roster.settings,
-            KnownPlan(self.own.name),
-        )
-        if data and not settings.accepts_loss:
-            former.recall(plan_of_other_cluster(data, settings.cluster), is_own=False)
-        racks = [share.place for share in (former.plan.shares if former.plan else ()) if share.tokens]
-        if len(set(racks)) == len(racks):
-            return ""
-        return (
-            "the data is of a cluster with another name, and only its plan says which keys each node has:"
-            " keep that name, or start empty and import its backups"
-        )
-
-    def why_against_plan(self) -> str | None:
-        """Why the stored plan rules out this node's file. Ask before `begin`, which may drop that plan."""
-        stored, settings = KnownPlan(self.own.name), self.roster.settings
-        if data := self.roster.store.last_members:
-            stored.recall(decode_members(data, settings.cluster)[2], is_own=False)
-        if self.is_open:
-            return why_misplaced(self.own, stored.plan)
-        if settings.accepts_loss or not (unlisted := stored.absent(self.known)):
-            return None
-        return (
-            f"the ring's plan also has {', '.join(sorted(unlisted))}: put cluster.seeds back, or list these"
-            " nodes. If they are lost, start once with storage.accept_loss=true"
-        )
 
     def _recall(self, owner: str, stored: list[Member], plan: bytes) -> None:
         self.plans.recall(plan, is_own=owner == self.own.name)
@@ -372,15 +365,15 @@ class Members:
         self._update_ring()
 
     def _settle_tokens(self, told: list[Member]) -> bool:
-        """Take the tokens of an earlier run, if the file gives none. Return whether the entry has changed."""
+        """Take the tokens of an earlier run, whatever the file says. Return whether the entry has changed."""
         self._drop_guesses()
         own = self.own
         before = next((member for member in told if member.name == own.name), own)
         if self._may_be_owner:
             is_owner = bool(before.tokens) and before.status is not Status.FORGOTTEN
             if is_owner or self.plans.plan is not None:
-                self._stop_withholding(told)
-                self._announce(own.pending)
+                self._put(as_owner(own))
+                self._announce(before.tokens if is_owner else own.pending)
             return not self._may_be_owner
         tokens = before.tokens if self._may_keep(before, told) else own.tokens
         is_same = evolve(before, state=own.state, is_durable=own.is_durable) == own
@@ -398,7 +391,7 @@ class Members:
 
     def _may_keep(self, before: Member, told: list[Member]) -> bool:
         roster, own = self.roster, self.own
-        if roster.settings.has_tokens or roster.has_served or self.plans.plan is not None:
+        if roster.has_served or self.plans.plan is not None:
             return False
         is_here = (before.datacenter, before.rack) == (own.datacenter, own.rack)
         if not is_here or before.status is Status.FORGOTTEN or not before.tokens:
@@ -413,12 +406,10 @@ class Members:
         roster = self.roster
         if self._lacks_members and len(self.known) == 1:
             return  # or the next start would be sure that there are no others
-        if self._keeps_last_list:
-            return  # or `[[nodes]]` that it has never served with would count as a former ring
         if self._has_begun and roster.store.capabilities.can_list:
             # A node that has just got a disk must remember its loss until it has copied.
             has_lost = is_beside_disks(roster.store.start.members) and not roster.has_served
-            self._kept_past = set(roster.holdings.former_ranges), roster.runs.since_ms
+            self._kept_since_ms = roster.runs.since_ms
             members = encode_members(
                 roster.settings.cluster,
                 self.own.name,
@@ -426,22 +417,14 @@ class Members:
                 self.plans.stored(),
                 roster.identity.founders,
                 is_beside_disks=has_lost or self._is_beside_disks,
-                former_ranges=roster.holdings.former_ranges,
                 since_ms=roster.runs.since_ms,
                 saved_syncs=roster.holdings.saved_syncs,
             )
             roster.store.metadata.keep_members(members)
 
-    @property
-    def _keeps_last_list(self) -> bool:
-        """Whether this node has lost the data of the stored `[[nodes]]`, and has not served since."""
-        store = self.roster.store
-        has_lost_data = store.start.has_lost_data and bool(store.last_members)
-        return has_lost_data and not (self.is_open or self.roster.has_served)
-
-    def keep_past(self) -> None:
-        """Store the members if the former ranges or the cluster's age have changed, which go with them."""
-        if self._kept_past != (self.roster.holdings.former_ranges, self.roster.runs.since_ms):
+    def keep_age(self) -> None:
+        """Store the members if the cluster's age has changed, which goes with them."""
+        if self._kept_since_ms != self.roster.runs.since_ms:
             self.keep()
 
     @property
@@ -478,22 +461,24 @@ class Members:
 
         The processes of one machine lose their data together."""
         siblings, peers = self.roster.settings.siblings, self.roster.peers
-        if self.suggested.keys() - {self.own.name, *siblings} or peers.keys() <= siblings:
+        if self.listed.keys() - {self.own.name, *siblings} or peers.keys() <= siblings:
             return False
         return self.seeds.name_only({name: address_of(peers[name].node) for name in peers.keys() & siblings})
 
     def keeps_data(self, name: str) -> bool:
         """Whether a member's data may outlive it.
 
-        With seeds, it does if this node's data does, or if only an older version tells of the member."""
+        If the file cannot tell, it does if this node's does, or if only an older version tells of it."""
         identity, member = self.roster.identity, self.known.get(name)
-        if name in identity.durable_nodes or (self.is_open and identity.is_durable):
+        if name in identity.durable_nodes or (
+            identity.is_durable and (self.is_open or name not in self.listed)
+        ):
             return True
         if member is None:
             return False
         if member.is_durable is not None:
             return member.is_durable
-        return self.is_open and bool(member.incarnation) and name not in self.suggested
+        return self.is_open and bool(member.incarnation) and name not in self.listed
 
     @property
     def _is_beside_disks(self) -> bool:
@@ -528,7 +513,9 @@ class Members:
     # Sending
 
     def packed(self) -> list[bytes]:
-        """All members, encoded for a frame."""
+        """All members, encoded for a frame. A file that may have been edited is no ring for others."""
+        if not self.is_open and self._has_only_file:
+            return []
         return [encode_member(self._now(member)) for member in self.known.values()]
 
     def _now(self, member: Member) -> Member:
@@ -547,6 +534,8 @@ class Members:
         """A hash that is equal on nodes that know the same members and the same plan."""
         if self._digest is None:
             members = sorted([(member.name, *member.precedence) for member in self.known.values()])
+            if not self.is_open:  # the files differ during an edit
+                members = [("", 0 if self.plans.plan else self.roster.own.view.ring, 0)]
             # These can become owners without a new version.
             unsure = sorted([one.name for one in self.known.values() if one.pending and not one.incarnation])
             text = repr(members) + "".join(unsure)
@@ -558,7 +547,7 @@ class Members:
 
     def exchange(self, peer: Peer) -> None:
         """Compare members with a peer, and exchange them if they differ."""
-        if self.is_open and peer.is_open:
+        if peer.is_open and (self.is_open or self.plans.plan is not None or not peer.has_same_ring):
             self._send(peer, [])
 
     def _send(self, peer: Peer, members: list[bytes]) -> None:
@@ -568,8 +557,8 @@ class Members:
             told = list(map(decode_member, answer.members))
             self.hear(told, answer.plan)
             self._find_out(peer.name, told)
-            if not members and answer.digest != self.digest and peer.is_open:
-                self._send(peer, self.packed())
+            if not members and answer.digest != self.digest and peer.is_open and (own := self.packed()):
+                self._send(peer, own)
 
         plan = self.plans.packed if members else b""
         digest = 0 if self._may_be_owner else self.digest  # the digest does not cover tokens
@@ -613,9 +602,10 @@ class Members:
 
     def hear(self, members: Iterable[Member], plan: bytes = b"") -> None:
         """Merge members that another node has sent, and its plan."""
-        if not self.is_open:
-            return
         members = list(members)
+        if not self.is_open:
+            self._hear_ring([one for one in members if one.status is not Status.FORGOTTEN], plan)
+            return
         news = [member for member in members if member.name != self.own.name and self._is_news(member)]
         newcomers = [member.name for member in news if member.name not in self.known]
         for member in news:
@@ -624,11 +614,7 @@ class Members:
         if self._settle_tokens(members):
             news.append(self.own)
         for member in members:
-            if self._is_made_owner(member):
-                self._put(as_owner(self.own))
-                self._announce(member.tokens, member.incarnation)
-                news.append(self.own)
-            elif member.name == self.own.name and not self._may_be_owner:
+            if member.name == self.own.name and not self._may_be_owner:
                 self._hear_of_us(member)
         if news or is_new_plan:
             self._digest = None
@@ -644,6 +630,17 @@ class Members:
             self.roster.log("plan.adopted", **self.plans.facts())
             self._spread_plan()
             self.hear(self.plans.forgotten(self.known))
+
+    def _hear_ring(self, members: list[Member], plan: bytes) -> None:
+        """Without seeds, take a newer plan. A node that has no ring yet also takes that of the members."""
+        is_new_plan = self.plans.take(plan, {one.name: one for one in members} | self.known, {})
+        if is_new_plan or (members and not plan and self._has_only_file and self._fits_file(members)):
+            self._use_ring(members)
+            self._digest = None
+            self.keep()
+        if is_new_plan:
+            self.roster.log("plan.adopted", **self.plans.facts())
+            self._spread_plan()
 
     def _note_newcomers(self, names: Collection[str]) -> None:
         """Note that the tombstones so far were collected without these nodes, which may bring data."""
@@ -702,7 +699,8 @@ class Members:
         if self.roster.has_served or self.roster.settings.has_tokens:
             return False
         is_guess = not known.incarnation and member.status is known.status
-        return is_guess and member.tokens not in ((), known.tokens, self.suggested.get(member.name))
+        listed = self.listed.get(member.name)
+        return is_guess and member.tokens not in ((), known.tokens, listed and listed.tokens)
 
     @property
     def _ring_size(self) -> int:
@@ -729,7 +727,12 @@ class Members:
 
     def _update_ring(self) -> None:
         """Rebuild the ring if its nodes have changed."""
-        known = self.known | {self.own.name: as_owner(self.own)} if self._may_be_owner else self.known
+        unheard = [one for one in self._unheard() if one.name == self.own.name or not self.is_introduced]
+        known = (
+            self.known
+            if self.roster.holdings.ring and not self.roster.has_served
+            else self.known | {one.name: one for one in unheard}
+        )
         nodes, plan, settings = self.plans.nodes(known), self.plans.plan, self.roster.settings
         spread, settings.spreads = settings.spreads, settings.spreads if plan is None else plan.spreads
         if spread != settings.spreads or {node.name: node for node in nodes} != dict(
@@ -796,7 +799,7 @@ class Members:
         peer = self.roster.peers.get(member.name)
         if self.is_open and peer is not None and peer.is_open and address_of(known) != address_of(member):
             return f"there is a {member.name!r} already, at {known.host} port {known.peer_port}"
-        return why_misplaced(member, self.plans.plan)
+        return self.plans.why_not(member, self.plans.plan)
 
     def _why_gone(self, member: Member) -> str | None:
         known = self.known.get(member.name)
@@ -820,10 +823,14 @@ class Members:
             then(refusal)
             return
         gone = evolve(self.known[name], status=Status.FORGOTTEN)
-        self._on_forgetting(call := Forgetting(name))
-        self.roster.broadcasts.tell_all(call, but=name)
+        self.give_up(name)
         self.hear([gone])
         self.roster.broadcasts.send_all(MembersChanged([encode_member(gone)]), lambda _: then(None))
+
+    def give_up(self, name: str) -> None:
+        """Let all running nodes do without the slots that only this member has."""
+        self._on_forgetting(call := Forgetting(name))
+        self.roster.broadcasts.tell_all(call, but=name)
 
     def _on_forgetting(self, call: Forgetting) -> int:
         running = [
@@ -881,10 +888,14 @@ class Members:
     def give_way(self, refusal: str) -> None:
         """Give up the token that this node has for lack of a configured one, if its rack has an owner."""
         roster, own = self.roster, self.own
-        if not (self.is_open and own.tokens and is_token_taken(refusal)) or roster.settings.has_tokens:
+        if (
+            not (self.is_open and as_owner(own).tokens and is_token_taken(refusal))
+            or roster.settings.has_tokens
+        ):
             return
         is_new = not (roster.has_served or roster.holdings.ring) or self._is_unused  # its seeds may be late
         if is_new or self.plans.plan is not None:  # a node that has missed the plan still compares tokens
+            self._put(as_owner(own))
             self._announce(())
             self._update_ring()
             self._spread([self.own])
@@ -970,8 +981,7 @@ class Members:
             return
         if not self.is_introduced:
             self.is_introduced = True
-            if self._may_be_owner:
-                self._begin_ring()
+            self._begin_ring()
             self.roster.log("members.introduced", how=how, members=len(self.known))
             if self.may_lack_others:
                 self.roster.log("members.alone")
@@ -979,20 +989,35 @@ class Members:
     def tick(self) -> None:
         """Wait for seeds, and exchange members with a random peer when due."""
         now = self.roster.turn.mono_s
-        if not self.is_open:
-            return
+        if self.is_open:
+            self._find_cluster(now)
+        elif self._has_stopped_leaver:
+            self._use_ring(list(self.known.values()))
+            self.keep()
+        if now - self._exchanged_s >= EXCHANGE_S:
+            self._exchanged_s = now
+            peers = [peer for peer in self.roster.awake if peer.is_open]
+            if not self.is_open and self.plans.plan is None:
+                peers = [peer for peer in peers if not peer.has_same_ring]
+            if peers:
+                self.exchange(peers[int(self.roster.keyspace.rng.random() * len(peers))])
+
+    @property
+    def _has_stopped_leaver(self) -> bool:
+        plan, peers = self.plans.plan, self.roster.peers
+        if plan is None or len(self.known) == len(self.listed):
+            return False
+        unlisted = [peer for name, peer in peers.items() if name not in self.listed]
+        return any([peer.liveness is Liveness.DOWN and plan.share(peer.name) is None for peer in unlisted])
+
+    def _find_cluster(self, now: float) -> None:
         self._since_s = now if self._since_s is None else self._since_s
         if not self.is_introduced:
             self._wait_for_seeds()
         if self._may_be_owner:
             if self.roster.has_served and now - self._withheld_s > FIRST_S:  # it has met no cluster
-                self.own_tokens()
+                self._own_tokens()
         elif self.roster.has_served and not self.own.incarnation:
             self._announce(self.own.tokens)
             self.keep()
             self._spread([self.own])
-        if now - self._exchanged_s >= EXCHANGE_S:
-            self._exchanged_s = now
-            peers = [peer for peer in self.roster.awake if peer.is_open]
-            if peers:
-                self.exchange(peers[int(self.roster.keyspace.rng.random() * len(peers))])

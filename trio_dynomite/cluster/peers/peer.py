@@ -60,7 +60,7 @@ class Peer(Contact):
     was_refused: bool = False
     """The last attempt to connect was refused, so data that it kept in memory is lost."""
     is_wiped_out: bool = False
-    """It has stopped, keeps no data, and will learn the ring from its seeds when it returns."""
+    """It has stopped, keeps no data, and will learn the ring from its peers when it returns."""
     hangs: bool = False
     """It is or was silent on its last connection, and has refused none since. So it may run."""
     is_unnamed: bool = False

@@ -41,7 +41,6 @@ from trio_dynomite.cluster.peers.runs import Runs
 from trio_dynomite.cluster.peers.settings import RosterSettings
 from trio_dynomite.cluster.peers.strangers import STRANGERS_MAX, Strangers
 from trio_dynomite.cluster.peers.sync import Syncs
-from trio_dynomite.cluster.peers.unlisted import Unlisted
 from trio_dynomite.cluster.peers.unsaved import Unsaved
 from trio_dynomite.data.stamp import cutoff_at, milliseconds
 from trio_dynomite.model import Node, NodeState
@@ -103,7 +102,6 @@ class Roster:
     holdings: Holdings = field(init=False)
     runs: Runs = field(init=False)
     latecomers: Latecomers = field(init=False)
-    unlisted: Unlisted = field(factory=Unlisted)
     _began_ms: int = field(default=0, init=False)
     """The time of commands when the turn began."""
     busy_s: float = -inf
@@ -319,7 +317,7 @@ class Roster:
         peer.refusal = "" if refused or unnamed else peer.refusal
         peer.hangs &= not (refused or unnamed)
         was_wiped_out = peer.is_wiped_out
-        peer.is_wiped_out = self.members.is_open and not initial_sync.may_have_data(self, peer)
+        peer.is_wiped_out = not initial_sync.may_have_data(self, peer)
         if refused:
             peer.fail_unanswered(self.turn.mono_s, is_gone=True)
         if refused and peer.liveness is not Liveness.DOWN and not peer.is_open:
@@ -385,7 +383,6 @@ class Roster:
         """Drop all agreements after this node's ring has changed, and report the new ring to all peers."""
         self._warming_s = self.turn.mono_s
         self.holdings.read.clear()
-        self.holdings.is_behind_on_formers = False
         for peer in self.peers.values():
             self._compare_rings(peer)
         for acceptor in self.acceptors:
@@ -478,7 +475,6 @@ class Roster:
             self.gossip_view.keep_step()
             self.histories.tick()
             self.identity.tick()
-            initial_sync.check_past(self)
             self.neighbours.look(self.keyspace.rng.random)
             self._call_witnesses()
             for peer in list(self.awake):

@@ -1,8 +1,7 @@
 """Runs: when a node's data has been in use, and what peers conclude from that for its `Holdings`.
 
 Nodes tell each other when their runs began, and store that. A node whose data does not know a run that a peer
-has met has gone back in time: it is behind. A node that is new to a peer learns its elders from it. One that
-is new to it and has met an earlier run was deleted from `[[nodes]]` meanwhile, and is like an added node.
+has met has gone back in time: it is behind.
 """
 
 from collections.abc import Collection, Mapping
@@ -10,7 +9,7 @@ from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.holdings import Holdings, is_left_out
+from trio_dynomite.cluster.peers.holdings import Holdings
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.model import Node
 from trio_dynomite.protocol.messages import History
@@ -35,8 +34,6 @@ class Runs:
     """Peers that, at some time in this run, may have lacked writes that they had acknowledged."""
     saw_later_run: set[str] = field(factory=set)
     """Peers that have met a run of this node which its data does not know."""
-    unlisted_ms: int = 0
-    """Until when other nodes may have run with a `[[nodes]]` from which this node was deleted."""
     since_ms: int = 0
     """As in `History`."""
     _restored_ms: int = 0
@@ -45,8 +42,6 @@ class Runs:
     """As in `History`; empty until the store is open. New data begins with 0."""
     _met_ms: dict[str, int] = field(factory=dict)
     """When the last run of each peer began that this node has met, also in earlier runs."""
-    _restarted: set[str] = field(factory=set)
-    """Peers of which this node has met an earlier run, until they tell a ring that lacked this node."""
     _lost_ms: dict[str, int] = field(factory=dict)
     """For peers that have gone back in time: when a run began that this node has met, and their data does not
     know. It is stored, because a peer may crash before it has noted that."""
@@ -82,50 +77,29 @@ class Runs:
         """Whether a cutoff may have been decided without this node's data, which may have the deleted keys.
 
         That holds whoever passes it on, also a peer that was read before it had that cutoff."""
-        return cutoff <= cutoff_at(max(self._restored_ms, self.unlisted_ms))
+        return cutoff <= cutoff_at(self._restored_ms)
 
     def caught_up(self) -> None:
         """Note that the data has the writes of all earlier runs, also of those that it does not know."""
         self.holdings.is_behind, self.holdings.has_caught_up = False, True
         self._runs_ms = self._runs_ms[-1:]
 
-    def history(self, caller: Node | None, members: Collection[str]) -> History:
+    def history(self, caller: Node | None) -> History:
         """This node's history; for a caller, also what this node knows of that one."""
         history = History(self._runs_ms, self.holdings.is_behind, is_emptied=self.holdings.is_emptied)
         history.since_ms = self.since_ms
         if caller is not None:
             history.saw_later_run = caller.name in self._lost_ms
-            history.elders = self._elders_of(caller, members)
         return history
 
-    def _elders_of(self, node: Node, members: Collection[str]) -> tuple[str, ...]:
-        """The nodes of the former ring, if `node` is new. Of those that were removed, only its rack's."""
-        former, rack = self.holdings.former_nodes, (node.datacenter, node.rack)
-        if node.name in former:
-            return ()
-        return tuple(n.name for n in former.values() if n.name in members or (n.datacenter, n.rack) == rack)
-
-    def hear(self, name: str, history: History, now_ms: int, *, is_near: bool) -> bool:
+    def hear(self, name: str, history: History) -> bool:
         """Note a peer's history, and what it knows of this node. Return whether anything must be stored."""
         holdings, before = self.holdings, self._known_of(name)
         self._note_runs(name, history)
-        holdings.is_behind |= self._has_lost_writes(history) and not holdings.has_caught_up
-        holdings.elders.update(history.elders)
+        holdings.is_behind |= history.saw_later_run and not holdings.has_caught_up
         # If this node began to serve empty, that peer would trust it.
         holdings.is_emptied |= history.is_emptied and holdings.ring is None
-        was_wiped = history.saw_later_run and self._began_empty  # it may have begun alone since
-        # Another datacenter shares no quorums.
-        if was_deleted := is_near and self._ran_without_us(name, history):
-            self._restarted.remove(name)
-            self.unlisted_ms = now_ms
-        if holdings.ring is None or was_wiped or was_deleted:
-            holdings.former_ranges.update(history.former_ranges)
         return before != self._known_of(name)
-
-    @property
-    def _began_empty(self) -> bool:
-        """Whether this node's data is new, and has not caught up since."""
-        return self._runs_ms[:1] == (0,)
 
     def _note_runs(self, name: str, history: History) -> None:
         """Note a peer's last run, and which of the two has gone back in time."""
@@ -133,26 +107,11 @@ class Runs:
             met = self._met_ms.get(name, 0), self._lost_ms.pop(name, 0)
             if lost := [ms for ms in met if ms not in runs_ms and ms > min(runs_ms)]:
                 self._lost_ms[name] = max(lost)
-            if met[0] not in (0, runs_ms[-1]):
-                self._restarted.add(name)
             self._met_ms[name] = runs_ms[-1]
         if history.is_behind or name in self._lost_ms:
             self.were_behind.add(name)
         if history.saw_later_run:
             self.saw_later_run.add(name)
-
-    def _has_lost_writes(self, history: History) -> bool:
-        """Whether a peer's history shows that this node lacks writes of an earlier run.
-
-        Added nodes have met no earlier run, but know that this empty node was a replica."""
-        ranges, holdings = history.former_ranges, self.holdings
-        had_ranges = bool(ranges) and not is_left_out(holdings.me, ranges)
-        return history.saw_later_run or (had_ranges and holdings.ring is None and self._began_empty)
-
-    def _ran_without_us(self, name: str, history: History) -> bool:
-        """Whether a peer had deleted this node. A backup's ring can be from before this node was added."""
-        is_current = name in self._restarted and not (history.is_behind or name in self._lost_ms)
-        return is_current and is_left_out(self.holdings.me, history.former_ranges)
 
     def wiped(self, own: Node, peer: Node, history: History) -> list[tuple[Node, int]]:
         """Which of the two have lost their data, by a history that was heard, and when they began anew."""
@@ -164,4 +123,4 @@ class Runs:
 
     def _known_of(self, name: str) -> object:
         holdings, met = self.holdings, (self._met_ms.get(name), self._lost_ms.get(name))
-        return met, holdings.is_behind, holdings.is_emptied, len(holdings.elders), len(holdings.former_ranges)
+        return met, holdings.is_behind, holdings.is_emptied

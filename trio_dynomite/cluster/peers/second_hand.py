@@ -40,9 +40,9 @@ class SecondHand:
     def _ring(self) -> View | None:
         """The ring whose parts this node knows better than the holders of other parts do.
 
-        It has none with another node's data, or after the others have gone on without it."""
+        It has none with another node's data."""
         holdings = self.holdings
-        return holdings.ring if holdings.owner == holdings.me and not self.runs.unlisted_ms else None
+        return holdings.ring if holdings.owner == holdings.me else None
 
     def _is_copy(self, ring: View, key: bytes) -> bool:
         """Whether the peer has a key second-hand. It may have taken that part over since `ring`."""
@@ -51,13 +51,11 @@ class SecondHand:
 
     def wanted(self, effects: Flat, *, is_changing: bool) -> Flat:
         """Leave out the peer's copies of this node's parts, unless it may be their former owner."""
-        is_edited = bool(self.holdings.former_ranges)
         if self.holdings.ring is None:
-            is_wiped = self.peer in self.runs.saw_later_run and not (is_edited or is_changing)
+            is_wiped = self.peer in self.runs.saw_later_run and not is_changing
             is_stale = is_wiped and self.beside
             return selected(effects, lambda one: one[1] not in self.beside) if is_stale else effects
-        # Once an edit's ranges are copied, the ring no longer shows their former owners.
-        if (ring := self._ring) is None or (is_edited and self.own.has_all_data):
+        if (ring := self._ring) is None:
             return effects
         return first_hand(effects, ring, partial(self._is_copy, ring))
 

@@ -29,6 +29,8 @@ class RosterSettings:
     """With more unacknowledged bytes besides the longest frame, the link is closed."""
     spreads: bool
     """Whether primaries are spread over all racks."""
+    spreads_in_file: bool = True
+    """The same by `cluster.primaries`, which a plan overrides."""
     has_tokens: bool = True
     """This node has configured tokens, or those that Dynomite's partitioners give it."""
     weight: int = 1

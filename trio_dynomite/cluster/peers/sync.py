@@ -21,7 +21,7 @@ from trio_dynomite.cluster.peers.pull import Pull
 from trio_dynomite.cluster.peers.second_hand import SecondHand
 from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS, divided, known_keys, known_part, whole_part
 from trio_dynomite.data.effect import FIELDS, unpack_record
-from trio_dynomite.data.stamp import cutoff_at, is_partial, unpack
+from trio_dynomite.data.stamp import is_partial, unpack
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import Settle
 from trio_dynomite.protocol.frames import Ability
@@ -165,7 +165,7 @@ class Sync:
         digests = self.roster.store.slot_digests(slots, is_mixed=is_mixed)
         is_part = self._parts is not None
         is_current = self.peer.was_learned and self.roster.own.has_all_data
-        is_current &= not (self.is_outdated or self.roster.runs.unlisted_ms)
+        is_current &= not self.is_outdated
         wants = not (known or is_current)
         self._asked = (dict(zip(slots, digests, strict=True)) if wants else {}), is_mixed
         self.link.sync(
@@ -185,8 +185,6 @@ class Sync:
         if page.withheld:  # during a change of the ring, the peer names those of all its routes
             self.withheld |= set(page.withheld).intersection(self.slots)
         self.roster.holdings.note_source(self.peer.name, page.held_ms, is_no_source=page.is_no_source)
-        if self.roster.holdings.ring is None:  # `identity.keep` stores them with its first ring
-            self.roster.holdings.former_ranges.update(page.former_ranges)
         if page.held is not None:
             self._held = common(self._held, page.held)
         if self._parts is not None:
@@ -354,8 +352,7 @@ class Sync:
         if is_partial(cutoff):
             return None
         was_behind = roster.holdings.is_behind or roster.holdings.has_caught_up
-        is_outdated = self.is_outdated or cutoff <= cutoff_at(roster.runs.unlisted_ms)
-        may_lack_deletions = was_behind or is_outdated or slot in roster.replica.regained
+        may_lack_deletions = was_behind or self.is_outdated or slot in roster.replica.regained
         return cutoff if may_lack_deletions or roster.store.newest <= cutoff else 0
 
     def _take_cutoff(self, slot: int, cutoff: int, *, has_dropped: bool) -> None:
@@ -467,13 +464,11 @@ class Syncs:
             peer.unsync()
 
     def ask_for_withheld(self) -> None:
-        """Read the peers again that have withheld keys or named unlisted primaries, after a pause."""
+        """Read the peers again that have withheld keys, after a pause."""
         roster = self.roster
         if not self.under_way and roster.turn.mono_s >= self._again_s:
             self._again_s = roster.turn.mono_s + _AGAIN_S
-            serving = {name for name, peer in roster.peers.items() if peer.is_serving}
-            naming = roster.holdings.unlisted.keys() & serving
-            for name in (roster.holdings.withheld.keys() & roster.peers.keys()) | naming:
+            for name in roster.holdings.withheld.keys() & roster.peers.keys():
                 roster.holdings.read.discard(name)
                 roster.peers[name].unsync()
 
@@ -495,16 +490,15 @@ class Syncs:
     def to_copy(self) -> list[Peer]:
         """Return the connected peers that may have missing data, and that no usual sync reads.
 
-        They do not serve, as after a stop of all nodes, or their `[[nodes]]` have not been edited yet."""
+        They do not serve, as after a stop of all nodes."""
         roster = self.roster
         if roster.own.has_all_data or not roster.store.capabilities.can_list:
             return []
-        is_final = not roster.members.is_open  # with seeds, rings soon become the same
         return [
             peer
             for peer in roster.peers.values()
             if peer.is_open
-            and (not peer.is_serving or (is_final and not peer.has_same_ring))
+            and not peer.is_serving
             and roster.holdings.may_get_from(peer.name, roster.own.view)
         ]
 
@@ -513,7 +507,6 @@ class Syncs:
         assert peer.link is not None
         roster, ring = self.roster, self.roster.own.view.ring
         slots = {slot for part in roster.holdings.missing(roster.own.view) for slot in part.slots}
-        slots |= roster.holdings.lost_for_others()
         if roster.holdings.is_behind:  # the peer will count as read
             slots |= roster.replica.own_slots()
         roster.replica.regained |= slots  # it may have keys that were deleted while it was down
@@ -522,9 +515,6 @@ class Syncs:
             ended = self.under_way.pop(peer.name)
             if not ended.slots_left and roster.own.view.ring == ring:
                 ended.note_read()
-                unlisted = set(ended.primaries) - {"", *roster.own.view.nodes}
-                if unlisted and not roster.members.is_open:
-                    roster.holdings.unlisted[peer.name] = unlisted
             if ended.records:
                 roster.log("sync.done", peer=peer.name, records=ended.records)
 
@@ -553,12 +543,10 @@ class Syncs:
     def _slots_of(self, peer: Peer) -> list[int]:
         """Return the slots to copy from `peer`: after the ring has changed, all of ours that it may have.
 
-        That lasts while there are former ranges: a former partner may have the only copy of a lost write.
         The slots start at a different one for each peer. So each sends a part, and the rest is already there
         when it is compared."""
         roster = self.roster
-        is_moving = not roster.own.has_all_data or roster.coordinator.is_changing
-        if not (is_moving or roster.holdings.former_ranges):
+        if roster.own.has_all_data and not roster.coordinator.is_changing:
             slots = roster.replica.slots_shared_with(peer)
         elif knows_formers(roster):
             missing = [

@@ -172,22 +172,7 @@ class TombstoneCollection:
         """Whether tombstones are collected at all, and this node knows its replicas."""
         roster = self.roster
         is_calm = roster.own.state is NodeState.NORMAL and not roster.coordinator.is_changing
-        # Its routes count it as a part of the former majority, so they may not wait for a former partner.
-        is_calm &= not (roster.holdings.is_behind and roster.holdings.former_ranges)
         return self.grace_s > 0 and is_calm and not roster.members.may_lack_others
-
-    @property
-    def with_other_list(self) -> list[str]:
-        """The peers that last ran with another `[[nodes]]`. They may copy any key, and get no deletions."""
-        peers = () if self.roster.members.is_open else self.roster.peers.values()
-        return [peer.name for peer in peers if not peer.has_same_ring]
-
-    @property
-    def awaited_unlisted(self) -> list[str]:
-        """The nodes that `[[nodes]]` lacks, and whose writes a cutoff would drop if they are listed again."""
-        roster = self.roster
-        unread = roster.holdings.unread if roster.identity.durable_nodes else ()
-        return sorted({*unread, *roster.unlisted.awaited, *roster.unlisted.callers(roster.turn.mono_s)})
 
     def tick(self) -> None:
         """Do the next step."""
@@ -213,9 +198,6 @@ class TombstoneCollection:
 
     def _begin(self) -> Round | None:
         roster, store, own = self.roster, self.roster.store, self.roster.replica.own_slots()
-        if outsiders := self.with_other_list + self.awaited_unlisted:
-            self._log_held(outsiders)
-            return None
         shared = {peer: roster.replica.slots_shared_with(peer) for peer in roster.peers.values()}
         others = [peer.name for peer, slots in shared.items() if slots]
         slowest_ms = roster.clocks.slowest_ms(others, roster.turn.now_ms, roster.turn.mono_s)
@@ -264,7 +246,7 @@ class TombstoneCollection:
         if absent != self.held_by:
             self.held_by = absent
             if absent:
-                why = "they are down or deleted, have another [[nodes]], or wait for former replicas"
+                why = "they are down, or have another ring"
                 self.roster.log("collection.held", by=",".join(absent), why=why)
 
     def _end(self, ended: Round) -> None:

@@ -78,8 +78,6 @@ class Question:
     """Those that must have equal digests."""
     partial_cutoff: int
     """The cutoff for slots that any other replica lacks."""
-    has_outsiders: bool = False
-    """Whether nodes with another `[[nodes]]` are left out. They may have copies of any slot."""
     equal: dict[Peer, set[int]] = field(factory=dict)
     """For each replica that has answered, the slots with equal digests."""
 
@@ -197,8 +195,6 @@ class EarlyCollection:
         """Decide which replicas must agree. Return None if one of them cannot be asked."""
         replicas, mixes = list(route.everywhere()), self.roster.replica.mixes_slots_with
         are_kept = any([peer.abilities & Ability.KEEPS_TOMBSTONES for peer in replicas])
-        others = [self.roster.peers[name] for name in self.tombstones.with_other_list]
-        are_kept |= any([peer.is_up for peer in others]) or bool(self.tombstones.awaited_unlisted)
         if are_kept and not (may_leave_out and self._must_evict_unseen_keys):  # as in a minority
             return None
         links = {
@@ -211,12 +207,12 @@ class EarlyCollection:
         may_lose = self.policy != NO_EVICTION if is_majority else self._must_evict_unseen_keys
         may_leave_out = may_leave_out and may_lose
         needed = serving if may_leave_out else replicas
-        if not links.keys() >= set(needed) or (others and not may_leave_out):
+        if not links.keys() >= set(needed):
             return None
         if is_majority and route.is_guarded and len(needed) < len(replicas):
             self.terms.overrule(route)  # of a write that is kept later, new keys would count as deleted
         cutoff = partial_cutoff(cutoff_ms, self.roster.node.id, MAJORITY if is_majority else MINORITY)
-        return Question(route, route.term, slots, links, needed, cutoff, has_outsiders=bool(others))
+        return Question(route, route.term, slots, links, needed, cutoff)
 
     @property
     def _must_evict_unseen_keys(self) -> bool:
@@ -232,7 +228,7 @@ class EarlyCollection:
             return
         ours = roster.store.slot_digests(question.slots)
         self._awaited += len(question.links)
-        leaves_out = question.has_outsiders or len(question.needed) < len(list(question.route.everywhere()))
+        leaves_out = len(question.needed) < len(list(question.route.everywhere()))
         if leaves_out:
             self._expect_partial()
         for peer, link in question.links.items():
@@ -257,7 +253,7 @@ class EarlyCollection:
             equal = question.equal
             agreed = sorted(set(agreed).intersection(*[equal[peer] for peer in question.needed]))
             full = sorted(set(agreed).intersection(*equal.values()))
-        if question.has_outsiders or len(question.links) < len(list(question.route.everywhere())):
+        if len(question.links) < len(list(question.route.everywhere())):
             full = []
         rest = [] if full is agreed else sorted(set(agreed).difference(full))
         steps = [(question, cutoff, full), (question, question.partial_cutoff, rest)]

@@ -1,1 +1,18 @@
-"""Changes of a planned ring: agree on the next version, copy slots, and take the steps of a move."""
+"""Changes of the ring: agree on the next version of the plan, copy slots, and take the steps of a move.
+
+    a command (`topology/changes.py`), or a file (`from_file.py`, `topology/listed.py`)
+      → `proposals.py` → `voting.py`: the next version has new targets
+      → `learning.py`: the future owners copy
+      → `moves.py`, `topology/steps.py`: one rack switches, then the next
+      → `cluster/repair/handoff.py`: the former owners delete
+
+The rules:
+
+1. In a running cluster, only a new version changes the owners. Voters store their votes, so there is one next
+   version. The exception is a node that is down, and that an operator gives up.
+2. A learner is no replica: it counts for no level, and is never primary.
+3. A rack switches when all its learners have copied, and no other rack is switching. So a key has at most one
+   new replica.
+4. No step takes slots from a node that is down and may have the last copy of a write (`last_copy.py`).
+5. Serving never waits for the voters.
+"""

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from trio_dynomite.topology.view import Placement
-
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
@@ -40,21 +38,21 @@ def why_needed(roster: Roster, table: RouteTable, name: str) -> str:
     return ""
 
 
-def why_needed_after_edit(roster: Roster, table: RouteTable, name: str) -> str:
-    """Like `why_needed`, for other nodes: only the replicas of a range know who had it before an edit."""
-    return why_needed(roster, table, name) if roster.holdings.former_ranges else ""
-
-
 def why_not_take(roster: Roster, table: RouteTable) -> str:
     """Why this node must not own the ranges that it learns: it would make a quorum without their writes."""
     sure = _sure(roster)
     for route in table.routes:
         if route.is_learned and (unsure := _unsure_majority(roster, route.local_names, sure)):
             names = " or ".join(sorted(unsure))
-            return (
-                f"waits for writes that no serving replica may have: start {names}, or use `remove --force`"
-            )
+            return f"waits for writes that no serving replica may have: start {names}, {or_give_up(roster)}"
     return ""
+
+
+def or_give_up(roster: Roster) -> str:
+    """The end of a sentence that says how to go on without a node."""
+    if roster.members.is_open:
+        return "or use `remove --force`"
+    return "or delete it from [[nodes]], and start one node with storage.accept_loss=true"
 
 
 def _running_with_data(roster: Roster, table: RouteTable) -> set[str]:
@@ -93,8 +91,6 @@ def _last_writers(roster: Roster, route: Route, name: str, sure: set[str]) -> se
     quorums."""
     datacenter = roster.peers[name].node.datacenter
     placements = [route.placement, *[one.placement for one in route.formers if not one.is_left]]
-    if roster.node.name not in sure:  # its routes have counted it as a part of the former majority
-        placements += [Placement(replicas) for _, _, replicas in sorted(roster.holdings.former_ranges)]
     for placement in placements:
         names = placement.in_datacenter(datacenter)
         if name in names and (unsure := _unsure_majority(roster, names, sure)):
@@ -103,6 +99,9 @@ def _last_writers(roster: Roster, route: Route, name: str, sure: set[str]) -> se
 
 
 def _unsure_majority(roster: Roster, replicas: tuple[str, ...], sure: set[str]) -> set[str]:
-    """The replicas that are not sure, if they are enough to have acknowledged writes without the others."""
+    """The replicas that are not sure, if they are enough to have acknowledged writes without the others.
+
+    Those that have stopped and kept no data cannot bring any back."""
     names = {roster.node.name, *roster.peers}.intersection(replicas)
-    return names - sure if 2 * len(names - sure) > len(names) else set()
+    gone = {name for name, peer in roster.peers.items() if peer.is_wiped_out}
+    return names - sure - gone if 2 * len(names - sure) > len(names) else set()

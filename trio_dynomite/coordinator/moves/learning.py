@@ -1,4 +1,4 @@
-"""Copy first, own later: a **learner** copies the slots that the plan or its pending tokens will give it.
+"""Copy first, own later: a **learner** copies the slots that the plan will give it.
 
 It is in no placement, so it counts for no level and is never primary. Primaries send it their settled
 effects, without waiting for it and without hints. It syncs each slot with one owner, at a limited rate, and
@@ -84,7 +84,7 @@ class Learning:
         is_saved = self.roster.unsaved.save is None or self.slots <= self._saved
         return self._is_current and is_saved and not why_not_take(self.roster, self.table)
 
-    def follow(self, moves: list[Move], gather_s: float) -> None:
+    def follow(self, moves: list[Move]) -> None:
         """Take the moves of a new plan or ring."""
         roster, mine = self.roster, set[int]()
         for route in self.table.routes:
@@ -96,6 +96,8 @@ class Learning:
             for route, slots in (
                 self.table.routes_of(move.slots) if roster.store.capabilities.can_list else ()
             ):
+                if move.learner in route.placement.all:  # the other part of a divided slot
+                    continue
                 if peer is None:
                     route.is_learned = True
                 else:
@@ -107,7 +109,7 @@ class Learning:
         if gained := mine - self.slots:
             self._passes, self._is_current = 0, False
         if gained or (self.uncopied and self._learners - before):
-            self._next_s = max(self._next_s, roster.turn.mono_s + gather_s)
+            self._next_s = max(self._next_s, roster.turn.mono_s + GATHER_S)
         self.uncopied, self._left = (self.uncopied | gained) & mine, (self._left | gained) & mine
         roster.replica.learned, self._saved = frozenset(mine), self._saved & mine
         if not mine:
@@ -131,14 +133,20 @@ class Learning:
             return
         self._left = self._left or set(self.slots)
         sources = {route: self._source(route) for route in self.table.routes if route.is_learned}
-        found = [(slot, sources[self.table.of_slot(slot)]) for slot in sorted(self._left)]
+        found = [(slot, sources.get(self._route_of(slot))) for slot in sorted(self._left)]
         source = next((peer for _, peer in reversed(found) if peer is not None), None)
         if source is None:
             slot = found[0][0]
-            self._wait(f"finds no node that serves slot {slot}: {_way_to_source(self.table.of_slot(slot))}")
+            self._wait(f"finds no node that serves slot {slot}: {_way_to_source(self._route_of(slot))}")
             return
         self._obstacle = f"cannot write its snapshot: {self._save_failure}" if self._save_failure else ""
         self._copy(source, [slot for slot, peer in found if peer is source][-_SLOTS_A_SYNC:])
+
+    def _route_of(self, slot: int) -> Route:
+        """Return the route from which a slot is learned. This node may own a part of a divided one."""
+        route = self.table.of_slot(slot)
+        parts = () if route.is_learned else self.table.routes_of(range(slot, slot + 1))
+        return next((one for one, _ in parts if one.is_learned), route)
 
     def _wait(self, obstacle: str) -> None:
         self._obstacle, self._is_current = obstacle, False

@@ -15,14 +15,13 @@ from attrs import define, field
 from msgspec.structs import replace
 
 from trio_dynomite.cluster.peers.peer import Liveness
-from trio_dynomite.coordinator.moves.last_copy import why_needed, why_needed_after_edit
-from trio_dynomite.coordinator.moves.learning import GATHER_S, Learning
-from trio_dynomite.coordinator.moves.pending import IS_DRAINED, Pending
+from trio_dynomite.coordinator.moves.from_file import FromFile
+from trio_dynomite.coordinator.moves.last_copy import or_give_up, why_needed
+from trio_dynomite.coordinator.moves.learning import Learning
 from trio_dynomite.coordinator.moves.proposals import Proposal, Proposals, why_no_majority
 from trio_dynomite.coordinator.moves.voting import Voting
-from trio_dynomite.coordinator.routing.edits import awaited_formers
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.calls import AskProgress, AskWhyNeeded, Progress
+from trio_dynomite.protocol.calls import AskProgress, Progress
 from trio_dynomite.topology import changes, steps
 from trio_dynomite.topology.plan import Move, Plan
 
@@ -50,7 +49,7 @@ class Moves:
     learning: Learning = field(init=False)
     voting: Voting = field(init=False)
     proposals: Proposals = field(init=False)
-    pending: Pending = field(init=False)
+    from_file: FromFile = field(init=False)
     obstacle: str = ""
     """On a voter: why a move does not go on."""
     refusal: str = ""
@@ -71,16 +70,13 @@ class Moves:
         roster = self.roster
         self.learning, self.voting = Learning(roster, self.table), Voting(roster)
         self.proposals = Proposals(roster, self.voting, self.progress)
-        self.pending = Pending(roster, self.learning, self.proposals, self.follow)
+        self.from_file = FromFile(roster, self.table, self.proposals)
         roster.broadcasts.listen(AskProgress, lambda call: self.progress())
-        roster.broadcasts.listen(
-            AskWhyNeeded, lambda call: why_needed_after_edit(roster, self.table, call.member)
-        )
 
     @property
     def is_busy(self) -> bool:
         """Whether ticks have work to do."""
-        is_waiting = (self._lacks_share and not self.refusal) or self.pending.is_waiting
+        is_waiting = (self._lacks_share and not self.refusal) or self.from_file.is_busy
         return bool(self.is_steering or self.learning.slots or self.proposals.waiting or is_waiting)
 
     @property
@@ -96,10 +92,11 @@ class Moves:
         `joins` promises none, and one whose rack waits for more nodes must not keep them from starting."""
         roster, plans = self.roster, self.roster.members.plans
         plan, node = plans.plan, roster.node
-        if self.pending.is_waiting:
-            return True
-        if plan is None or plans.has_left or roster.settings.rack_size is None:
+        if self.from_file.decides:
+            return self.from_file.is_waiting and not self.from_file.is_deleted
+        if plans.has_left or roster.settings.rack_size is None:
             return False
+        plan = plan or self.proposals.current()
         place, share = (node.datacenter, node.rack), plan.share(node.name)
         if share is not None and (share.is_leaving or place in plan.incomplete):
             return False
@@ -109,23 +106,22 @@ class Moves:
         """Take up a new plan, or new members."""
         roster, plans = self.roster, self.roster.members.plans
         plan, me = plans.plan, roster.node.name
+        self.from_file.follow()
         if plan is None:
-            has_tokens = roster.settings.has_tokens or bool(roster.members.own.pending)
-            self._wants_share = not (has_tokens or roster.own.view.nodes[me].tokens)
-            if (moves := self.pending.moves()) is not None:
-                self._learn(moves, 0.0)
+            self._wants_share = not (self.from_file.decides or roster.own.view.nodes[me].tokens)
+            self.on_plan()
             return
         absent = plans.absent(roster.members.known)
-        self._wants_share = plan.share(me) is None and not plans.has_left
+        self._wants_share = plan.share(me) is None and not (plans.has_left or self.from_file.decides)
         self._is_voter = me in self.voting.voters(plan)
         self.is_steering = self._is_voter and (plan.is_moving or bool(absent))
         self.refusal = self.refusal if self._lacks_share else ""
         self.obstacle = self.obstacle if self.is_steering else ""
-        self._learn(plan.without(absent).moves(), GATHER_S)
+        self._learn(plan.without(absent).moves())
 
-    def _learn(self, moves: list[Move], gather_s: float) -> None:
+    def _learn(self, moves: list[Move]) -> None:
         learned = self.learning.slots
-        self.learning.follow(moves, gather_s)
+        self.learning.follow(moves)
         if self.learning.slots != learned:
             self.handoff.ring_changed()
         self.on_plan()
@@ -140,7 +136,7 @@ class Moves:
         if reason := roster.holdings.waits_for or (own.no_quorum and f"a quorum {own.no_quorum}"):
             obstacle = f"lacks data: {reason}"
         elif own.state is NodeState.STANDBY:
-            obstacle = IS_DRAINED
+            obstacle = "is drained: let it serve again"
         has_hints = any(
             [peer.is_open and (peer.hints or peer.is_delivering) for peer in roster.peers.values()]
         )
@@ -149,12 +145,12 @@ class Moves:
             ring=own.view.ring,
             has_tokens=roster.settings.has_tokens,
             has_all_data=has_all_data,
-            has_copied=has_all_data and self.learning.has_copied and not self.pending.is_held_up,
+            has_copied=has_all_data and self.learning.has_copied,
             is_empty=is_leaving and not (has_hints or self.doubts.open) and self.handoff.is_done,
             obstacle=obstacle,
             weight=roster.settings.weight,
-            awaited=tuple(awaited_formers(self.table)),
             awaits_seeds=roster.holdings.is_guess,
+            node_list=self.from_file.node_list,
         )
 
     def tick(self) -> None:
@@ -162,7 +158,7 @@ class Moves:
         self.learning.tick()
         self.voting.tick()
         self.proposals.tick()
-        self.pending.tick()
+        self.from_file.tick()
         now_s = self.roster.turn.mono_s
         if self.proposals.waiting or self.voting.is_busy or self._is_asking:
             return
@@ -226,7 +222,7 @@ class Moves:
         if (following := step.plan) is None:
             self.obstacle = step.obstacle
         elif reason := self._why_not_without(down, following):
-            self.obstacle = f"{reason}, or use `remove --force`"
+            self.obstacle = f"{reason}, {or_give_up(roster)}"
         else:
             gone = sorted(down - {share.name for share in following.shares})
             self._propose(plan, self._forgetting(gone, following))
@@ -250,11 +246,13 @@ class Moves:
 
     def _idle(self, plan: Plan) -> list[str]:
         """Return the members without a share that have been down for a while."""
+        if not self.roster.members.is_open:
+            return []
         since_s = self.roster.turn.mono_s - _IDLE_DOWNS * self.roster.settings.down_after_s
         down = [peer for peer in self.roster.peers.values() if peer.liveness is Liveness.DOWN]
         return [peer.name for peer in down if peer.since_s < since_s and plan.share(peer.name) is None]
 
     def _forgetting(self, names: list[str], plan: Plan) -> Plan:
         """Forget members by the plan: an outdated node would forget one that has got slots since."""
-        known = self.roster.members.known
+        known, names = self.roster.members.known, names if self.roster.members.is_open else []
         return replace(plan, forgotten=tuple([(name, known[name].incarnation) for name in names]))

@@ -1,7 +1,7 @@
 """Make the changes that are asked of this node, one after the other (`topology/changes.py`).
 
-A change that loses against another is applied to the new plan and proposed again. The first change also
-hands the ring to the planner, after all owners have confirmed that they know plans and have the same ring.
+A change that loses against another is applied to the new plan and proposed again. The first change that
+comes from no file also hands the ring to the planner, after all owners have confirmed that they have it.
 """
 
 from __future__ import annotations
@@ -37,12 +37,14 @@ class Proposal:
 
     edit: Callable[[Plan], Plan]
     """Raises PlanError."""
-    done: Callable[[str], None]
+    done: Callable[[str], object]
     """Called with the reason why it has failed, or with "" when the plan has it."""
     adopts: bool = False
     """It may hand over a ring with configured tokens."""
     leavers: Collection[str] = ()
     """Nodes that need not confirm that."""
+    is_from_file: bool = False
+    """It is not for the planner (`from_file.py`)."""
     until_s: float = 0.0
     attempts: int = 0
 
@@ -62,8 +64,8 @@ class Proposals:
     _next_s: float = 0.0
 
     def base(self) -> Plan:
-        """Return the plan that a change begins with. Raises PlanError if this cluster can have none."""
-        roster, plans = self.roster, self.roster.members.plans
+        """Return the plan that the planner begins with. Raises PlanError if it cannot be used."""
+        roster = self.roster
         if roster.own.view.partitioner.name != SLOTS:
             raise PlanError(
                 "Dynomite's partitioners need tokens: add nodes with tokens, and use CLUSTER FORGET"
@@ -74,11 +76,17 @@ class Proposals:
             )
         if not roster.members.is_introduced:
             raise PlanError(f"{roster.node.name} has not found its cluster yet: ask another node")
-        if plans.plan is not None:
-            return plans.plan
+        return self.current()
+
+    def current(self) -> Plan:
+        """Return the plan, or else version 0, which describes the ring."""
+        roster, partitioner = self.roster, self.roster.own.view.partitioner
+        if roster.members.plans.plan is not None:
+            return roster.members.plans.plan
         plan = Plan.of(roster.own.view.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads)
         is_unsure = bool(roster.members.unmet_seeds) or len(plan.shares) == 1  # it may be its own only seed
-        plan = replace(plan, may_lack_owners=is_unsure and not roster.identity.founders)
+        size = 0 if partitioner.name == SLOTS else partitioner.ring_size
+        plan = replace(plan, may_lack_owners=is_unsure and not roster.identity.founders, ring_size=size)
         return plan.with_shares([replace(one, weight=self.weights.get(one.name, 1)) for one in plan.shares])
 
     def updated(self, base: Plan) -> Plan:
@@ -105,12 +113,17 @@ class Proposals:
             or self.roster.turn.mono_s < self._next_s
         ):
             return
-        if self.roster.members.plans.plan is not None:
+        if self._is_planned or self.waiting[0].is_from_file:
             self._attempt(self.waiting[0])
             return
         owners = [node.name for node in self.roster.own.view.nodes.values() if node.tokens]
         self._is_asking = True
         self.ask(owners, partial(self._confirmed, self.waiting[0], owners))
+
+    @property
+    def _is_planned(self) -> bool:
+        plan = self.roster.members.plans.plan
+        return plan is not None and not plan.follows_files
 
     def ask(self, names: Iterable[str], then: Callable[[dict[str, Progress]], None]) -> None:
         """Call `then` with the progress of those of these nodes that answer."""
@@ -134,15 +147,19 @@ class Proposals:
     def _confirmed(self, proposal: Proposal, owners: list[str], answers: dict[str, Progress]) -> None:
         self._is_asking = False
         self.weights.update({name: answer.weight for name, answer in answers.items()})
-        ring, peers = self.roster.own.view.ring, self.roster.peers
-        agreeing = {name for name, answer in answers.items() if answer.ring == ring and not answer.version}
+        ring, peers, version = self.roster.own.view.ring, self.roster.peers, self.current().version
+        agreeing = {
+            name for name, answer in answers.items() if (answer.ring, answer.version) == (ring, version)
+        }
         excused = {name for name in proposal.leavers if name in peers and not peers[name].is_up}
         # With a plan, no node would wait for them.
         awaited = sorted({name for answer in answers.values() for name in answer.awaited})
         excused.difference_update(awaited)
-        if self.roster.members.plans.plan is not None:
+        if self._is_planned:
             self._attempt(proposal)
-        elif not proposal.adopts and any([one.has_tokens and not one.version for one in answers.values()]):
+        elif not proposal.adopts and any(
+            [one.has_tokens and one.version == version for one in answers.values()]
+        ):
             self._end(HAS_TOKENS)
         elif unsure := sorted([name for name, one in answers.items() if one.awaits_seeds]):
             self._failed(proposal, f"the first plan waits for {unsure[0]}, which {UNANSWERED_SEEDS}")
@@ -155,10 +172,14 @@ class Proposals:
 
     def _attempt(self, proposal: Proposal) -> None:
         try:
-            base = self.base()
-            plan = proposal.edit(self.updated(base))
+            base = self.current() if proposal.is_from_file else self.base()
+            plan = self.updated(base)
+            plan = proposal.edit(plan if proposal.is_from_file else replace(plan, follows_files=False))
         except PlanError as refusal:
             self._end(str(refusal))
+            return
+        if proposal.is_from_file and base.version and replace(plan, forgotten=base.forgotten) == base:
+            self._end("")  # another node has the same file
             return
         self.voting.propose(
             base, plan, lambda has_won: self._end("") if has_won else self._lost(proposal, base)
@@ -184,7 +205,8 @@ def why_no_majority(voting: Voting, plan: Plan) -> str:
     voters = voting.voters(plan)
     if 2 * len(voting.silent) < len(voters):
         return ""
+    way = "use `trio-dynomite remove --force` for" if voting.roster.members.is_open else "delete"
     return (
         f"a change of the ring needs a majority of {', '.join(voters)}: start {', '.join(voting.silent)}, or"
-        " use `trio-dynomite remove --force` for a node that is lost"
+        f" {way} a node that is lost"
     )

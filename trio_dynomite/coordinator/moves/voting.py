@@ -17,6 +17,7 @@ from attrs import define, field
 from msgspec.structs import replace
 
 from trio_dynomite.protocol.calls import AskVote, Vote
+from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
@@ -126,14 +127,24 @@ class Voting:
         self._ballot = None
         ballot.done(has_won)
 
+    def _may_begin_with(self, ring: int) -> bool:
+        """Whether the first plan may have this ring. 0.3.0 may have switched to an edited file."""
+        roster, view = self.roster, self.roster.own.view
+        if ring == view.ring or roster.members.is_open or not roster.has_served:
+            return ring == view.ring
+        return (
+            ring
+            == View.of(roster.members.listed.values(), view.partitioner, spread=roster.settings.spreads).ring
+        )
+
     def _vote(self, call: AskVote) -> Vote | None:
         """Promise or accept, if this node has the same plan and has promised nothing higher."""
         members = self.roster.members
-        if not (members.is_open and members.is_introduced):
+        if not members.is_introduced:
             return None
         members.hear([], call.plan)
         vote = members.plans.vote
-        is_same = vote.plan == call.plan and (bool(call.plan) or call.ring == self.roster.own.view.ring)
+        is_same = vote.plan == call.plan and (bool(call.plan) or self._may_begin_with(call.ring))
         if is_same and call.ballot >= vote.promised:
             accepted = (call.ballot, call.proposal) if call.proposal else (vote.accepted, vote.proposal)
             members.plans.vote = Vote(vote.plan, call.ballot, *accepted)

@@ -273,14 +273,12 @@ class Unsettled:
 
         A replica of this datacenter may become primary by it, so it waits for the end of a doubt. That may
         take long, so other datacenters and a minority go without the doubtful keys, and the page names their
-        slots. So does a node with other `[[nodes]]`, whose verdict would never come, and one that holds
-        only another part of a divided slot, or none of these keys."""
+        slots. So does a node that holds only another part of a divided slot, or none of these keys."""
         routes, beside = self._shared(peer), self._beside(peer)
         if doubts := self.doubts.on(routes):
             is_near = not self.roster.is_far(peer)
-            may_judge = is_near and (peer.has_same_ring or self.roster.members.is_open)
             its_own = self.doubts.on([one for one in routes if _may_hold(peer, one)])
-            if may_judge and its_own and not self.doubts.may_be_left_out(its_own):
+            if is_near and its_own and not self.doubts.may_be_left_out(its_own):
                 self.doubts.when_ended(again)
                 return
         if keys := {key for doubt in doubts for key in doubt.keys} | self._in_doubt(beside):

@@ -64,7 +64,7 @@ class Verdicts:
         primaries = self._overruling(call, author)
         has_data = terms.has_data(call.spans)
         if not all([route.is_replica for route in routes]):  # it may have handed its records over
-            has_copied, has_data = False, has_data and not self.roster.holdings.is_behind_on_formers
+            has_copied = False
         elif call.author:
             has_copied = terms.copied_on(call.spans) > call.until
         else:

@@ -14,7 +14,6 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.config.security import CERTIFICATE_DAYS
 from trio_dynomite.coordinator.limits.full_memory import FULL_RATIO
-from trio_dynomite.coordinator.routing.edits import awaited_formers
 from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
 from trio_dynomite.storage.usage import NO_EVICTION
@@ -142,12 +141,10 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("data_missing", reason=roster.holdings.waits_for)
     if engine.own.no_quorum:
         yield Trouble("no_quorum", reason=f"a quorum {engine.own.no_quorum}")
-    elif formers := ", ".join(awaited_formers(engine.table)):
-        yield Trouble("no_quorum", reason=f"a quorum needs {formers} to serve with the same [[nodes]]")
     elif formers := ", ".join(engine.table.lacking_formers):
         yield Trouble("no_quorum", reason=f"a quorum needs {formers}, which had keys before the ring changed")
-    if roster.has_served and roster.holdings.unread:
-        yield Trouble("replicas_deleted", reason=", ".join(roster.holdings.unread))
+    if deleted := engine.moves.from_file.needed:
+        yield Trouble("replicas_deleted", reason=", ".join(deleted))
     if awaited := sorted({name for doubt in engine.doubts.open for name in doubt.waits_for}):
         yield Trouble("writes_in_doubt", reason=f"it needs {', '.join(awaited)} to keep or withdraw them")
     if roster.members.waits_for:
@@ -216,7 +213,8 @@ def _of_peers(engine: Engine) -> Iterator[Trouble]:
         yield Trouble("peers_behind", nodes=sorted(lags), figure=max(lags.values()))
     if lost := [name for name, peer in peers.items() if peer.hints.is_incomplete]:
         yield Trouble("hints_lost", nodes=lost)
-    if strangers := [name for name, peer in peers.items() if peer.is_open and not peer.has_same_ring]:
+    strangers = [name for name, peer in peers.items() if peer.is_open and not peer.has_same_ring]
+    if strangers := sorted({*strangers, *engine.moves.from_file.with_other_list}):
         yield Trouble("rings_differ", nodes=strangers)
     if engine.repair.tombstones.held_by:
         yield Trouble("tombstones_held", nodes=engine.repair.tombstones.held_by)
@@ -226,15 +224,15 @@ def _of_moves(engine: Engine) -> Iterator[Trouble]:
     moves, plan = engine.moves, engine.roster.members.plans.plan
     if moves.refusal:
         yield Trouble("share_refused", reason=moves.refusal)
-    if moves.pending.is_waiting and moves.pending.obstacle:
-        yield Trouble("tokens_pending", reason=moves.pending.obstacle)
+    if reason := moves.from_file.obstacle:
+        yield Trouble("tokens_pending" if moves.from_file.is_waiting else "move_stuck", reason=reason)
     if moves.is_steering and plan is not None:
         leaving, slots = (
             sum([one.is_leaving for one in plan.shares]),
             sum([len(one.slots) for one in plan.moves()]),
         )
         yield Trouble("slots_moving", reason=f"slots to move: {slots:,}; nodes that leave: {leaving}")
-    if moves.obstacle:
+    if moves.obstacle and not moves.from_file.obstacle:
         yield Trouble("move_stuck", reason=moves.obstacle)
 
 

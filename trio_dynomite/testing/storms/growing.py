@@ -136,7 +136,7 @@ class GrowingStorm(Storm):
         engines = [node.engine for node in self.simulation.nodes.values()]
         if {engine.table.view.ring for engine in engines} != {engines[0].table.view.ring}:
             return False
-        if not all(engine.own.has_all_data and not engine.moves.pending.is_waiting for engine in engines):
+        if not all(engine.own.has_all_data and not engine.moves.from_file.is_waiting for engine in engines):
             return False
         peers = [peer for engine in engines for peer in engine.roster.awake]
         rings_agree = all(

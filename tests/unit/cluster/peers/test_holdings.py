@@ -7,7 +7,6 @@ from attrs import evolve
 
 from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.cluster.peers.sync import Syncs
-from trio_dynomite.coordinator.routing.edits import Edits, awaited_formers
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.sim_node import SimNode
@@ -42,28 +41,14 @@ def test_data_of_an_older_version_that_have_moved_in_part_wait_for_their_rack() 
     story.then("edit a1 a2 a3; start a2 a3; wait 5; expect-waiting a2 (a1); start a1; expect-ready a2")
 
 
-def test_two_rings_have_no_quorum_together_during_an_upgrade() -> None:
-    story = check("wait 2; edit a1 a2 b1 b2 c1 c2; start a2 b2 c2; wait 0.3; kill a1; end")
-    cluster, locks = story.stage.cluster, [f"SET lock:{number} v NX" for number in range(8)]
+def test_nodes_that_have_served_different_rings_vote_on_one() -> None:
+    """So 0.3.0 leaves an edit for which only one node has restarted."""
+    story = check("wait 2; edit a1 a2 b1 b2 c1 c2; kill a1; end")
+    cluster = story.stage.cluster
+    from_an_older_version(story, "a1").then("start a1; wait 5")
 
-    from_an_older_version(story, "a1").then("start a1; wait 5; expect-info a2 state NORMAL")
-
-    old, new = cluster.ask_each("b1", locks), cluster.ask_each("a2", locks)
-    assert "OK" in old
-    assert ("OK", "OK") not in zip(old, new, strict=True)
-    assert awaited_formers(node(story, "a2").engine.table) == ["b1", "c1"]
-    story.then("restart b1 c1; wait 5; read a2")
-    assert not any(node(story, name).engine.roster.holdings.former_ranges for name in cluster.nodes)
-
-
-def test_a_node_that_only_gives_slots_away_saves_its_ring() -> None:
-    story = check("wait 2; edit a1 a2 a3; start a3; restart a1; wait 5; restart a2; end", nodes="a1 a2")
-    wanted = []
-    node(story, "a2").engine.roster.unsaved.save = wanted.append
-
-    story.then("wait 4")
-
-    assert len(wanted) == 1
+    assert len({cluster.info(name)["ring"] for name in cluster.running}) == 1
+    story.then("read a1; settle")
 
 
 def test_a_member_that_an_older_version_has_passed_on_counts_as_durable_until_it_says_otherwise() -> None:
@@ -88,21 +73,6 @@ def test_another_port_of_a_stopped_member_is_no_change_of_the_ring() -> None:
     node(story, "a1").turn(partial(members.hear, [moved]))
 
     story.then("start b1; wait 5; read b1")
-
-
-def test_the_first_plan_waits_until_the_former_quorum_was_read(monkeypatch: pytest.MonkeyPatch) -> None:
-    story = check(
-        """
-        wait 2; kill c1; wait 1; write b1 string; kill; wipe a1
-        edit a1 b1 c1 d1 e1; start a1 c1 d1 e1; wait 8; end
-        """,
-        settings={"cluster.seeds": ""},
-    )
-    monkeypatch.setattr(Edits, "why_not_serve", lambda edits: "it has much to copy")
-
-    reply = story.then("start b1").stage.cluster.admin("a1", "/api/plan", rebalance=True)
-
-    assert reply["error"].startswith("the first plan waits until new replicas have read")
 
 
 @pytest.mark.parametrize("is_superseded", [False, True], ids=["new engine", "superseded files"])
@@ -138,7 +108,7 @@ def test_unresolvable_peer_counts_as_without_data_unless_it_connects(
     assert node(story, "b1").engine.own.state.name == state
 
 
-def test_a_primary_that_is_catching_up_lists_keys_when_it_has_synced(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_keys_are_listed_without_a_replica_that_is_catching_up(monkeypatch: pytest.MonkeyPatch) -> None:
     story = check("start; wait 1; isolate c1; wait 3; write a1 constant; wait 0.2; end", is_cold=True)
     cluster, slow, tick = story.stage.cluster, node(story, "c1").engine.roster.syncs, Syncs.tick
     monkeypatch.setattr(Syncs, "tick", lambda syncs: None if syncs is slow else tick(syncs))
@@ -148,7 +118,7 @@ def test_a_primary_that_is_catching_up_lists_keys_when_it_has_synced(monkeypatch
     story.then("heal; wait 3")
 
     assert cluster.ask("c1", "DBSIZE", level="DC_ONE") == 0
-    assert "none is ready for positions" in cluster.ask("a1", "DBSIZE")
+    assert cluster.ask("a1", "DBSIZE") == 16
     monkeypatch.undo()
     assert len(cluster.ask("c1", "KEYS *")) == 16
 

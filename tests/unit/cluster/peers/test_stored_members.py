@@ -158,11 +158,11 @@ def test_a_copy_under_another_cluster_name_is_refused_if_a_plan_divides_a_rack(i
         cluster.admin("a1", "/api/plan", remove="a2")
         cluster.wait(8)
     roster = cluster._node("a1").engine.roster
-    assert not roster.members.why_no_copy()
+    assert not roster.members.last_ring.why_no_copy()
 
     roster.settings.cluster += "-copy"
 
-    assert bool(roster.members.why_no_copy()) == is_divided
+    assert bool(roster.members.last_ring.why_no_copy()) == is_divided
 
 
 def test_a_renamed_node_replaces_its_former_name():

@@ -10,7 +10,7 @@ from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.coordinator.moves.last_copy import why_needed
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.calls import AskWhyNeeded
+from trio_dynomite.protocol.calls import AskProgress
 from trio_dynomite.protocol.replies import OK, error
 from trio_dynomite.server.deferred import reply_of
 
@@ -59,14 +59,13 @@ def _forget(engine: Engine, name: str, done: Callable[[bytes], None]) -> None:
 
 
 def _forget_if_spare(engine: Engine, name: str, done: Callable[[bytes], None]) -> None:
-    def decide(reasons: list[str]) -> None:
-        # This node looks last: a replica that was up before the question may have hung since.
-        if reason := next(filter(None, [why_needed(engine.roster, engine.table, name), *reasons]), ""):
+    def decide(_: object) -> None:
+        if reason := why_needed(engine.roster, engine.table, name):
             done(error(f"ERR {reason}, or add FORCE to risk losing them"))
         else:
             _forget(engine, name, done)
 
-    engine.broadcasts.send_all(AskWhyNeeded(name), decide)
+    engine.broadcasts.send_all(AskProgress(), decide)  # a replica that counts as up may have just hung
 
 
 def _open_members(session: Session) -> Members:

@@ -269,9 +269,11 @@ def keyspace_fields(server: Server, share: Callable[[Route], bool] | None = None
 
 
 def _is_changing(server: Server, route: Route) -> bool:
-    """Whether a route's replicas change, or a node copies it for its pending tokens."""
-    has_plan = server.engine.roster.members.plans.plan is not None
-    return bool(route.formers or route.unsynced or (not has_plan and (route.learners or route.is_learned)))
+    """Whether a route's replicas change, or a node copies it because a file says so, or is about to."""
+    plan, from_file = server.engine.roster.members.plans.plan, server.engine.moves.from_file
+    is_copied = plan and plan.follows_files and (route.learners or route.is_learned)
+    is_asked_for = from_file.is_waiting and from_file.is_wanted
+    return bool(route.formers or route.unsynced or is_copied or is_asked_for)
 
 
 def dynomite_fields(server: Server) -> Fields:

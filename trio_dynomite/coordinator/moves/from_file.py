@@ -1,0 +1,206 @@
+"""A node's file is a proposal: it sets the targets of the plan, and the slots then move as after `join`.
+
+Without seeds, the file lists the whole ring. With them, it may give its own node tokens, or a rack of its
+own. The rules:
+
+1. No file changes an owner. Until its change is in the plan, a node serves the ring that it has.
+2. A list is proposed when all its running nodes have it, among them two owners or most of the voters. So one
+   wrong file changes nothing.
+3. A deleted node stays an owner until its slots are copied. Without a vote, it is dropped only if it is down,
+   and if others have all its writes or `storage.accept_loss` gives them up.
+4. Nodes that have served different rings without a plan vote on one of them.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from attrs import define, evolve, field
+from msgspec.structs import replace
+
+from trio_dynomite.cluster.peers.members import UNANSWERED_SEEDS
+from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.coordinator.moves.last_copy import why_needed
+from trio_dynomite.coordinator.moves.proposals import Proposal
+from trio_dynomite.topology.listed import digest_of, place_of, with_list, with_tokens
+from trio_dynomite.topology.plan import Plan
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.coordinator.moves.proposals import Proposals
+    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.protocol.calls import Progress
+
+_ASK_S = 0.5
+
+
+@define(eq=False)
+class FromFile:
+    """The change that one node's file asks for."""
+
+    roster: Roster
+    table: RouteTable
+    proposals: Proposals
+    is_wanted: bool = False
+    """Whether the plan lacks it."""
+    obstacle: str = ""
+    """Why it cannot be proposed."""
+    with_other_list: list[str] = field(factory=list)
+    """The nodes that must first restart with the same `[[nodes]]`."""
+    needed: list[str] = field(factory=list)
+    """The deleted nodes that are down, and may have writes that no other node has."""
+    _deleted: list[str] = field(factory=list)
+    """The nodes of the plan that the list lacks."""
+    _is_asking: bool = False
+    _next_s: float = 0.0
+
+    @property
+    def decides(self) -> bool:
+        """Whether the file says which slots this node has, and not the planner."""
+        roster, members = self.roster, self.roster.members
+        if not members.is_open:
+            return True
+        if members.plans.plan is not None and not members.plans.plan.follows_files:
+            return False
+        rack = [one for one in roster.own.view.nodes.values() if place_of(one) == place_of(roster.node)]
+        return roster.settings.has_tokens or roster.settings.rack_size == len(rack) == 1
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether this node has none of its tokens yet."""
+        return self.decides and not self.roster.own.view.nodes[self.roster.node.name].tokens
+
+    @property
+    def is_deleted(self) -> bool:
+        """Whether the lists of the other nodes have deleted this one."""
+        plans = self.roster.members.plans
+        share = plans.plan and plans.plan.share(plans.me)
+        return not self.roster.members.is_open and (share.is_leaving if share else plans.has_left)
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether ticks have work to do."""
+        return self.is_wanted or bool(self._deleted)
+
+    @property
+    def node_list(self) -> int:
+        """As in `Progress`."""
+        members = self.roster.members
+        return 0 if members.is_open else digest_of(members.listed.values())
+
+    def follow(self) -> None:
+        """Compare the file with a new plan or ring."""
+        members, plan = self.roster.members, self.roster.members.plans.plan
+        if members.is_open:
+            share = plan and plan.share(members.own.name)
+            has = members.own.tokens if plan is None else share.target if share else ()
+            is_edited = self.roster.settings.has_tokens and has != members.listed[members.own.name].tokens
+            self.is_wanted = self.decides and (is_edited or not has)
+        else:
+            base = self.proposals.current()
+            is_edited = self._edited(base) != replace(base, follows_files=base.follows_files or not plan)
+            self.is_wanted = is_edited and not self.is_deleted
+            self._deleted = [share.name for share in base.shares if share.name not in members.listed]
+        if not self.is_wanted:
+            self.obstacle, self.with_other_list = "", []
+        self.needed = [name for name in self.needed if name in self._deleted]
+
+    def _edited(self, plan: Plan) -> Plan:
+        members, settings = self.roster.members, self.roster.settings
+        if not members.is_open:
+            return with_list(plan, members.listed.values(), spreads=settings.spreads_in_file)
+        if not self.decides:
+            return plan
+        # A file with tokens need not list the rest of its rack, and those of the chart do not.
+        rack_size = None if settings.has_tokens and settings.rack_size == 1 else settings.rack_size
+        node = evolve(self.roster.node, tokens=members.listed[members.own.name].tokens)
+        return with_tokens(plan, node, rack_size)
+
+    def tick(self) -> None:
+        """Ask the other nodes whether the change can be made, and propose it."""
+        roster = self.roster
+        if self._is_asking or self.proposals.waiting or roster.turn.mono_s < self._next_s:
+            return
+        self._next_s = roster.turn.mono_s + _ASK_S
+        if self._has_rival_ring():
+            self.proposals.add(Proposal(partial(replace, follows_files=True), id, is_from_file=True))
+        elif self.is_busy and roster.has_served and roster.members.own.incarnation:
+            self._is_asking = True
+            # The last answer may be the end of a link, in the middle of a change of the members.
+            names = [roster.node.name, *roster.peers]
+            self.proposals.ask(names, lambda answers: roster.turn.soon(partial(self._answered, answers)))
+
+    def _has_rival_ring(self) -> bool:
+        roster = self.roster
+        if roster.members.is_open or roster.members.plans.plan is not None or roster.holdings.ring is None:
+            return False
+        return any([peer.is_serving and not peer.has_same_ring for peer in roster.awake])
+
+    def _answered(self, answers: dict[str, Progress]) -> None:
+        self._is_asking = False
+        if not self.is_busy:
+            return
+        answers = {name: one for name, one in answers.items() if name in self.roster.own.view.nodes}
+        down = [name for name in self._deleted if self.roster.peers[name].liveness is Liveness.DOWN]
+        self._note_needed(down)
+        voters = self.proposals.voting.voters(self.proposals.current())
+        agreeing = sorted([name for name, one in answers.items() if one.node_list == self.node_list])
+        why = self._why_not(answers, [name for name in voters if name not in down], agreeing)
+        if why or self.with_other_list:
+            self._report(why)
+            return
+        is_stuck = 2 * len(answers.keys() & voters) <= len(voters) and agreeing[0] == self.roster.node.name
+        if down and (self.roster.settings.accepts_loss if self.needed else is_stuck):
+            self._force(down)
+        elif self.is_wanted:
+            self.proposals.add(Proposal(self._edited, self._report, is_from_file=True))
+
+    def _note_needed(self, down: list[str]) -> None:
+        roster, before = self.roster, self.needed
+        can_copy = roster.store.capabilities.can_list
+        self.needed = [name for name in down if can_copy and why_needed(roster, self.table, name)]
+        if self.needed and self.needed != before:
+            roster.log("data.unread", peers=self.needed)
+
+    def _why_not(self, answers: dict[str, Progress], voters: list[str], agreeing: list[str]) -> str:
+        """Why the change must wait. `voters` lacks those that are deleted and down."""
+        roster, members = self.roster, self.roster.members
+        self.with_other_list = []
+        if older := sorted([name for name, one in answers.items() if one.node_list is None]):
+            return f"the ring changes when all nodes are upgraded: upgrade {', '.join(older)}"
+        if unsure := sorted([name for name, one in answers.items() if one.awaits_seeds]):
+            return f"a change of the ring waits for {unsure[0]}, which {UNANSWERED_SEEDS}"
+        if members.is_open:
+            return ""
+        refusing = [name for name, peer in roster.peers.items() if members.is_unknown_to(peer)]
+        self.with_other_list = sorted((members.listed.keys() & {*answers, *refusing}) - {*agreeing})
+        lacking = [name for name in voters if name not in agreeing]
+        owners = [name for name in agreeing if roster.own.view.nodes[name].tokens]
+        is_confirmed = len(owners) > 1 or 2 * len(lacking) < max(len(voters), 1)
+        if is_confirmed or self.with_other_list or not self.is_wanted:
+            return ""
+        return (
+            f"no second owner of slots has the [[nodes]] of {roster.node.name}: correct that file, start the"
+            " other nodes with it, or delete fewer nodes at a time"
+        )
+
+    def _report(self, obstacle: str) -> None:
+        if obstacle and obstacle != self.obstacle:
+            self.roster.log("tokens.pending" if self.is_waiting else "plan.refused", reason=obstacle)
+        self.obstacle = obstacle if self.is_wanted else ""
+
+    def _force(self, lost: list[str]) -> None:
+        """Make the next version without a vote, and without these nodes."""
+        roster, base = self.roster, self.proposals.current()
+        plan = self._edited(base.without(lost))
+        if not any([share.tokens for share in plan.shares]):
+            plan = plan.with_shares(
+                [replace(one, tokens=one.target, former=one.target) for one in plan.shares]
+            )
+        if self.needed:
+            roster.log("data.given_up", reason=f"only {', '.join(self.needed)} may have had some writes")
+        for name in lost:
+            roster.members.give_up(name)
+        roster.members.hear([], replace(plan, version=base.version + 1).encoded())
+        roster.neighbours.call_all()

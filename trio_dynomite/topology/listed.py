@@ -1,0 +1,70 @@
+"""What the nodes' files ask of a plan: the ring of `[[nodes]]`, or with seeds, one node's tokens.
+
+As in `changes.py`, these functions only set targets, and can be repeated without effect.
+"""
+
+from collections.abc import Collection, Iterable
+
+import xxhash
+from msgspec.structs import replace
+
+from trio_dynomite.model import Node
+from trio_dynomite.topology.changes import PlanError, with_new_rack
+from trio_dynomite.topology.plan import Place, Plan, Share
+
+
+def place_of(node: Node) -> Place:
+    """Return the datacenter and the rack of a node."""
+    return node.datacenter, node.rack
+
+
+def digest_of(nodes: Iterable[Node]) -> int:
+    """Return a positive number that is equal for lists that give the same ring."""
+    text = repr(sorted([(node.name, *place_of(node), node.tokens) for node in nodes]))
+    return int(xxhash.xxh3_64_intdigest(text.encode())) >> 1 | 1
+
+
+def renamed_places(shares: Collection[Share], nodes: Iterable[Node]) -> dict[Place, Place]:
+    """Return the names that a list gives to the racks of these shares.
+
+    Raises PlanError if it moves a node to other racks or datacenters: a share cannot be in two at once."""
+    before = {share.name: share.place for share in shares}
+    staying = [(node.name, before[node.name], place_of(node)) for node in nodes if node.name in before]
+    datacenters = {old[0]: new[0] for _, old, new in staying}
+    places = {old: (datacenters.get(old[0], old[0]), old[1]) for old in before.values()}
+    places |= {old: new for _, old, new in staying}
+    is_renaming = all([places[old] == new and datacenters[old[0]] == new[0] for _, old, new in staying])
+    counts = [(len({*some}), len({one[0] for one in some})) for some in (places, places.values())]
+    if not is_renaming or counts[0] != counts[1]:
+        name, old, new = next(one for one in staying if one[1] != one[2])
+        raise PlanError(
+            f"the ring has {name} in {'/'.join(old)}, and the file in {'/'.join(new)}: change the file back."
+            " To move the node, first delete it from [[nodes]], and add it again when it has left"
+        )
+    return places
+
+
+def with_list(plan: Plan, nodes: Collection[Node], *, spreads: bool) -> Plan:
+    """Aim at the ring of a list. The nodes that it lacks leave."""
+    places = renamed_places(plan.shares, nodes)
+    shares = {
+        one.name: replace(one, place=places[one.place], target=(), is_leaving=True) for one in plan.shares
+    }
+    for node in [node for node in nodes if node.tokens]:
+        share = shares.get(node.name) or Share(node.name, place_of(node))
+        shares[node.name] = replace(share, target=node.tokens, is_leaving=False)
+    return replace(plan.with_shares(shares.values()), incomplete=(), spreads=spreads, follows_files=True)
+
+
+def with_tokens(plan: Plan, node: Node, rack_size: int | None) -> Plan:
+    """Aim at the tokens of one node. A new rack waits for more nodes as after `changes.join`."""
+    place = place_of(node)
+    for other in plan.racks().get(place, []):
+        if other.name != node.name and (taken := set(other.target).intersection(node.tokens)):
+            raise PlanError(
+                f"token {min(taken)} in {'/'.join(place)} belongs to {other.name}: give nodes of one rack"
+                f" different tokens, or remove {other.name} with CLUSTER FORGET. To exchange two tokens,"
+                " first give one node a free one"
+            )
+    share = replace(plan.share(node.name) or Share(node.name, place), target=node.tokens, is_leaving=False)
+    return replace(with_new_rack(plan, share, rack_size), follows_files=True)
