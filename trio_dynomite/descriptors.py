@@ -16,7 +16,7 @@ _BESIDE = 64
 _REFUSED = 64
 """For closing connections that still get an error (`hub/lingering.py`)."""
 _STRANGERS = 64
-"""For connections to the peer port before their HELLO (`peers/strangers.py`)."""
+"""For connections to the peer port before their HELLO (`links/strangers.py`)."""
 _EACH_PEER = 4
 """For each peer: a connection each way, one that is being replaced, and a file of hints."""
 _TABLES_LEAST = 20

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from tests.fuzz.spoiling import RUNS, spoil, spoil_packed
-from trio_dynomite.cluster.peers import long_frames
+from trio_dynomite.cluster.links import long_frames
 from trio_dynomite.data.effect import CELLS, PUT, RECORD, WHOLE
 from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.frames import MISTAKES, decode_body, encode_body

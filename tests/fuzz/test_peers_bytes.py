@@ -5,9 +5,9 @@ from random import Random
 import pytest
 
 from tests.fuzz.spoiling import RUNS, spoil, spoil_packed, spoilt, watched
-from tests.unit.cluster.peers.peer_subject import A, B, Pair, Pipe, acquainted
-from trio_dynomite.cluster.peers.acceptor import Acceptor
-from trio_dynomite.cluster.peers.link import Link
+from tests.unit.cluster.peer_subject import A, B, Pair, Pipe, acquainted
+from trio_dynomite.cluster.acceptor import Acceptor
+from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import PROTOCOL, Kind, encode

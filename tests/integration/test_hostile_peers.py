@@ -17,9 +17,9 @@ from tests.clusters import SUSPICIOUS, PatientCluster, whole_log
 from tests.integration.certificates import certify, certify_client
 from tests.integration.conftest import MakeCluster
 from tests.integration.hostile import Bystander
-from trio_dynomite.cluster.peers.proof import MAGIC, NONCE_BYTES, Proof, ProofError, key_of
-from trio_dynomite.cluster.peers.refusals import ADDRESSES_MAX, REASONS_MAX
-from trio_dynomite.cluster.peers.strangers import STRANGERS_MAX
+from trio_dynomite.cluster.links.proof import MAGIC, NONCE_BYTES, Proof, ProofError, key_of
+from trio_dynomite.cluster.links.refusals import ADDRESSES_MAX, REASONS_MAX
+from trio_dynomite.cluster.links.strangers import STRANGERS_MAX
 from trio_dynomite.membership.member import Member, encode_member
 from trio_dynomite.membership.messages import Kind as Datagram
 from trio_dynomite.membership.messages import cluster_head

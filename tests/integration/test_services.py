@@ -14,7 +14,7 @@ import trio
 import trustme
 
 from tests.servers import KINDS, HoldPorts, started
-from trio_dynomite.cluster.peers.peer import Liveness, Peer
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.config import Settings, load
 from trio_dynomite.network.calling import Caller, Connect, Line
 from trio_dynomite.node.process import NodeProcess

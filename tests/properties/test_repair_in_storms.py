@@ -4,7 +4,8 @@ import os
 
 import pytest
 
-from trio_dynomite.cluster.peers import deltas, sync_pages
+from trio_dynomite.cluster.recovery import sync_pages
+from trio_dynomite.cluster.replication import deltas
 from trio_dynomite.data import cells, ranges
 from trio_dynomite.storage import patches, rewinds, sizes
 from trio_dynomite.testing.storms.forms import SHORT

@@ -97,7 +97,7 @@ class Module:
 
 
 def _own(dotted: str) -> str:
-    """`trio_dynomite.cluster.peers.link.Link` → `peers.link`; `trio.Event` → `!trio.Event`."""
+    """`trio_dynomite.cluster.links.link.Link` → `cluster.links.link`; `trio.Event` → `!trio.Event`."""
     head, _, rest = dotted.partition(".")
     if head != PACKAGE:
         return f"!{dotted}"

@@ -10,7 +10,7 @@ TANGLES = {
     "cli._nodes": 2,
     "client.router": 4,
     "network.hub.hub": 2,
-    "cluster.peers.roster": 14,
+    "cluster.roster": 14,
     "cluster.repair.anti_entropy": 4,
     "server.memcached.session": 5,
     "server.session": 23,

@@ -30,7 +30,7 @@ LAYERS: tuple[tuple[frozenset[str], ...], ...] = (
 
 FOLDERS = {
     "cli": ({"migration"}, {""}, {"launch"}),
-    "cluster": ({""}, {"hints"}, {"peers"}, {"repair"}),
+    "cluster": ({"hints"}, {"links"}, {"liveness"}, {"replication"}, {"recovery"}, {"map"}, {"", "repair"}),
     "commands": ({""}, {"scripting"}),
     "coordinator": (
         {"requests", "routing", "counters"},
@@ -127,9 +127,9 @@ def test_a_part_may_import_only_lower_layers(importer: str, imported: str, allow
 
 
 def test_import_for_type_checking_is_no_import_at_run_time() -> None:
-    link = next(module for module in modules() if module.name == "cluster.peers.link")
-    assert "cluster.peers.roster" not in link.imports()
-    assert "cluster.peers.roster" in link.imports(has_types=True)
+    link = next(module for module in modules() if module.name == "cluster.links.link")
+    assert "cluster.roster" not in link.imports()
+    assert "cluster.roster" in link.imports(has_types=True)
     assert "protocol.frames" in link.imports()
 
 

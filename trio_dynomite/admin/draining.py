@@ -13,7 +13,7 @@ from trio_dynomite.model import NodeState
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.server.server import Server
 

@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING, Any
 import trio
 from attrs import define, field, frozen
 
-from trio_dynomite.cluster.peers.link import LOST
-from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.cluster.links.link import LOST
+from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.protocol.calls import AskReport
 from trio_dynomite.server.report.report import Report, read_report, report_of
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.server.server import Server
 
 EVERY_S = 2.0

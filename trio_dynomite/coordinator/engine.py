@@ -15,12 +15,12 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.acceptor import Answer
-from trio_dynomite.cluster.peers.batch import nothing_done, unguarded_keys
-from trio_dynomite.cluster.peers.broadcast import Broadcasts, Common, Topic
-from trio_dynomite.cluster.peers.peer import Liveness, Peer
-from trio_dynomite.cluster.peers.replica import Replica
+from trio_dynomite.cluster.acceptor import Answer
+from trio_dynomite.cluster.links.broadcast import Broadcasts, Common, Topic
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
+from trio_dynomite.cluster.replication.batch import nothing_done, unguarded_keys
+from trio_dynomite.cluster.replication.replica import Replica
 from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.all_keys import keyspace_commands
@@ -80,10 +80,10 @@ from trio_dynomite.topology.spans import are_covered
 from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.acceptor import Acceptor
-    from trio_dynomite.cluster.peers.link import Link
-    from trio_dynomite.cluster.peers.own_state import OwnState
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.link import Link
+    from trio_dynomite.cluster.liveness.own_state import OwnState
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
     from trio_dynomite.coordinator.requests.request import Caller, Request
     from trio_dynomite.data.effect import Flat

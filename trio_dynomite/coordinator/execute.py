@@ -22,7 +22,7 @@ from trio_dynomite.storage.reads import NOT_READ
 from trio_dynomite.wording import cannot_read
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Batch
+    from trio_dynomite.cluster.replication.batch import Batch
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.data.effect import Flat

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Waiter
+    from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.commands.long_replies import Pieces
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.turn import Turn

@@ -1,4 +1,4 @@
-"""A large collection in a frame, whose body was built in steps (`peers/long_frames.py`)."""
+"""A large collection in a frame, whose body was built in steps (`links/long_frames.py`)."""
 
 from collections.abc import Iterator
 from typing import Any

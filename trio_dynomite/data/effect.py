@@ -26,8 +26,8 @@ stand one after another in a flat list, which is encoded once and sent to every 
 
 Every effect but REQUEST is idempotent. All but COUNT, PATCH and TALLY also commute. Those build on a cell: a
 replica that has not got it yet reports a **gap**, and the sender answers with the record, or with what the
-replica lacks of it (`peers/deltas.py`). What cannot be merged exactly, because the body of an expired record
-is gone, is a gap as well.
+replica lacks of it (`replication/deltas.py`). What cannot be merged exactly, because the body of an expired
+record is gone, is a gap as well.
 """
 
 from collections.abc import Callable, Iterable

@@ -6,7 +6,7 @@
   receive would suspect everybody.
 * A death that is found by anti-entropy only triggers a probe, since it may be outdated. After a partition,
   members of one side must not declare those of the other side dead.
-* Nobody is marked as forgotten by gossip: that is up to `peers/members.py`.
+* Nobody is marked as forgotten by gossip: that is up to `map/members.py`.
 * When a member is reported at a new address, the old address is probed first (`names.py`).
 """
 

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 import trio
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.proof import Proof, ProofError
-from trio_dynomite.cluster.peers.security import Security, why_not
+from trio_dynomite.cluster.links.proof import Proof, ProofError
+from trio_dynomite.cluster.links.security import Security, why_not
 from trio_dynomite.network.hub.channel import Channel, Traffic
 from trio_dynomite.network.hub.tls import FAILED, TlsPipe
 from trio_dynomite.protocol.pipe import Handler, LinkPipe

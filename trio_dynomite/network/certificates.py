@@ -33,7 +33,7 @@ class Contexts:
     peers: ssl.SSLContext
     """For connections from other nodes, which need a certificate."""
     calls: ssl.SSLContext
-    """For connections to other nodes. `peers/security.py` checks their names."""
+    """For connections to other nodes. `links/security.py` checks their names."""
     expires_s: float
     """Unix time at which the first of the certificates expires."""
 

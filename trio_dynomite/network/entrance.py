@@ -1,7 +1,7 @@
 """Authenticate connections to the peer port before any frame is read.
 
 The first byte distinguishes TLS, a proof of the secret, and plain frames. Until a connection is
-authenticated, the limits of `peers/strangers.py` apply.
+authenticated, the limits of `links/strangers.py` apply.
 """
 
 from __future__ import annotations
@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.cluster.peers.identity import UNPROVEN
-from trio_dynomite.cluster.peers.proof import MAGIC, Proof, ProofError
-from trio_dynomite.cluster.peers.security import Security, why_not
+from trio_dynomite.cluster.links.proof import MAGIC, Proof, ProofError
+from trio_dynomite.cluster.links.security import Security, why_not
+from trio_dynomite.cluster.map.identity import UNPROVEN
 from trio_dynomite.config.addresses import host_of
 from trio_dynomite.network.hub.channel import Channel
 from trio_dynomite.network.hub.handshakes import HANDSHAKE
@@ -22,7 +22,7 @@ from trio_dynomite.network.hub.tls import TlsPipe
 from trio_dynomite.protocol.messages import Refuse
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.network.certificates import Certificates
     from trio_dynomite.network.hub.handshakes import Handshakes
 

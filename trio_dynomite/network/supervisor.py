@@ -15,9 +15,9 @@ from functools import partial
 import trio
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.link import Link
-from trio_dynomite.cluster.peers.peer import Peer
-from trio_dynomite.cluster.peers.roster import Roster
+from trio_dynomite.cluster.links.link import Link
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.network.calling import Caller, Line, UnprovenError
 from trio_dynomite.network.hub.connecting import connect, is_unknown_host
 

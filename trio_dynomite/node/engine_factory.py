@@ -6,16 +6,16 @@ from functools import partial
 from attrs import evolve
 
 from trio_dynomite.cluster.hints.queue import HintBudget
-from trio_dynomite.cluster.peers.broadcast import Broadcasts, Topic
-from trio_dynomite.cluster.peers.latecomers import LATECOMERS
-from trio_dynomite.cluster.peers.members import Members
-from trio_dynomite.cluster.peers.neighbours import Neighbours
-from trio_dynomite.cluster.peers.own_state import OwnState
-from trio_dynomite.cluster.peers.peer import make_peer
-from trio_dynomite.cluster.peers.replica import Replica
-from trio_dynomite.cluster.peers.roster import Roster
-from trio_dynomite.cluster.peers.settings import RosterSettings
+from trio_dynomite.cluster.links.broadcast import Broadcasts, Topic
+from trio_dynomite.cluster.liveness.neighbours import Neighbours
+from trio_dynomite.cluster.liveness.own_state import OwnState
+from trio_dynomite.cluster.liveness.peer import make_peer
+from trio_dynomite.cluster.liveness.settings import RosterSettings
+from trio_dynomite.cluster.map.members import Members
+from trio_dynomite.cluster.recovery.latecomers import LATECOMERS
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
+from trio_dynomite.cluster.replication.replica import Replica
+from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.config import Gossip, Settings
 from trio_dynomite.config.kinds import PRIMARIES

@@ -25,7 +25,7 @@ from trio_dynomite.admin.observer import Observer
 from trio_dynomite.admin.task import AdminTask
 from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.cluster.hints.task import HintTask
-from trio_dynomite.cluster.peers.security import Security
+from trio_dynomite.cluster.links.security import Security
 from trio_dynomite.config import Settings
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.errors import (

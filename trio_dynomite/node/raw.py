@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.gossip_view import GossipView
+from trio_dynomite.cluster.liveness.gossip_view import GossipView
 from trio_dynomite.coordinator.pulse import Pulse
 from trio_dynomite.membership.endpoint import Endpoint
 from trio_dynomite.membership.gossip import make_gossip

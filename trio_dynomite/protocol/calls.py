@@ -111,7 +111,7 @@ class Empty(Survey):
     until_ms: int | None = None
 
 
-# Calls about the node (`peers/broadcast.py`)
+# Calls about the node (`links/broadcast.py`)
 
 
 class NodeCall(Call):
@@ -425,7 +425,7 @@ class CompareKeys(NodeCall):
 
 
 class ComparePart(CompareKeys):
-    """The same for one part of one slot (`peers/parts.py`). It needs `Ability.PARTS`."""
+    """The same for one part of one slot (`recovery/parts.py`). It needs `Ability.PARTS`."""
 
     name, has_rest = b"part", False
     comparison: int

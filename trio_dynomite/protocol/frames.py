@@ -73,8 +73,8 @@ class Ability(enum.IntEnum):
     NO_WRITES = 256  # the node's storage is full or failing: as a primary, it refuses writes
     NO_ACKS = 512  # the node cannot store the writes of others either, and acknowledges none
     SHORT_SUMS = 2048  # the node still recomputes older sums: its slots have only truncated digests
-    NO_NEED = 1 << 17  # the node needs no link to the receiver of this report (`peers/neighbours.py`)
-    UNSAVED = 1 << 14  # the node has copied slots that it has not stored yet (`peers/unsaved.py`)
+    NO_NEED = 1 << 17  # the node needs no link to the receiver of this report (`liveness/neighbours.py`)
+    UNSAVED = 1 << 14  # the node has copied slots that it has not stored yet (`recovery/unsaved.py`)
     ONLY_QUORUMS = 1 << 26  # the node has made no write at DC_ONE in this run or the last
     KEEPS_TOMBSTONES = 1 << 27  # only 0.3.0: after an edit, former replicas may have writes that it lacks
     LACKS_WRITES = 1 << 16  # the node is copying writes that it has missed from the receiver of this report
@@ -87,7 +87,7 @@ HANDICAPS = int(Ability.LOW_MEMORY | Ability.NO_WRITES | Ability.NO_ACKS)
 BASELINE = sum([1 << bit for bit in (0, 1, 6, 10, 12, 15, 23, 24, 28, 29)])
 """The bits that every node of 0.3.0 reports, and still tests in its peers: groups, databases, passing over
 handicaps, mixed digests, deltas, stamps, Sentinel, partial cutoffs, plans and whole slots. A node that lacks
-one is refused (`peers/versions.py`)."""
+one is refused (`links/versions.py`)."""
 LOANS_IN_USE = 1 << 22
 """Sent with `Ability.LOANS`, and never read. Peers of 0.3.0 then admit no older node, which would ignore
 loans."""

@@ -62,11 +62,11 @@ LostRange = tuple[int, int, int]
 Periods = tuple[tuple[int, int], ...]
 """The milliseconds before and after each."""
 PeerSetbacks = tuple[str, Periods, list[int] | None]
-"""A node's name, its setbacks, and its last copy that has returned (`peers/returns.py`)."""
+"""A node's name, its setbacks, and its last copy that has returned (`recovery/returns.py`)."""
 
 
 class History(Fields):
-    """What shows whether a node's data has all that the node once acknowledged (`peers/runs.py`)."""
+    """What shows whether a node's data has all that the node once acknowledged (`recovery/runs.py`)."""
 
     runs_ms: tuple[int, ...] = ()
     """When the runs began that the sender's data has been through, this one last. It also has the writes of
@@ -89,15 +89,15 @@ class History(Fields):
     other_ring: PastRing | None = None
     """Only 0.3.0 uses these two."""
     lost_ranges: tuple[LostRange, ...] = ()
-    """The ranges whose replicas have all lost their data (`peers/lost_ranges.py`)."""
+    """The ranges whose replicas have all lost their data (`recovery/lost_ranges.py`)."""
     found_ms: int = 0
     """As in `LostRanges`."""
     setbacks: Periods = ()
     blanks: Periods = ()
     newest_ms: int = 0
-    """The sender's (`peers/setbacks.py`)."""
+    """The sender's (`recovery/setbacks.py`)."""
     heard_ms: int = 0
-    """The sender has no later write of the receiver (`peers/conflicts.py`); 0 if it cannot tell."""
+    """The sender has no later write of the receiver (`replication/conflicts.py`); 0 if it cannot tell."""
     setbacks_of_peers: tuple[PeerSetbacks, ...] = ()
     """In a WELCOME: those of the sender's neighbours. A caller needs them before it copies cutoffs."""
 
@@ -115,7 +115,7 @@ class Expectation(Fields):
 
 @frozen
 class Claim:
-    """The identity that a node sends (`peers/identity.py`); the defaults mean that it has sent none."""
+    """The identity that a node sends (`map/identity.py`); the defaults mean that it has sent none."""
 
     run: int = 0
     data: int = 0
@@ -393,7 +393,7 @@ class Records(Message):
 
 
 class NamedSlot(Fields):
-    """A slot that differs, and whose keys should be compared (`peers/sync_pages.py`)."""
+    """A slot that differs, and whose keys should be compared (`recovery/sync_pages.py`)."""
 
     slot: int
     groups: bytes
@@ -425,7 +425,7 @@ class SyncSlots(Message):
     known: tuple[KnownKeys, ...] = ()
     """For each slot, if these were named."""
     is_part: bool = False
-    """The only group in `known` is a part of the only slot (`peers/parts.py`). Needs `Ability.PARTS`."""
+    """The only group in `known` is a part of the only slot (`recovery/parts.py`). Needs `Ability.PARTS`."""
     wants_cutoffs: bool = False
     """Also asks for the cutoffs of equal slots."""
 
@@ -459,7 +459,7 @@ class Slots(Message):
     parts: tuple[tuple[int, int], ...] = ()
     """Named slots that are huge, with their numbers of parts. Needs `Ability.PARTS`."""
     latecomers: tuple[tuple[str, bytes], ...] = ()
-    """`unknown_until` of each member that has one (`peers/latecomers.py`)."""
+    """`unknown_until` of each member that has one (`recovery/latecomers.py`)."""
     equal_cutoffs: tuple[tuple[bytes, list[int]], ...] = ()
     """Packed cutoffs, each with the equal slots of this page that have it. Only after `wants_cutoffs`."""
     former_ranges: tuple[FormerRange, ...] = ()

@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.broadcast import Entries, Topic
+from trio_dynomite.cluster.links.broadcast import Entries, Topic
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.broadcast import Common
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.links.broadcast import Common
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.protocol.calls import NodeCall
 
 AUDIENCE = b"audience"

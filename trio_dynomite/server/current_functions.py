@@ -23,7 +23,7 @@ from trio_dynomite.coordinator.routing.levels import shortfall
 from trio_dynomite.model import Level
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.routing.routes import Route
 

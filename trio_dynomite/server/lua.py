@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from trio_dynomite.access import gate
-from trio_dynomite.cluster.peers.broadcast import Entries, Topic
+from trio_dynomite.cluster.links.broadcast import Entries, Topic
 from trio_dynomite.commands.databases import named
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.row import Row

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.access.gate import acting
-from trio_dynomite.cluster.peers.broadcast import Entries, Topic
+from trio_dynomite.cluster.links.broadcast import Entries, Topic
 from trio_dynomite.config.observing import EVENT_CLASSES
 from trio_dynomite.data.databases import is_hidden, split
 from trio_dynomite.data.stamp import pack, unpack
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from trio_dynomite.server.shares import Shares
 
 NOTIFY = b"notify"
-"""The topic under which all nodes share the classes that CONFIG SET enables (`peers/broadcast.py`)."""
+"""The topic under which all nodes share the classes that CONFIG SET enables (`links/broadcast.py`)."""
 
 _CLASSES = "g$lshzxetdn"
 _ALL = frozenset("g$lshzxetd")

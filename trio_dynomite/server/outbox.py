@@ -17,7 +17,7 @@ from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import is_failure
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Batch
+    from trio_dynomite.cluster.replication.batch import Batch
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.native.clients import Client

@@ -20,8 +20,8 @@ from trio_dynomite.server import current_functions
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
     from trio_dynomite.access.users import Users
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.commands.row import Row
 
 COMMANDS = frozenset([b"acl", b"config", b"exec"])

@@ -14,7 +14,7 @@ from trio_dynomite.access.denial import NOT_AUTHENTICATED, Denial, Reason
 from trio_dynomite.access.passwords import HASH_MARK
 from trio_dynomite.access.user import User
 from trio_dynomite.access.words import DEFAULT
-from trio_dynomite.cluster.peers.broadcast import Entries, Topic
+from trio_dynomite.cluster.links.broadcast import Entries, Topic
 from trio_dynomite.commands.row import Row
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.replies import error

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from attrs import define
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.roster import Roster
 
 
 @define(eq=False)

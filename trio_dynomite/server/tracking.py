@@ -28,7 +28,7 @@ from trio_dynomite.server.modes import GATED, MULTI, SUBSCRIBED, TRACKING
 from trio_dynomite.server.outbox import Place
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Waiter
+    from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.coordinator.replication.written_keys import Mark
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session

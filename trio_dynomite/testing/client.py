@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Batch
+from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.announcements import Unanswered
 from trio_dynomite.coordinator.requests.lanes import Lanes

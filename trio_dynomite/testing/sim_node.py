@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.peer import Peer
-from trio_dynomite.cluster.peers.question import Question
-from trio_dynomite.cluster.peers.seeds import Address
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.map.question import Question
+from trio_dynomite.cluster.map.seeds import Address
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.pulse import TICK_S

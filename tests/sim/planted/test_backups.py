@@ -3,10 +3,10 @@
 import pytest
 from attrs import evolve
 
-from trio_dynomite.cluster.peers import sync
-from trio_dynomite.cluster.peers.lost_ranges import LostRanges
-from trio_dynomite.cluster.peers.returns import Returns
-from trio_dynomite.cluster.peers.setbacks import Setbacks
+from trio_dynomite.cluster.recovery import sync
+from trio_dynomite.cluster.recovery.lost_ranges import LostRanges
+from trio_dynomite.cluster.recovery.returns import Returns
+from trio_dynomite.cluster.recovery.setbacks import Setbacks
 from trio_dynomite.testing.stories.checker import play
 from trio_dynomite.testing.stories.story import Story
 

@@ -5,8 +5,8 @@ from collections.abc import Callable
 import pytest
 
 from tests.sim.planted.planting import find
-from trio_dynomite.cluster.peers import initial_sync
-from trio_dynomite.cluster.peers.members import Members
+from trio_dynomite.cluster.map.members import Members
+from trio_dynomite.cluster.recovery import initial_sync
 from trio_dynomite.storage.metadata import Metadata
 
 

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from tests.sim.planted.planting import find
-from trio_dynomite.cluster.peers.batch import Batch
-from trio_dynomite.cluster.peers.delivery import Delivery
-from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.cluster.repair.tombstones import Round, TombstoneCollection
+from trio_dynomite.cluster.replication.batch import Batch
+from trio_dynomite.cluster.replication.delivery import Delivery
+from trio_dynomite.cluster.replication.replica import Replica
 from trio_dynomite.coordinator.blocking.blocking import Blocked
 from trio_dynomite.coordinator.replication.comparison import Comparison
 from trio_dynomite.coordinator.replication.quorum import VerifiedWrite

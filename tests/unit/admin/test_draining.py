@@ -3,7 +3,7 @@
 import pytest
 
 from trio_dynomite.admin.draining import hurry_repair, is_drained, left_behind, to_repair
-from trio_dynomite.cluster.peers.delivery import HINTS_A_FRAME
+from trio_dynomite.cluster.replication.delivery import HINTS_A_FRAME
 from trio_dynomite.model import NodeState
 from trio_dynomite.testing.sim_cluster import SimCluster
 

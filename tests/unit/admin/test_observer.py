@@ -13,7 +13,7 @@ from trio_dynomite.admin.observer import Observer
 from trio_dynomite.admin.problems import Settings, find_problems
 from trio_dynomite.cli.drain import needed_for
 from trio_dynomite.cli.repair import unequal
-from trio_dynomite.cluster.peers.sync import Sync
+from trio_dynomite.cluster.recovery.sync import Sync
 from trio_dynomite.commands.memcached.rows import SET, STORING
 from trio_dynomite.commands.memcached.store import STALE
 from trio_dynomite.commands.row import Row

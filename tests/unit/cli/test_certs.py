@@ -13,7 +13,7 @@ import pytest
 
 from tests.unit.cli.running import Typed
 from trio_dynomite.cli import _authority
-from trio_dynomite.cluster.peers.security import why_not
+from trio_dynomite.cluster.links.security import why_not
 from trio_dynomite.config import Settings, load
 from trio_dynomite.network import certificates
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.unit.simulated.spanning import QUORUM, Client, Cluster, started
-from trio_dynomite.cluster.peers.broadcast import Reply
+from trio_dynomite.cluster.links.broadcast import Reply
 from trio_dynomite.coordinator.loans import borrower, copies, ledger, recalls
 from trio_dynomite.coordinator.loans.messages import Post
 from trio_dynomite.coordinator.requests.lanes import Lanes

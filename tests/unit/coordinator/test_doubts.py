@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 
 from tests.unit.simulated.accounts import ONE, TRANSFER, WITHDRAWN, overruled, started
-from trio_dynomite.cluster.peers.broadcast import Reply
-from trio_dynomite.cluster.peers.peer import Peer
+from trio_dynomite.cluster.links.broadcast import Reply
+from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.coordinator.replication.doubt import Doubt
 from trio_dynomite.coordinator.replication.doubts import Doubts
 from trio_dynomite.data.stamp import COUNTER_BITS

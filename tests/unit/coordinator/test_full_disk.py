@@ -6,7 +6,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from trio_dynomite.cluster.peers.replica import Replica
+from trio_dynomite.cluster.replication.replica import Replica
 from trio_dynomite.coordinator.loans.journal import Journal
 from trio_dynomite.data.databases import journal_of
 from trio_dynomite.data.record import VALUE

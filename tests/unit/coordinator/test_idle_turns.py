@@ -5,7 +5,7 @@ from itertools import pairwise
 
 import pytest
 
-from trio_dynomite.cluster.peers.link import Link
+from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.coordinator.pulse import BEAT_S
 from trio_dynomite.testing.sim_cluster import SimCluster
 

@@ -7,7 +7,7 @@ from attrs import evolve
 
 from tests.keyspace import memory_keyspace
 from tests.unit.simulated.large_values import FEW, in_order, sent, value
-from trio_dynomite.cluster.peers import long_frames
+from trio_dynomite.cluster.links import long_frames
 from trio_dynomite.commands.dump.dump import decode, encode, payload_of, put_loaded
 from trio_dynomite.commands.dump.rdb import length_bytes, string_bytes
 from trio_dynomite.commands.dump.streams import STREAM, stream_bytes

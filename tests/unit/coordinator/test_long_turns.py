@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.unit.simulated.spanning import ONE, QUORUM, Cluster, started
-from trio_dynomite.cluster.peers.replica import Replica
+from trio_dynomite.cluster.replication.replica import Replica
 from trio_dynomite.commands.table import ROWS
 from trio_dynomite.model import Level
 from trio_dynomite.server.script_clock import ScriptClock

@@ -6,8 +6,8 @@ from itertools import cycle
 import pytest
 from attrs import evolve
 
-from trio_dynomite.cluster.peers.own_state import OwnState
-from trio_dynomite.cluster.peers.sync import Sync
+from trio_dynomite.cluster.liveness.own_state import OwnState
+from trio_dynomite.cluster.recovery.sync import Sync
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]

@@ -5,8 +5,8 @@ from random import Random
 import pytest
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.link import Link
-from trio_dynomite.cluster.peers.peer import Liveness, Peer
+from trio_dynomite.cluster.links.link import Link
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.routing.routes import UNREACHABLE, VERIFIED
 from trio_dynomite.model import Level, NodeState

@@ -6,8 +6,8 @@ import pytest
 import trio
 import trio.testing
 
-from trio_dynomite.cluster.peers.proof import Proof
-from trio_dynomite.cluster.peers.security import Security
+from trio_dynomite.cluster.links.proof import Proof
+from trio_dynomite.cluster.links.security import Security
 from trio_dynomite.config.security import Peers
 from trio_dynomite.network.calling import Caller
 from trio_dynomite.network.hub.channel import Traffic

@@ -7,7 +7,7 @@ import pytest
 import trio
 from attrs import evolve
 
-from tests.unit.cluster.peers.peer_subject import A, B, make_pair
+from tests.unit.cluster.peer_subject import A, B, make_pair
 from trio_dynomite.network.supervisor import Supervisor
 
 

@@ -8,8 +8,8 @@ import hiredis
 from attrs import define, field
 
 from trio_dynomite.access.users import Users
-from trio_dynomite.cluster.peers.link import Link
-from trio_dynomite.cluster.peers.peer import Liveness, Peer
+from trio_dynomite.cluster.links.link import Link
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Cluster, Settings
 from trio_dynomite.coordinator.engine import Engine

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.unit.server.answers_subject import Client, Subject, make_subject
-from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.model import NodeState
 from trio_dynomite.topology.partitioner import redis_slot
 

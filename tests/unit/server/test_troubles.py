@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.server.answers_subject import Subject, make_subject
 from tests.unit.server.memcached_subject import Alone
-from trio_dynomite.cluster.peers.gossip_view import GossipView
+from trio_dynomite.cluster.liveness.gossip_view import GossipView
 from trio_dynomite.coordinator.remote.eviction import ServerEviction
 from trio_dynomite.membership.events import Event, EventKind
 from trio_dynomite.server.report.troubles import RECENT_S

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 from attrs import define
 
-from trio_dynomite.cluster.peers.replica import Replica
+from trio_dynomite.cluster.replication.replica import Replica
 from trio_dynomite.model import Level
 from trio_dynomite.testing.contents import contents, record_on
 from trio_dynomite.testing.layouts import layout

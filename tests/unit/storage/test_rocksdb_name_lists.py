@@ -8,7 +8,7 @@ from unittest.mock import Mock
 import pytest
 
 from tests.engines import rocks_store
-from trio_dynomite.cluster.peers import parts
+from trio_dynomite.cluster.recovery import parts
 from trio_dynomite.data.stamp import TICK
 from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.rocksdb import name_lists

@@ -18,7 +18,7 @@ import msgspec
 from attrs import evolve, frozen
 
 from trio_dynomite.cli.migration.entries import Entry, Item, Library
-from trio_dynomite.cluster.peers.runs import was_wiped_without
+from trio_dynomite.cluster.recovery.runs import was_wiped_without
 from trio_dynomite.commands.dump.dump import payload_of
 from trio_dynomite.commands.scripting.shared import LIBRARY, Shared
 from trio_dynomite.coordinator.loans.journal import effects_in
@@ -49,7 +49,7 @@ class _Backup:
     store: Store
     fingerprint: str
     identity: dict[str, Any]
-    """As `cluster/peers/identity.py` stores it."""
+    """As `cluster/map/identity.py` stores it."""
     slots: set[int] | None
     """The slots that it has completely; None: an older version has made it, which stored no ring."""
     ring: View | None
@@ -108,7 +108,7 @@ def _opened(path: Path, stack: ExitStack) -> _Backup:
         raise MigrationError(f"the backup {path} cannot be read: {why}") from None
     identity = msgspec.msgpack.decode(store.metadata.identity) if store.metadata.identity else {}
     holdings = identity.get("holdings")
-    if holdings is None or "ring" not in holdings:  # as `cluster/peers/holdings.py` stores them
+    if holdings is None or "ring" not in holdings:  # as `cluster/recovery/holdings.py` stores them
         return _Backup(path, store, fingerprint, identity, None if holdings is None else set(), None)
     nodes = [decode_member(packed).node for packed in holdings["ring"]]
     ring = View.of(nodes, partitioner.make(*fingerprint.split("/", 1)))

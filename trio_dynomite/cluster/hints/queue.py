@@ -2,8 +2,9 @@
 
 The node that keeps a hint is a replica of the key itself, so the queue has only the KEYS, each once. Delivery
 sends the current record; of a large collection, it sends the few elements that were written, or an offer
-(`peers/deltas.py`). Keys stay in the queue until the replica has acknowledged them. The queue is limited in
-bytes and in time. Hints that are dropped or expired are counted, and anti-entropy repairs those keys.
+(`replication/deltas.py`). Keys stay in the queue until the replica has acknowledged them. The queue is
+limited in bytes and in time. Hints that are dropped or expired are counted, and anti-entropy repairs those
+keys.
 
 Keys are numbered in the order in which they were first missed, and delivered in that order. So one number
 says how far the replica is, which is all that the log needs (`log.py`).

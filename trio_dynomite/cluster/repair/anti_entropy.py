@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field, frozen
 
-from trio_dynomite.cluster.peers.page_slots import PageSlots
-from trio_dynomite.cluster.peers.parts import Parts, parts_for
-from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS
+from trio_dynomite.cluster.recovery.page_slots import PageSlots
+from trio_dynomite.cluster.recovery.parts import Parts, parts_for
+from trio_dynomite.cluster.recovery.sync_pages import SYNC_PAGE_KEYS
 from trio_dynomite.cluster.repair.comparison import SLOTS_A_BRANCH, Branches, Comparison, key_digests
 from trio_dynomite.cluster.repair.handoff import Handoff
 from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
@@ -43,9 +43,9 @@ from trio_dynomite.storage.sizes import is_divisible, weight_of_any
 from trio_dynomite.storage.verify import Verifier, complete_sums
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.acceptor import Acceptor
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.roster import Roster
 
 Sums = Callable[[int], Iterable[tuple[bytes, int]]]
 """Like `Store.digests`."""

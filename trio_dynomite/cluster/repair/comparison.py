@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.link import LOST
-from trio_dynomite.cluster.peers.page_slots import PageSlots
-from trio_dynomite.cluster.peers.parts import Parts, parts_for
-from trio_dynomite.cluster.peers.pull import Pull
-from trio_dynomite.cluster.peers.second_hand import first_hand
+from trio_dynomite.cluster.links.link import LOST
+from trio_dynomite.cluster.recovery.page_slots import PageSlots
+from trio_dynomite.cluster.recovery.parts import Parts, parts_for
+from trio_dynomite.cluster.recovery.second_hand import first_hand
+from trio_dynomite.cluster.replication.pull import Pull
 from trio_dynomite.data.digests import digests_of, joint
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.record import Record, newest
@@ -42,8 +42,8 @@ from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.divided import holds, is_divided, is_second_hand
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.link import Link
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.links.link import Link
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
     from trio_dynomite.cluster.repair.handoff import Handoff
 

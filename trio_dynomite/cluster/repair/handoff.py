@@ -23,10 +23,10 @@ from trio_dynomite.storage.tombstones import Sweep, drop_until
 from trio_dynomite.topology.spans import common, without
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
     from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
+    from trio_dynomite.cluster.roster import Roster
 
 EVERY_S, _AGAIN_S = 5.0, 0.5
 """Between two looks for records to hand over: if there were none, and otherwise."""

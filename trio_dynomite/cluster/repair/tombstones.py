@@ -44,10 +44,10 @@ from trio_dynomite.storage.tombstones import (
 from trio_dynomite.topology.divided import holds, part_ends
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.link import Link
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.links.link import Link
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.repair.comparison import Comparison
+    from trio_dynomite.cluster.roster import Roster
 
 RECORDS_A_TURN, _CELLS_A_TURN = 20_000, 10_000
 """The most records and elements that are checked in one turn."""

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import evolve
 
-from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.dump.modules import may_be_module_type
 from trio_dynomite.commands.numeric import integer_argument, parse_int64
 from trio_dynomite.commands.patterns import literal_prefix, pattern_argument

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.patterns import compile_glob
 from trio_dynomite.coordinator.all_keys.scanner import Scanner
 from trio_dynomite.coordinator.requests.internal_commands import DROP

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, evolve, field, frozen
 
-from trio_dynomite.cluster.peers.batch import Waiter, nothing_done, partly_done
-from trio_dynomite.cluster.peers.link import Link
-from trio_dynomite.cluster.peers.peer import Liveness, Peer
+from trio_dynomite.cluster.links.link import Link
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
+from trio_dynomite.cluster.replication.batch import Waiter, nothing_done, partly_done
 from trio_dynomite.coordinator.all_keys import survey
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, Unknown, final_reply
 from trio_dynomite.coordinator.multi_key.scatter import failure_of

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.keyspace import BLOCKED, Keyspace
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.streams.read_options import parse
@@ -44,10 +44,10 @@ from trio_dynomite.protocol.calls import Block, Leave, Queued, Ready
 from trio_dynomite.protocol.replies import NULL_ARRAY, error, is_error
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.acceptor import Acceptor
-    from trio_dynomite.cluster.peers.batch import Waiter
-    from trio_dynomite.cluster.peers.broadcast import Broadcasts
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.broadcast import Broadcasts
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.coordinator.forwarding.group import GroupSender
     from trio_dynomite.coordinator.forwarding.parking import Parking
     from trio_dynomite.coordinator.limits.deadlines import Deadlines

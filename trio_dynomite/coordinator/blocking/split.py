@@ -7,7 +7,7 @@ from functools import partial
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from trio_dynomite.cluster.peers.batch import is_undone, is_unknown
+from trio_dynomite.cluster.replication.batch import is_undone, is_unknown
 from trio_dynomite.commands.streams.read_options import parse
 from trio_dynomite.commands.streams.reads import after_in_group, no_group_to_read
 from trio_dynomite.coordinator.requests.internal_commands import AS

@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.link import LATE, Terms
-from trio_dynomite.cluster.peers.packed import raw
+from trio_dynomite.cluster.links.link import LATE, Terms
+from trio_dynomite.cluster.links.packed import raw
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group
 from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, row_of, run_each
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
@@ -29,7 +29,7 @@ from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Waiter
+    from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.coordinator.forwarding.forward import Forwarder
     from trio_dynomite.coordinator.replication.quorum import Quorums
     from trio_dynomite.coordinator.routing.routes import Route

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import nothing_done
-from trio_dynomite.cluster.peers.link import NO_LANE, LanePlace
-from trio_dynomite.cluster.peers.peer import Liveness, Peer
+from trio_dynomite.cluster.links.link import NO_LANE, LanePlace
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
+from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, NotRun, Unknown, final_reply
 from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, row_of
@@ -26,8 +26,8 @@ from trio_dynomite.coordinator.requests.request import Inner, Request, over_limi
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Waiter
-    from trio_dynomite.cluster.peers.holdings import Holdings
+    from trio_dynomite.cluster.recovery.holdings import Holdings
+    from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.forwarding.group import GroupSender
     from trio_dynomite.coordinator.forwarding.parking import Parking

@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define
 
-from trio_dynomite.cluster.peers.batch import nothing_done
-from trio_dynomite.cluster.peers.link import LOST, NO_LANE, LanePlace, Terms
+from trio_dynomite.cluster.links.link import LOST, NO_LANE, LanePlace, Terms
+from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.protocol.calls import Block, Empty, Flush, Survey
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.limits.load import Load

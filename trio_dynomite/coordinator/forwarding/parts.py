@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, ClassVar, Protocol
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Batch, nothing_done
+from trio_dynomite.cluster.replication.batch import Batch, nothing_done
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import QUICK, find, lookup
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Waiter
+from trio_dynomite.cluster.replication.batch import Waiter
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import QUICK
 from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun

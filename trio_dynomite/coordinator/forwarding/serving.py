@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define
 
-from trio_dynomite.cluster.peers.acceptor import Answer
+from trio_dynomite.cluster.acceptor import Answer
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import QUICK, find
 from trio_dynomite.coordinator.forwarding.parts import Here, Replies, keys_here, route_of, row_of, undone
@@ -20,8 +20,8 @@ from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.acceptor import Acceptor
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.forwarding.bundles import Bundles
     from trio_dynomite.coordinator.requests.router import Router
@@ -180,7 +180,7 @@ class Serving:
     def run_together(self, answer: Served, terms: tuple[Level, Level, int], requests: Any) -> bool:
         """Run a group from another node, all on one route. False: it cannot run here, and nothing was done.
 
-        `requests` are lists of arguments, or the bytes as they came (`peers/packed.py`). If the first one is
+        `requests` are lists of arguments, or the bytes as they came (`links/packed.py`). If the first one is
         a read, all are. Otherwise, reads that compare replicas are never among them."""
         write_level, is_packed = terms[1], type(requests) is not list
         first = requests.first() if is_packed else requests[0]

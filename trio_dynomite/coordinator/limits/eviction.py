@@ -31,8 +31,8 @@ from trio_dynomite.storage.memory import NativeStore
 from trio_dynomite.storage.usage import NO_EVICTION
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.broadcast import Broadcasts
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.links.broadcast import Broadcasts
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.limits.garbage import EarlyCollection
     from trio_dynomite.coordinator.routing.table import RouteTable

@@ -32,7 +32,7 @@ from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.limits.eviction import Eviction
     from trio_dynomite.coordinator.replication.sending import Sender

@@ -16,7 +16,7 @@ from attrs import define
 from trio_dynomite.protocol.frames import Ability
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.limits.eviction import Eviction
 
 FULL_RATIO = 0.9

@@ -46,10 +46,10 @@ from trio_dynomite.storage.tombstones import slots_with_garbage
 from trio_dynomite.storage.usage import NO_EVICTION
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.link import Link
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.links.link import Link
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.terms import Terms
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable

@@ -24,9 +24,9 @@ from typing import TYPE_CHECKING
 
 from attrs import define, evolve, field
 
-from trio_dynomite.cluster.peers.acceptor import Answer
-from trio_dynomite.cluster.peers.batch import nothing_done
-from trio_dynomite.cluster.peers.clocks import PROMPT_S
+from trio_dynomite.cluster.acceptor import Answer
+from trio_dynomite.cluster.links.clocks import PROMPT_S
+from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.coordinator.limits.eviction import refusal_when_full
 from trio_dynomite.coordinator.loans.copies import KEYS_MAX, SAMPLE, Copies, Draw, Run
 from trio_dynomite.coordinator.loans.journal import Journal
@@ -41,9 +41,9 @@ from trio_dynomite.protocol.calls import Recall
 from trio_dynomite.protocol.replies import error, is_error
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Waiter
-    from trio_dynomite.cluster.peers.broadcast import Reply
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.links.broadcast import Reply
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
     from trio_dynomite.coordinator.limits.load import Load

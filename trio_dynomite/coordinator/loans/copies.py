@@ -36,7 +36,7 @@ from trio_dynomite.storage.sizes import LARGE_BYTES, weight_of_any
 from trio_dynomite.storage.undo import Undo
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Batch
+    from trio_dynomite.cluster.replication.batch import Batch
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.loans.search import StandIns
     from trio_dynomite.coordinator.routing.routes import Route

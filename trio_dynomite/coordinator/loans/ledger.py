@@ -23,7 +23,7 @@ from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.gate import AfterCommit
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.broadcast import Reply
+    from trio_dynomite.cluster.links.broadcast import Reply
     from trio_dynomite.coordinator.loans.copies import Copies, Run
     from trio_dynomite.coordinator.loans.journal import Journal
     from trio_dynomite.coordinator.loans.messages import Post

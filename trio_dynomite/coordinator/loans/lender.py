@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Batch
+from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.coordinator.loans.messages import may_write
 from trio_dynomite.coordinator.loans.trails import Trails
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
@@ -27,7 +27,7 @@ from trio_dynomite.protocol.frames import encode_body
 from trio_dynomite.storage.expiry import expire_before_loan
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.broadcast import Reply
+    from trio_dynomite.cluster.links.broadcast import Reply
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
     from trio_dynomite.coordinator.loans.messages import Post
     from trio_dynomite.coordinator.loans.recalls import Recalls

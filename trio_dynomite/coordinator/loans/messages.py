@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Batch
-from trio_dynomite.cluster.peers.link import LOST
-from trio_dynomite.cluster.peers.packed import encode_effects
+from trio_dynomite.cluster.links.link import LOST
+from trio_dynomite.cluster.links.packed import encode_effects
+from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.coordinator.requests.request import ReplyTo
 from trio_dynomite.data.databases import journal_of
 from trio_dynomite.data.effect import Flat
@@ -21,8 +21,8 @@ from trio_dynomite.protocol.calls import NodeCall
 from trio_dynomite.storage.reads import NOT_READ
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.broadcast import Reply
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.links.broadcast import Reply
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.replication.sending import Sender

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.link import NO_LANE
+from trio_dynomite.cluster.links.link import NO_LANE
 from trio_dynomite.coordinator.forwarding.group import Group
 from trio_dynomite.coordinator.loans.messages import WINDOW
 from trio_dynomite.data.databases import hidden_prefix
@@ -26,7 +26,7 @@ from trio_dynomite.protocol.calls import Recall
 from trio_dynomite.storage.watched import Watched, count_down, count_up
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.forwarding.forward import Forward, Forwarder
     from trio_dynomite.coordinator.loans.messages import Post

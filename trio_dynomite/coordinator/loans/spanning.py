@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import is_unknown, nothing_done
+from trio_dynomite.cluster.replication.batch import is_unknown, nothing_done
 from trio_dynomite.commands.row import Gather, Row, Spread
 from trio_dynomite.coordinator.forwarding.forward import Forward
 from trio_dynomite.coordinator.loans.borrower import NOT_BORROWED
@@ -54,8 +54,8 @@ from trio_dynomite.protocol.frames import LOANS_IN_USE, Ability
 from trio_dynomite.protocol.replies import error, is_failure
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Waiter
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.replication.batch import Waiter
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.forwarding.parking import Parking
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.loans.borrower import Borrower

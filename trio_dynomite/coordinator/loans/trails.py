@@ -20,7 +20,7 @@ from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import FIELDS, Flat
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.roster import Roster
 
 _TRAIL_BYTES = 1 << 20
 """A trail ends at this size. Until then, the commands on its key do not run in the native core."""

@@ -19,15 +19,15 @@ from typing import TYPE_CHECKING
 from attrs import define, evolve, field
 from msgspec.structs import replace
 
-from trio_dynomite.cluster.peers.members import UNANSWERED_SEEDS
-from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.cluster.liveness.peer import Liveness
+from trio_dynomite.cluster.map.members import UNANSWERED_SEEDS
 from trio_dynomite.coordinator.moves.last_copy import why_needed
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.topology.listed import digest_of, place_of, with_list, with_tokens
 from trio_dynomite.topology.plan import Plan
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.moves.proposals import Proposals
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.protocol.calls import Progress

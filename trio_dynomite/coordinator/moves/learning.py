@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.sync import Sync
+from trio_dynomite.cluster.recovery.sync import Sync
 from trio_dynomite.coordinator.moves.last_copy import why_not_take
 from trio_dynomite.model import NodeState
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.topology.plan import Move

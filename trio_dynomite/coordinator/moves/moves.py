@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 from msgspec.structs import replace
 
-from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.coordinator.moves.from_file import FromFile
 from trio_dynomite.coordinator.moves.last_copy import or_give_up, why_needed
 from trio_dynomite.coordinator.moves.learning import Learning
@@ -26,8 +26,8 @@ from trio_dynomite.topology import changes, steps
 from trio_dynomite.topology.plan import Move, Plan
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.cluster.repair.handoff import Handoff
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.doubts import Doubts
     from trio_dynomite.coordinator.routing.table import RouteTable
 

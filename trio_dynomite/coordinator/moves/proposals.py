@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 from msgspec.structs import replace
 
-from trio_dynomite.cluster.peers.members import UNANSWERED_SEEDS
+from trio_dynomite.cluster.map.members import UNANSWERED_SEEDS
 from trio_dynomite.coordinator.moves.voting import Voting, call_member
 from trio_dynomite.protocol.calls import AskProgress, Progress
 from trio_dynomite.topology.changes import PlanError, forget
@@ -22,7 +22,7 @@ from trio_dynomite.topology.partitioner import SLOTS
 from trio_dynomite.topology.plan import Plan
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.roster import Roster
 
 PATIENCE_S = 10.0
 _PAUSE_S = 0.3

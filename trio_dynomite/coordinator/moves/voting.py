@@ -20,7 +20,7 @@ from trio_dynomite.protocol.calls import AskVote, Vote
 from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.protocol.calls import NodeCall
     from trio_dynomite.topology.plan import Plan
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.internal_commands import OWNED, PROBE, RECORDS, unpack
 from trio_dynomite.coordinator.requests.lanes import NO_LANES

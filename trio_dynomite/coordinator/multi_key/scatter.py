@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Waiter, is_undone, nothing_done, partly_done
+from trio_dynomite.cluster.replication.batch import Waiter, is_undone, nothing_done, partly_done
 from trio_dynomite.commands.refusals import wrong_arity
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.requests import primary_reads

@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.link import LOST, Link
+from trio_dynomite.cluster.links.link import LOST, Link
 from trio_dynomite.storage.remote.unlisted import UnlistedStore
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from trio_dynomite.cluster.peers.replica import Replica
+    from trio_dynomite.cluster.replication.replica import Replica
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.forwarding.forward import Forward
     from trio_dynomite.coordinator.requests.request import Caller

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, evolve, field
 
-from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.dump.dump import decode, put_loaded
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, run_late

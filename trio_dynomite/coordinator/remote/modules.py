@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.module_rows import knows_its_keys
 from trio_dynomite.commands.refusals import wrong_arity
 from trio_dynomite.commands.row import Row

@@ -17,18 +17,18 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Batch, Waiter
-from trio_dynomite.cluster.peers.link import LATE, LENT, UNREADABLE, Link
-from trio_dynomite.cluster.peers.packed import encode_effects
-from trio_dynomite.cluster.peers.peer import Peer
-from trio_dynomite.cluster.peers.pull import Pull
+from trio_dynomite.cluster.links.link import LATE, LENT, UNREADABLE, Link
+from trio_dynomite.cluster.links.packed import encode_effects
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.replication.batch import Batch, Waiter
+from trio_dynomite.cluster.replication.pull import Pull
 from trio_dynomite.data.effect import Flat, as_partial
 from trio_dynomite.model import Level
 from trio_dynomite.storage.sizes import LARGE_BYTES
 from trio_dynomite.wording import cannot_read
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.replica import Replica
+    from trio_dynomite.cluster.replication.replica import Replica
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.limits.load import Load

@@ -43,8 +43,8 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, evolve, field
 
-from trio_dynomite.cluster.peers.link import LOST
-from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.cluster.links.link import LOST
+from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.coordinator.replication.withdrawal import Withdrawal
 from trio_dynomite.data.effect import FLUSH, Flat, selected, unpack_record
@@ -56,9 +56,9 @@ from trio_dynomite.protocol.messages import Lack
 from trio_dynomite.storage.sizes import is_divisible
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.broadcast import Reply
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.links.broadcast import Reply
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.terms import Terms
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable

@@ -16,14 +16,14 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.link import LOST
+from trio_dynomite.cluster.links.link import LOST
 from trio_dynomite.protocol.calls import Follow, KeysWritten
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.acceptor import Acceptor
-    from trio_dynomite.cluster.peers.broadcast import Broadcasts
-    from trio_dynomite.cluster.peers.link import Link
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.broadcast import Broadcasts
+    from trio_dynomite.cluster.links.link import Link
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.forwarding.parking import Parking
     from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
     from trio_dynomite.coordinator.routing.table import RouteTable

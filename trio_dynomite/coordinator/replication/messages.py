@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Batch, Waiter
+    from trio_dynomite.cluster.replication.batch import Batch, Waiter
     from trio_dynomite.coordinator.routing.routes import Route
 
 

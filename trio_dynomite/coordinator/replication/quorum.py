@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Batch, Waiter, nothing_done
-from trio_dynomite.cluster.peers.link import NO_LANE
+from trio_dynomite.cluster.links.link import NO_LANE
+from trio_dynomite.cluster.replication.batch import Batch, Waiter, nothing_done
 from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.row import Gather, Row
 from trio_dynomite.coordinator.forwarding.group import Group
@@ -25,7 +25,7 @@ from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error, is_error, is_failure
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.forwarding.forward import Forwarder
     from trio_dynomite.coordinator.long_replies import LongReplies

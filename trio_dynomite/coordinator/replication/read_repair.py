@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.peer import Peer
+from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison
 from trio_dynomite.coordinator.requests.request import ReplyTo
 from trio_dynomite.model import Level

@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Batch
-from trio_dynomite.cluster.peers.packed import encode_effects
+from trio_dynomite.cluster.links.packed import encode_effects
+from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.data.effect import FIELDS, FLUSH, Flat
 from trio_dynomite.protocol.frames import NOT_AGREED
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.replication.unsettled import Pending, Unsettled
     from trio_dynomite.coordinator.routing.routes import Route

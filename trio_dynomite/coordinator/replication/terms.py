@@ -19,14 +19,14 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.sync import Sync
+from trio_dynomite.cluster.recovery.sync import Sync
 from trio_dynomite.data.stamp import COUNTER_BITS, NODE_BITS
 from trio_dynomite.protocol.calls import Share
 from trio_dynomite.topology.spans import Spans, are_covered, common, union
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.doubt import Doubt
     from trio_dynomite.coordinator.routing.routes import Route
 

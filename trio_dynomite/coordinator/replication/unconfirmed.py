@@ -19,9 +19,9 @@ from trio_dynomite.data.effect import Flat, keys_in
 from trio_dynomite.protocol.calls import Confirm
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Waiter
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.replication.batch import Waiter
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.doubts import Doubts
     from trio_dynomite.coordinator.routing.routes import Route
 

@@ -20,9 +20,9 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Batch, guarded_keys, unguarded_keys
-from trio_dynomite.cluster.peers.frame_queue import keys_of
-from trio_dynomite.cluster.peers.packed import encode_effects
+from trio_dynomite.cluster.links.frame_queue import keys_of
+from trio_dynomite.cluster.links.packed import encode_effects
+from trio_dynomite.cluster.replication.batch import Batch, guarded_keys, unguarded_keys
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.data.effect import FIELDS, Flat, newest_clock, selected
 from trio_dynomite.model import NodeState
@@ -32,11 +32,11 @@ from trio_dynomite.protocol.messages import Gap, Guard, Slots
 from trio_dynomite.topology.divided import parts_beside
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.acceptor import Acceptor
-    from trio_dynomite.cluster.peers.broadcast import Reply
-    from trio_dynomite.cluster.peers.link import Link
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.broadcast import Reply
+    from trio_dynomite.cluster.links.link import Link
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.doubts import Doubts
     from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
     from trio_dynomite.coordinator.routing.routes import Route

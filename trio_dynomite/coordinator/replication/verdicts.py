@@ -7,18 +7,18 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.cluster.peers.joint_frames import has_gaps
-from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.cluster.links.joint_frames import has_gaps
+from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.protocol.calls import AskVerdict, KeepWrites, Verdict
 from trio_dynomite.topology.spans import common
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.acceptor import Acceptor
-    from trio_dynomite.cluster.peers.broadcast import Reply
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.broadcast import Reply
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.doubts import Doubts
     from trio_dynomite.coordinator.replication.terms import Terms
     from trio_dynomite.coordinator.routing.routes import Route

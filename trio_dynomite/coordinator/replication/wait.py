@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Batch
+from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.protocol.calls import WaitForReplicas
 from trio_dynomite.protocol.replies import integer
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.acceptor import Acceptor
-    from trio_dynomite.cluster.peers.broadcast import Broadcasts
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.broadcast import Broadcasts
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.forwarding.parking import Parking
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.reverts import CellsRevert, Revert, SequenceRevert, revert_of
+from trio_dynomite.cluster.replication.reverts import CellsRevert, Revert, SequenceRevert, revert_of
 from trio_dynomite.coordinator.replication.doubt import Doubt
 from trio_dynomite.protocol.messages import Lack, Records
 

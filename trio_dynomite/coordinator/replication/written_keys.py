@@ -14,7 +14,7 @@ from attrs import define, field
 from trio_dynomite.data.databases import MARK, is_hidden
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Waiter
+    from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.blocking.blocking import Blocking
     from trio_dynomite.coordinator.forwarding.forward import Forward

@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any, Protocol
 from attrs import define, field
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.link import Link
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.links.link import Link
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.routing.routes import Route
 

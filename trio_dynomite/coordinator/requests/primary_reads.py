@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from trio_dynomite.cluster.peers.batch import is_unknown
+from trio_dynomite.cluster.replication.batch import is_unknown
 from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS, VERSIONS, only_reads
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
 from trio_dynomite.coordinator.requests.router import ask

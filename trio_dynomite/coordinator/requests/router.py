@@ -8,7 +8,7 @@ from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.request import Caller, Request
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Waiter
+    from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.limits.deadlines import Deadlines

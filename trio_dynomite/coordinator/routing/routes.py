@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Batch
-from trio_dynomite.cluster.peers.own_state import OwnState
-from trio_dynomite.cluster.peers.peer import Peer
+from trio_dynomite.cluster.liveness.own_state import OwnState
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.coordinator.routing.levels import needed, quorum, shortfall
 from trio_dynomite.coordinator.routing.transition import Former
 from trio_dynomite.data.effect import FIELDS, Flat

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.peer import Liveness, Peer
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.coordinator.routing.transition import Former, unsynced
 from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, first_of

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.link import Link
-    from trio_dynomite.cluster.peers.own_state import OwnState
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.links.link import Link
+    from trio_dynomite.cluster.liveness.own_state import OwnState
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.routing.routes import Route
 
 

@@ -13,7 +13,7 @@ from collections.abc import Container, Mapping
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.peer import Liveness, Peer
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.coordinator.routing.levels import quorum
 from trio_dynomite.topology.view import Placement
 

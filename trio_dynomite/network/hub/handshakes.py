@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 import trio
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.pending import PendingConnections
+from trio_dynomite.cluster.links.pending import PendingConnections
 from trio_dynomite.network.hub.tls import FAILED, TlsPipe, reason_of
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from trio_dynomite.network.hub.hub import Hub
 
 WAITING_MAX = 512
-"""The most unfinished handshakes. A new one replaces another (`peers/pending.py`)."""
+"""The most unfinished handshakes. A new one replaces another (`links/pending.py`)."""
 PATIENCE_S = 10.0
 """How long a whole handshake may take."""
 _EARLY_MAX = 1 << 17

@@ -15,9 +15,9 @@ from math import inf
 import trio
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.members import Members
-from trio_dynomite.cluster.peers.question import Question
-from trio_dynomite.cluster.peers.seeds import SOURCE, Address
+from trio_dynomite.cluster.map.members import Members
+from trio_dynomite.cluster.map.question import Question
+from trio_dynomite.cluster.map.seeds import SOURCE, Address
 from trio_dynomite.logs import get_logger
 from trio_dynomite.membership.seeds import addresses, joined
 from trio_dynomite.network.calling import Caller, UnprovenError

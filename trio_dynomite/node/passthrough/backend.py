@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import hiredis
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Waiter, nothing_done, outcome_unknown
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
+from trio_dynomite.cluster.replication.batch import Waiter, nothing_done, outcome_unknown
 from trio_dynomite.commands.keys.sort_options import patterns
 from trio_dynomite.commands.memcached.rows import NAMES
 from trio_dynomite.commands.row import Row, Spread
@@ -37,7 +37,7 @@ from trio_dynomite.storage.servers.handshake import packed
 from trio_dynomite.storage.servers.pipe import LOST
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.requests.request import Caller

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING
 
-from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.scripting.function_commands import function_command, repeated
 from trio_dynomite.commands.scripting.script_commands import script_command
 from trio_dynomite.commands.scripting.shared import Change

@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING
 
-from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.protocol.memcached_words import ERROR
 from trio_dynomite.storage.contract import SLOTS
 

@@ -26,7 +26,7 @@ from trio_dynomite.server.outbox import Place
 from trio_dynomite.server.paced import QUEUE_MAX, TURN_BYTES, Paced
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Batch
+    from trio_dynomite.cluster.replication.batch import Batch
     from trio_dynomite.native.clients import Client
     from trio_dynomite.server.memcached.service import Memcached
 

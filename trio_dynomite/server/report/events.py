@@ -11,7 +11,7 @@ from typing import Any
 
 import msgspec
 
-from trio_dynomite.cluster.peers.peer import NOT_YET
+from trio_dynomite.cluster.liveness.peer import NOT_YET
 from trio_dynomite.logs import Record
 from trio_dynomite.wording import counted
 

@@ -1,6 +1,6 @@
 """The report of a node to others that show the cluster (`admin/`).
 
-It is built on request, from existing numbers, and sent by broadcast (`peers/broadcast.py`).
+It is built on request, from existing numbers, and sent by broadcast (`links/broadcast.py`).
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from trio_dynomite.server.report.work import Job
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.own_state import OwnState
+    from trio_dynomite.cluster.liveness.own_state import OwnState
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.server.server import Server

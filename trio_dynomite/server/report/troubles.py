@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import msgspec
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.config.security import CERTIFICATE_DAYS
 from trio_dynomite.coordinator.limits.full_memory import FULL_RATIO
 from trio_dynomite.membership.seeds import joined
@@ -19,7 +19,7 @@ from trio_dynomite.model import NodeState
 from trio_dynomite.storage.usage import NO_EVICTION
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.server.server import Server
 

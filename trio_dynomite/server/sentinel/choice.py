@@ -20,7 +20,7 @@ from trio_dynomite.model import Level, Node, NodeState
 from trio_dynomite.server.answers.cluster.shards import as_replica, replicas_of
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.engine import Engine
 
 CHANNEL = b"+switch-master"

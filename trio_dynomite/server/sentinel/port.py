@@ -14,7 +14,7 @@ from attrs import define, field
 from trio_dynomite import __version__
 from trio_dynomite.access.denial import NOT_AUTHENTICATED
 from trio_dynomite.access.passwords import is_among
-from trio_dynomite.cluster.peers.broadcast import Entries, Topic
+from trio_dynomite.cluster.links.broadcast import Entries, Topic
 from trio_dynomite.commands.patterns import compile_glob
 from trio_dynomite.commands.refusals import SYNTAX, quoted, wrong_arity
 from trio_dynomite.commands.table import find

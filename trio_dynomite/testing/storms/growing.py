@@ -7,7 +7,7 @@ from typing import ClassVar
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.membership.member import Status

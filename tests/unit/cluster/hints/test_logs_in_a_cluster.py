@@ -2,7 +2,7 @@
 
 import pytest
 
-from trio_dynomite.cluster.peers.peer import Peer
+from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.model import Level
 from trio_dynomite.testing.disk import SimDisk
 from trio_dynomite.testing.layouts import layout

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from trio_dynomite.cluster.peers import parts
-from trio_dynomite.cluster.peers.replica import Replica
+from trio_dynomite.cluster.recovery import parts
 from trio_dynomite.cluster.repair import comparison, handoff
+from trio_dynomite.cluster.replication.replica import Replica
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import FIELDS

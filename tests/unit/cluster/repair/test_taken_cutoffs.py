@@ -2,7 +2,7 @@
 
 import pytest
 
-from trio_dynomite.cluster.peers import replica
+from trio_dynomite.cluster.replication import replica
 from trio_dynomite.storage.contract import SLOTS_OPEN
 from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.testing.server import SimServer

@@ -14,7 +14,7 @@ import trio.testing
 from attrs import define, field
 from structlog.testing import capture_logs
 
-from trio_dynomite.cluster.peers.seeds import SOURCE, Seeds
+from trio_dynomite.cluster.map.seeds import SOURCE, Seeds
 from trio_dynomite.membership.seeds import Seed
 from trio_dynomite.network.calling import Caller
 from trio_dynomite.network.seeds.asking import HURRIED_S, PATIENT_S, RETRY_FIRST_S, Asking
@@ -224,7 +224,7 @@ async def test_seed_that_closes_each_connection_is_dropped_when_the_list_drops_i
         return Mock(open=lambda question: question.closed("it was reset"))
 
     monkeypatch.setattr(Calls, "call", call)
-    monkeypatch.setattr("trio_dynomite.cluster.peers.question.Question.start", lambda self: None)
+    monkeypatch.setattr("trio_dynomite.cluster.map.question.Question.start", lambda self: None)
     monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: self.seeds.check(seeds, own, {}, ()))
     listener = (await trio.open_tcp_listeners(0, host="127.0.0.1"))[0]
     own, other = ("me", 1), listener.socket.getsockname()

@@ -5,7 +5,7 @@ import random
 import pytest
 
 from tests.unit.node.passthrough.tiny_server import TinyServer
-from trio_dynomite.cluster.peers.delivery import HINTS_A_FRAME
+from trio_dynomite.cluster.replication.delivery import HINTS_A_FRAME
 from trio_dynomite.coordinator.all_keys.survey import perform
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.calls import Flush

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from tests.unit.storage.slow_disk.subject import DAMAGED, HOME, a_cluster, sent, store_of
-from trio_dynomite.cluster.peers.frame_queue import FrameQueue
+from trio_dynomite.cluster.links.frame_queue import FrameQueue
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import ENGINES, Level
 from trio_dynomite.protocol.messages import Gap

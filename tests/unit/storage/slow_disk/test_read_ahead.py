@@ -276,7 +276,7 @@ def test_a_huge_slot_is_repaired_and_copied_with_its_names_in_a_file(
     has_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("trio_dynomite.storage.store.KEYS_A_STEP", 40)
-    monkeypatch.setattr("trio_dynomite.cluster.peers.parts._KEYS_A_PART", 50)
+    monkeypatch.setattr("trio_dynomite.cluster.recovery.parts._KEYS_A_PART", 50)
     monkeypatch.setattr("trio_dynomite.storage.rocksdb.name_lists._MEMORY_BYTES", 2000)
     simulation, keys = a_cluster([1, 1], has_core), [b"{t}%d" % number for number in range(300)]
     sent(simulation, *[f"SET {key.decode()} v" for key in keys], level=Level.DC_QUORUM)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import xxhash
 
-from trio_dynomite.cluster.peers.peer import Peer
+from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.refusals import CLUSTER_DISABLED, quoted
 from trio_dynomite.data.databases import name_of

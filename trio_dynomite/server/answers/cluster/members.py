@@ -15,7 +15,7 @@ from trio_dynomite.protocol.replies import OK, error
 from trio_dynomite.server.deferred import reply_of
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.members import Members
+    from trio_dynomite.cluster.map.members import Members
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.membership.member import Member
     from trio_dynomite.server.session import Session

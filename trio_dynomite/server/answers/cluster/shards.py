@@ -17,13 +17,13 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field, frozen
 
-from trio_dynomite.cluster.peers.peer import Liveness, Peer
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.data.stamp import milliseconds
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import Ability
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
 

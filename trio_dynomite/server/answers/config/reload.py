@@ -20,7 +20,7 @@ from trio_dynomite.server.notifications import parse_classes
 from trio_dynomite.server.permission import after_change
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.config import Access
     from trio_dynomite.server.server import Server
 

@@ -1,0 +1,49 @@
+"""Nodes before 0.3.0 are refused in each of the four greetings, and peers of 0.3.0 get their bits."""
+
+import pytest
+
+from trio_dynomite.cluster.links.versions import why_too_old
+from trio_dynomite.protocol.frames import BASELINE, LOANS_IN_USE, Ability
+from trio_dynomite.protocol.messages import AskMembers, Claim, History, MemberList
+from trio_dynomite.testing.sim_cluster import SimCluster
+
+pytestmark = pytest.mark.usefixtures("few_slots")
+WAY = "upgrade all nodes to 0.3.0 first"
+
+
+@pytest.mark.parametrize("abilities", [0, 7], ids=["0.1.0", "0.2.0"])
+def test_older_peer_is_refused_in_both_directions(abilities: int) -> None:
+    cluster = SimCluster.started()
+    cluster.kill("c1")
+
+    cluster.start("c1")
+    cluster._node("c1").engine.own.abilities = abilities
+    cluster.wait(3)
+
+    assert WAY in cluster.why_not_ready("c1")
+    roster = cluster._node("a1").engine.roster
+    assert not roster.peers["c1"].is_up
+    assert "c1" not in [acceptor.name for acceptor in roster.acceptors]
+    assert "c1 runs a version before 0.3.0" in roster.identity.refusals()["c1"]
+    assert cluster.ask("a1", "SET k v") == "OK"
+
+
+@pytest.mark.parametrize("identity", [None, [1, 2, [3]]], ids=["0.1.0", "0.2.0"])
+def test_older_seed_and_its_question_are_refused(identity: object) -> None:
+    assert WAY in str(why_too_old(AskMembers(2, "local", "slots", [b"member"], identity)))
+    assert WAY in str(why_too_old(MemberList("node1", [b"member"], identity)))
+
+
+def test_questions_of_the_last_release_and_of_check_are_answered() -> None:
+    assert (
+        why_too_old(AskMembers(2, "local", "slots", [b"member"], Claim(history=History()).packed())) is None
+    )
+    assert why_too_old(AskMembers(2, "local", "slots", [])) is None
+
+
+def test_report_has_the_bits_that_the_last_release_tests() -> None:
+    abilities = SimCluster.started()._node("a1").engine.roster.peers["b1"].abilities
+    expected = 0x3180_9443 | 1 << 13 | 1 << 21 | 1 << 22
+
+    assert abilities & expected == expected
+    assert not any([bit & (BASELINE | LOANS_IN_USE) for bit in Ability])

@@ -1,0 +1,137 @@
+"""What a node knows about the ranges that it has, with forged data, peers and failures."""
+
+from functools import partial
+
+import pytest
+from attrs import evolve
+
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.recovery.sync import Syncs
+from trio_dynomite.model import Level, NodeState
+from trio_dynomite.testing.sim_cluster import SimCluster
+from trio_dynomite.testing.sim_node import SimNode
+from trio_dynomite.testing.stories.checker import Outcome, check
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
+
+
+def node(story: Outcome, name: str) -> SimNode:
+    return story.stage.cluster._node(name)
+
+
+def from_an_older_version(story: Outcome, names: str) -> Outcome:
+    """The data of these stopped nodes do not say which ranges they have."""
+    for name in names.split():
+        node(story, name).engine.store.metadata.identity = b""
+    return story
+
+
+@pytest.mark.parametrize(
+    ("edited", "expected"), [("a1 a2", "expect-info a1 state NORMAL"), ("a2 a1", "expect-waiting a1")]
+)
+def test_data_of_an_older_version_are_complete_unless_they_have_moved(edited: str, expected: str) -> None:
+    story = from_an_older_version(check("kill; end", nodes="a1 a2"), "a1 a2")
+
+    story.then(f"edit {edited}; start a1; wait 1; {expected}; settle")
+
+
+def test_data_of_an_older_version_that_have_moved_in_part_wait_for_their_rack() -> None:
+    story = from_an_older_version(check("wait 2; kill; end", nodes="a1 a2"), "a1 a2")
+
+    story.then("edit a1 a2 a3; start a2 a3; wait 5; expect-waiting a2 (a1); start a1; expect-ready a2")
+
+
+def test_nodes_that_have_served_different_rings_vote_on_one() -> None:
+    """So 0.3.0 leaves an edit for which only one node has restarted."""
+    story = check("wait 2; edit a1 a2 b1 b2 c1 c2; kill a1; end")
+    cluster = story.stage.cluster
+    from_an_older_version(story, "a1").then("start a1; wait 5")
+
+    assert len({cluster.info(name)["ring"] for name in cluster.running}) == 1
+    story.then("read a1; settle")
+
+
+def test_a_member_that_an_older_version_has_passed_on_counts_as_durable_until_it_says_otherwise() -> None:
+    members = node(check("end", storage="memory", seeds="a1 b1 c1"), "a1").engine.roster.members
+    member = evolve(members.known["c1"], shard_port=9)
+    members.known["c1"] = passed_on = evolve(member, is_durable=None, shard_port=0)
+    assert members.keeps_data("c1")
+
+    members.hear([member])
+    members.hear([passed_on])
+
+    assert not members.keeps_data("c1")
+    assert members.known["c1"].shard_port == 9
+
+
+def test_another_port_of_a_stopped_member_is_no_change_of_the_ring() -> None:
+    story = check("kill b1 c1; end", seeds="a1 b1 c1")
+    members = node(story, "a1").engine.roster.members
+    known = members.known["c1"]
+    moved = evolve(known, shard_port=9, incarnation=known.incarnation + 1, state=NodeState.NORMAL)
+
+    node(story, "a1").turn(partial(members.hear, [moved]))
+
+    story.then("start b1; wait 5; read b1")
+
+
+@pytest.mark.parametrize("is_superseded", [False, True], ids=["new engine", "superseded files"])
+def test_a_node_with_the_files_of_another_engine_waits_for_a_replica(is_superseded: bool) -> None:
+    story = check("kill; end", nodes="a1 b1")
+    story.then("" if is_superseded else "change-storage a1 memory; start a1")
+    store = node(story, "a1").engine.store
+    store.other_data, store.is_superseded = "data holds other files", is_superseded
+
+    story.then(f"""
+        {"start a1" if is_superseded else ""}; wait 5
+        expect-waiting a1 data holds other files, and no replica serves them
+        start b1; expect-ready a1
+    """)
+
+
+@pytest.mark.parametrize(("cut", "state"), [("isolate b1", "NORMAL"), ("", "JOINING")])
+def test_unresolvable_peer_counts_as_without_data_unless_it_connects(
+    cut: str, state: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    story, connect = check(f"wait 1; kill b1; {cut}; end", storage="memory"), SimNode._connect
+
+    def find_no_host(caller: SimNode, peer: Peer, run_number: int) -> None:
+        if caller.name != "b1":
+            connect(caller, peer, run_number)
+        elif caller.run_number == run_number:
+            caller.turn(partial(caller.engine.roster.connect_failed, peer, "", refused=False, unnamed=True))
+            caller._connect_later(peer, 0.1)
+
+    monkeypatch.setattr(SimNode, "_connect", find_no_host)
+    story.then("start b1; wait 5")
+
+    assert node(story, "b1").engine.own.state.name == state
+
+
+def test_keys_are_listed_without_a_replica_that_is_catching_up(monkeypatch: pytest.MonkeyPatch) -> None:
+    story = check("start; wait 1; isolate c1; wait 3; write a1 constant; wait 0.2; end", is_cold=True)
+    cluster, slow, tick = story.stage.cluster, node(story, "c1").engine.roster.syncs, Syncs.tick
+    monkeypatch.setattr(Syncs, "tick", lambda syncs: None if syncs is slow else tick(syncs))
+    for name in ("a1", "b1"):
+        node(story, name).engine.roster.peers["c1"].hints.clear()
+
+    story.then("heal; wait 3")
+
+    assert cluster.ask("c1", "DBSIZE", level="DC_ONE") == 0
+    assert cluster.ask("a1", "DBSIZE") == 16
+    monkeypatch.undo()
+    assert len(cluster.ask("c1", "KEYS *")) == 16
+
+
+def test_a_read_at_a_joining_node_names_the_replicas_that_wait_for_seeds() -> None:
+    """The owners wait for the seeds b0 and c0, and a0 for the owners. Its client port is still closed."""
+    tokens = {f"nodes.{rack}{at}.tokens": (token,) for rack in "abc" for at, token in enumerate((63, 31))}
+    cluster = SimCluster("a0 a1 b0 b1 c0 c1", storage="disk", seeds="a0 b0 c0", settings=tokens)
+    for names in ("a1 b1", "a0"):
+        cluster.start(names)
+        cluster.wait(8)
+
+    for level in (Level.DC_ONE, Level.DC_QUORUM):
+        reply = cluster._simulation.ask("a0", level, b"GET", b"k")
+        assert reply.startswith(b"-NOREPLICAS")
+        assert b"; a1, b1 may lack data" in reply

@@ -1,0 +1,206 @@
+"""Calls between nodes that are not about one key (`protocol/calls.py`), and the data that all nodes share.
+
+The listener of a call returns the answer; a late listener gets an `answer` function and calls it later. Calls
+travel in RUN frames, so they keep their order with each other. If the connection ends, the answer is LOST.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from attrs import define, field, frozen
+
+from trio_dynomite.cluster.links.link import LOST
+from trio_dynomite.data.stamp import HybridClock
+from trio_dynomite.protocol.calls import AllShared, NodeCall, Share
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.liveness.neighbours import Neighbours
+    from trio_dynomite.cluster.liveness.peer import Peer
+
+
+Reply = Callable[[Any], None]
+C = TypeVar("C", bound=NodeCall)
+
+
+def _ignore(answer: Any) -> None:
+    """Ignore the answer."""
+
+
+@define(eq=False)
+class Broadcasts:
+    """Sends and receives the calls of one node."""
+
+    neighbours: Neighbours[Peer]
+    """The roster's."""
+    _listeners: dict[type[NodeCall], Callable[[Acceptor, Any, Reply], None]] = field(factory=dict)
+    _untold: dict[str, list[NodeCall]] = field(factory=dict)
+    """The calls of `tell_all` that each peer has missed."""
+    _unsent: dict[Peer, list[tuple[NodeCall, Reply, bool]]] = field(factory=dict)
+    """The calls that wait for a link."""
+
+    def listen(self, form: type[C], listener: Callable[[C], Any]) -> None:
+        """Answer the calls of this class with what `listener` returns."""
+        self._listeners[form] = lambda acceptor, call, answer: answer(listener(call))
+
+    def listen_late(self, form: type[C], listener: Callable[[Acceptor, C, Reply], None]) -> None:
+        """Pass the calls of this class to `listener`, with their connection and the function that answers."""
+        self._listeners[form] = listener
+
+    def send(self, peer: Peer, call: NodeCall, answer: Reply = _ignore, *, is_ahead: bool = False) -> None:
+        """Send a call to a peer that is up. `answer` is called with its answer, or with LOST.
+
+        `is_ahead`: it must arrive before the requests that are sent with it."""
+        if peer.is_presumed or peer in self._unsent:
+            self._unsent.setdefault(peer, []).append((call, answer, is_ahead))
+            peer.use()
+        else:
+            assert peer.link is not None
+            ask = peer.link.ask_ahead if is_ahead else peer.link.ask
+            ask(call, lambda value, clock=0: answer(value))
+
+    def peer_changed(self, peer: Peer) -> None:
+        """Send the calls that wait for a peer whose link has opened; or fail them, since it has not."""
+        for call, answer, is_ahead in self._unsent.pop(peer, ()):
+            if peer.is_open:
+                self.send(peer, call, answer, is_ahead=is_ahead)
+            else:
+                self.neighbours.turn.soon(partial(answer, LOST))
+        for call in self._untold.pop(peer.name, ()) if peer.is_open else ():
+            self._tell(peer, call)
+
+    def tell_all(self, call: NodeCall, *, but: str) -> None:
+        """Send a call to all peers but one. Those that miss it get it when they return during this run."""
+        for peer in self.neighbours.peers.values():
+            if peer.name != but:
+                self._tell(peer, call)
+
+    def _tell(self, peer: Peer, call: NodeCall) -> None:
+        def answered(value: Any) -> None:
+            if value is LOST:
+                self._untold.setdefault(peer.name, []).append(call)
+
+        if peer.is_up or peer.is_open:
+            self.send(peer, call, answered)
+        else:
+            answered(LOST)
+
+    def send_all(self, call: NodeCall, answer: Callable[[list[Any]], None] = _ignore) -> None:
+        """Send a call to all peers that are up. `answer` is called with the list of their answers."""
+        self.send_each(self.neighbours.peers.values(), call, answer)
+
+    def send_each(
+        self, among: Iterable[Peer], call: NodeCall, answer: Callable[[list[Any]], None] = _ignore
+    ) -> None:
+        """Like `send_all`, for some of the peers."""
+        peers = [peer for peer in among if peer.is_up]
+        answers: list[Any] = []
+        waiting = len(peers)
+
+        def answered(value: Any) -> None:
+            nonlocal waiting
+            waiting -= 1
+            if value is not LOST and value is not None:
+                answers.append(value)
+            if not waiting:
+                answer(answers)
+
+        for peer in peers:
+            self.send(peer, call, answered)
+        if not peers:
+            answer(answers)
+
+    def hear(self, acceptor: Acceptor, call: NodeCall, answer: Reply) -> None:
+        """Pass a peer's call to its listener. Without one, the answer is None."""
+        listener = self._listeners.get(type(call))
+        if listener is None:
+            answer(None)
+        else:
+            listener(acceptor, call, lambda value: answer(call.write_answer(value)))
+
+
+Entries = list[Any]
+"""Entries of a topic, as they are packed in a frame."""
+
+
+@frozen
+class Topic:
+    """One map that all nodes share."""
+
+    everything: Callable[[], Entries]
+    """Packs the whole map."""
+    merge: Callable[[Entries], int]
+    """Merges another node's map, or a part of it. Returns the newest timestamp in it."""
+
+
+@define(eq=False)
+class Common:
+    """Data that all nodes share: scripts, libraries and users.
+
+    Each topic is a small map from a name to a timestamp and a value, None if it was deleted. The newer
+    timestamp wins. A change is sent to every peer that is up, these pass it on, and two nodes that connect
+    exchange their maps. So all nodes converge, and a starting node has everything before it serves."""
+
+    broadcasts: Broadcasts
+    clock: HybridClock
+    topics: dict[bytes, Topic] = field(factory=dict)
+
+    def __attrs_post_init__(self) -> None:
+        self.broadcasts.listen(Share, self._heard)
+        self.broadcasts.listen_late(AllShared, self._heard_all)
+
+    def send(
+        self,
+        topic: bytes,
+        message: Entries,
+        then: Callable[[], None] = lambda: None,
+        *,
+        is_data: bool = False,
+    ) -> None:
+        """Send a change to all peers that are up. `then` is called when all of them have it.
+
+        `is_data`: it is of libraries, so a node that stops must know who has missed it."""
+        self.broadcasts.send_all(Share(topic, message), lambda answers: self._sent(then, is_data=is_data))
+
+    def _sent(self, then: Callable[[], None] = lambda: None, *, is_data: bool) -> None:
+        """Note who has missed data. A peer that has not answered is not up, or gets everything anew."""
+        for peer in self.broadcasts.neighbours.peers.values():
+            peer.lacks_libraries |= is_data and not peer.is_up
+        then()
+
+    def send_ahead(self, topic: bytes, message: Entries) -> None:
+        """Like `send`, before the requests of this turn, which may need the change."""
+        for peer in self.broadcasts.neighbours.peers.values():
+            if peer.is_up:
+                self.broadcasts.send(peer, Share(topic, message), is_ahead=True)
+
+    def pass_on(self, topic: bytes, news: Entries, *, is_data: bool = False) -> None:
+        """Send what a peer has just changed here to the connected peers. The others get it with their link.
+
+        Its author may not reach all of them, or may have died while it sent the change."""
+        peers = [peer for peer in self.broadcasts.neighbours.awake if peer.is_open]
+        self.broadcasts.send_each(peers, Share(topic, news), lambda answers: self._sent(is_data=is_data))
+
+    def peer_opened(self, peer: Peer) -> None:
+        """Send everything to a peer that has connected, before the requests that have waited for it."""
+        send = partial(self.broadcasts.send, is_ahead=True)
+        for name, topic in self.topics.items():
+            send(peer, Share(name, topic.everything()))
+        send(peer, AllShared(), partial(self._has_all, peer))
+
+    def _has_all(self, peer: Peer, answer: Any) -> None:
+        peer.lacks_libraries &= answer is LOST
+
+    def _heard(self, shared: Share) -> int:
+        topic = self.topics.get(shared.topic)
+        if topic is not None:
+            self.clock.hear(topic.merge(shared.entries))
+        return 1
+
+    def _heard_all(self, acceptor: Acceptor, call: AllShared, answer: Reply) -> None:
+        assert acceptor.peer is not None
+        acceptor.peer.common_on, acceptor.peer.common_s = acceptor, self.broadcasts.neighbours.turn.mono_s
+        answer(1)

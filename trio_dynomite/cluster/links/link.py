@@ -1,0 +1,546 @@
+"""A link: this node's requests and effects to one peer, and the peer's answers. No sockets, no clock.
+
+The opening node sends HELLO and then requests; the other end (`acceptor`) answers. Requests are pipelined.
+Each turn sends at most one frame of each kind. Effects are acknowledged by a running count of frames, so the
+oldest unacknowledged batch is always acknowledged first. When the link ends, everything pending is resolved
+in the same turn: requests fail, effects become hints.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from math import inf
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+from msgspec import Raw
+from msgspec.structs import asdict
+
+from trio_dynomite.cluster.links.clocks import Offset
+from trio_dynomite.cluster.links.frame_queue import FrameQueue
+from trio_dynomite.cluster.links.long_frames import reader_in_steps
+from trio_dynomite.cluster.links.outbox import Heartbeat, Outbox
+from trio_dynomite.cluster.links.packed import entries_reader, raw
+from trio_dynomite.cluster.links.versions import why_too_old
+from trio_dynomite.data.effect import Flat
+from trio_dynomite.errors import UnreadableError
+from trio_dynomite.membership.member import encode_member
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.calls import Call
+from trio_dynomite.protocol.frames import (
+    GUARDED,
+    MISTAKES,
+    NOT_AGREED,
+    PROTOCOL,
+    FrameReader,
+    Kind,
+    effects_head,
+)
+from trio_dynomite.protocol.messages import (
+    Ack,
+    AnswerEntry,
+    Answers,
+    Busy,
+    Claim,
+    Digest,
+    Digests,
+    Fetch,
+    Fields,
+    Gap,
+    Goodbye,
+    GroupEntry,
+    Groups,
+    Hello,
+    KnownKeys,
+    Lack,
+    Ping,
+    Pong,
+    Records,
+    Refuse,
+    Report,
+    Results,
+    Run,
+    RunEntry,
+    Slots,
+    SyncSlots,
+    Welcome,
+    read_answer,
+    report_in,
+)
+from trio_dynomite.wording import reason_of
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.replication.batch import Batch
+    from trio_dynomite.cluster.roster import Roster
+    from trio_dynomite.protocol.pipe import LinkPipe
+
+_LONG_BYTES = 1 << 20
+LATE_S = 0.1
+"""If a digest takes longer, other replicas are asked instead."""
+LATE = -1
+LENT = 1
+"""In place of a digest: a key is on loan, so its record may be outdated."""
+UNREADABLE = -2
+"""In place of a digest: a record is in a damaged block, or storage has refused it."""
+LOST = object()
+"""The answer to a request whose link has ended."""
+Answer = Callable[..., None]
+"""Called with the answer to a request or LOST; for a command also with the clock of its effects."""
+Terms = tuple[Level, Level, int]
+"""The read level, the write level and the protocol of a client's requests."""
+LanePlace = tuple[int, int, bool]
+"""The fields `lane`, `again` and `may_wait` of a group."""
+NO_LANE: LanePlace = (0, 0, False)
+
+
+@define
+class Asked:
+    """A pending request to a peer."""
+
+    answer: Answer
+    until_s: float = 0.0
+    """The monotonic time until which the peer may execute it; 0 for requests that change nothing."""
+    may_be_passed_on: bool = False
+    call: type[Call] = Call
+    """Reads the answer, if it is a call."""
+
+
+DigestAnswer = Callable[[int | None, int], None]
+"""Called with the peer's digest, and this node's at the time of the question. Instead of the first: LATE if
+the digest is delayed, None if the link has ended."""
+
+
+@define
+class Questions:
+    """A pending DIGEST frame."""
+
+    answers: list[DigestAnswer]
+    ours: list[int]
+    asked_s: float
+    is_late: bool = False
+    """The callbacks have been called with LATE."""
+
+
+@define(eq=False, repr=False)
+class Link:
+    """The opening end of a connection to a peer."""
+
+    roster: Roster
+    peer: Peer
+    pipe: LinkPipe
+    is_open: bool = False
+    """The peer has accepted this node."""
+    is_closed: bool = False
+    was_welcome: bool = False
+    on_closed: Callable[[], None] = lambda: None
+    """Called when everything pending is resolved."""
+    told: object = None
+    """`Identity.changing` as last sent on this link."""
+    heard_s: float = 0.0
+    """Monotonic time at which the peer last sent anything, or read a part of a long frame."""
+    ponged_s: float = 0.0
+    """Monotonic time of its last answer to a ping."""
+    unacked_bytes: int = 0
+    received_bytes: int = 0
+    _room_made: int = 0
+    """Its value at the last check."""
+    _asked_s: deque[tuple[float, float]] = field(factory=deque)
+    """When the unanswered HELLO and pings were sent, and when this node had last said that it is busy."""
+    _reader: FrameReader = field(init=False)
+    _unacked: deque[tuple[Batch, Flat, int, int, float, int]] = field(factory=deque)
+    """(batch, effects, origin, bytes, monotonic time, token) of unacknowledged frames."""
+    _acked: int = 0
+    _asked: dict[int, Asked] = field(factory=dict)
+    _next_id: int = 1
+    _page_id: int = 0
+    """The number of the last question of a sync or repair."""
+    _runs: list[RunEntry] = field(factory=list)
+    _groups: list[GroupEntry] = field(factory=list)
+    _questions: list[tuple[Any, DigestAnswer, int | None]] = field(factory=list)
+    """This turn's questions for digests: keys, callback, and this node's digest if known."""
+    _digests: deque[Questions] = field(factory=deque)
+    _line: FrameQueue = field(init=False)
+    outbox: Outbox = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        store = self.roster.store
+        self.outbox = Outbox(self.pipe, store.gate)
+        self._line = FrameQueue(store, self.roster.turn, self.pipe, read_answer, self._handle, self._broke)
+        self._reader = FrameReader(read_entries=entries_reader(), read_in_steps=reader_in_steps(store))
+
+    def start(self) -> None:
+        """Send HELLO."""
+        roster, node = self.roster, self.roster.node
+        self.heard_s, self.told = roster.turn.mono_s, roster.identity.changing
+        self._asked_s.append((roster.turn.mono_s, -inf))
+        hello = Hello(
+            PROTOCOL,
+            roster.settings.cluster,
+            roster.settings.fingerprint,
+            node.name,
+            node.datacenter,
+            node.rack,
+            member=encode_member(roster.members.own),
+            identity=roster.identity.claim(callee=self.peer.name),
+            **asdict(roster.report(self.peer)),
+        )
+        self.outbox.write(hello.encoded())
+
+    # Requests
+
+    def send_effects(
+        self, body: bytes, batch: Batch, origin: int, effects: Flat, *, relay: bool = False, token: int = 0
+    ) -> None:
+        """Send an encoded [origin, effects]; `batch` is notified of its acknowledgement or loss."""
+        head = effects_head(Kind.RELAY if relay else Kind.EFFECTS, token, len(body))
+        if len(body) > _LONG_BYTES:  # without copying the body
+            self.outbox.write(head)
+            self.outbox.write(body)
+        else:
+            self.outbox.write(head + body)
+        self._unacked.append((batch, effects, origin, len(body), self.roster.turn.mono_s, token))
+        self.unacked_bytes += len(body)
+        batch.outstanding += 1
+
+    def wait_for_storage(self) -> None:
+        """Send the next frames only when this node has stored all its writes so far."""
+        if not self.roster.store.capabilities.is_in_memory and self.outbox.hold():
+            self.roster.unflushed_links.append(self)
+
+    def withhold(self) -> None:
+        """End the link if it has frames whose writes storage may have refused."""
+        if self.outbox.is_holding:
+            self.close("a write could not be stored")
+
+    @property
+    def has_unacknowledged(self) -> bool:
+        """Whether there are unacknowledged effects."""
+        return bool(self._unacked)
+
+    @property
+    def is_quiet(self) -> bool:
+        """Whether it is open, and nothing but heartbeats is under way."""
+        return self.is_open and not (self._asked or self._unacked or self._questions or self._digests)
+
+    @property
+    def longest_bytes(self) -> int:
+        """Bytes of the longest unacknowledged frame. Earlier frames wait for it if it fills their gap."""
+        return max([frame[3] for frame in self._unacked], default=0)
+
+    @property
+    def awaits_page(self) -> bool:
+        """Whether the peer may be encoding records for a sync or repair."""
+        return self._page_id in self._asked
+
+    def lag_s(self, now_s: float) -> float:
+        """The age of the oldest unacknowledged frame."""
+        return now_s - self._unacked[0][4] if self._unacked else 0.0
+
+    def look_at_pipe(self) -> None:
+        """Count reading a long frame as a heartbeat, since pings wait behind that frame."""
+        if self.pipe.room_made != self._room_made:
+            self._room_made = self.pipe.room_made
+            self.heard_s = self.roster.turn.mono_s
+
+    def serve(
+        self, terms: Terms, requests: Any, place: LanePlace, answer: Answer, until_s: float, *, writes: bool
+    ) -> None:
+        """Have the peer serve requests until a monotonic time of this node; `answer` gets their replies.
+
+        `writes`: one of them is a write."""
+        (read_level, write_level, resp), (lane, again, may_wait) = terms, place
+        number = self._ask(Asked(answer, until_s if writes else 0.0, may_wait))
+        until_ms = self.peer.clock.at(until_s)
+        self._groups.append(
+            GroupEntry(
+                number, until_ms, read_level, write_level, resp, 0, raw(requests), lane, again, may_wait
+            )
+        )
+        self.roster.unflushed_links.append(self)
+
+    def ask(self, call: Call, answer: Answer, until_s: float = 0.0) -> None:
+        """Have the peer serve a call.
+
+        `until_s` is the monotonic time until which it may be executed; 0: no limit."""
+        self._runs.append(call.entry(self._ask(Asked(answer, until_s, call=type(call)))))
+        self.roster.unflushed_links.append(self)
+
+    def ask_ahead(self, call: Call, answer: Answer) -> None:
+        """Like `ask`, before the requests and the other calls of this turn."""
+        self.outbox.write(Run([call.entry(self._ask(Asked(answer, call=type(call))))]).encoded())
+
+    def ask_digest(
+        self, keys: bytes | list[bytes] | Raw, answer: DigestAnswer, ours: int | None = None
+    ) -> None:
+        """Ask for the digest of a key, or the joint digest of several.
+
+        `ours` is this node's digest at the end of this turn, if known."""
+        if self.is_closed:
+            self.roster.turn.soon(lambda: answer(None, 0))
+            return
+        self._questions.append((keys, answer, ours))
+        self.roster.unflushed_links.append(self)
+
+    def fetch(self, keys: list[bytes], answer: Answer, lacks: tuple[Lack, ...] = ()) -> None:
+        """Ask for the peer's records of some keys, and for the deltas of others."""
+        number = self._ask(Asked(answer))
+        if lacks:
+            self._page_id = number
+        self.outbox.write(Fetch(number, keys, lacks).encoded())
+
+    def sync(
+        self,
+        slots: list[int],
+        digests: list[int],
+        answer: Answer,
+        known: tuple[KnownKeys, ...] = (),
+        *,
+        is_mixed: bool = False,
+        is_part: bool = False,
+        wants_cutoffs: bool = False,
+    ) -> None:
+        """Ask for the peer's records in the slots whose digests differ."""
+        number = self._page_id = self._ask(Asked(answer))
+        self.outbox.write(
+            SyncSlots(number, slots, digests, is_mixed, known, is_part, wants_cutoffs).encoded()
+        )
+
+    def ping(self) -> None:
+        """Send a heartbeat with this node's report."""
+        if self._asked_s and self.roster.turn.mono_s - self._asked_s[0][0] > LATE_S:
+            self.outbox.pass_heartbeats()  # or a node with slow storage would take its peers for silent
+        self._asked_s.append((self.roster.turn.mono_s, self.roster.busy_s))
+        news, stamp_ms = self.roster.identity.news(self), self.roster.stamp_ms_for(self.peer)
+        report, accepts = self.roster.report(self.peer), self.roster.coordinator.accepts(self.peer)
+        self.outbox.write(Heartbeat(Ping.of(report, news, stamp_ms, accepts).encoded()))
+
+    def flush(self) -> None:
+        """Send what the turn collected."""
+        if self._groups:
+            self.outbox.write(Groups(self._groups).encoded())
+            self._groups = []
+        if self._runs:
+            self.outbox.write(Run(self._runs).encoded())
+            self._runs = []
+        if self._questions:
+            self._send_questions()
+
+    def _send_questions(self) -> None:
+        questions, self._questions = self._questions, []
+        self.outbox.write(Digest([keys for keys, _, _ in questions], is_mixed=True).encoded())
+        # This turn's effects were sent before, so the peer's digests will include them, too.
+        digest_of = self.roster.replica.digest_of
+        ours = [digest_of(keys) if known is None else known for keys, _, known in questions]
+        self._digests.append(Questions([answer for _, answer, _ in questions], ours, self.roster.turn.mono_s))
+
+    def _ask(self, asked: Asked) -> int:
+        number = self._next_id
+        self._next_id = number + 1
+        if self.is_closed:  # it has ended since the last answer
+            self.roster.turn.soon(lambda: asked.answer(LOST))
+        else:
+            self._asked[number] = asked
+        return number
+
+    # Answers
+
+    def received(self, data: bytes) -> None:
+        """Process bytes from the peer."""
+        self.heard_s = self.roster.turn.mono_s
+        self.received_bytes += len(data)
+        try:
+            for kind, fields in self._reader.feed(data):
+                self._line.receive(kind, fields)
+            self._line.received(len(data))
+        except MISTAKES as error:
+            self._broke(error)
+
+    def _broke(self, mistake: Exception) -> None:
+        self.close(f"{self.peer.name} broke the peer protocol: {reason_of(mistake)}")
+
+    def _handle(self, message: Fields) -> None:
+        handle = _HANDLERS.get(type(message))
+        if handle is not None and not self.is_closed:
+            handle(self, message)
+
+    def _on_answers(self, answers: Answers) -> None:
+        # Requests that were not executed come first: later ones on the same lane must not overtake them.
+        for entry in sorted(answers.entries, key=_is_done):
+            self._asked.pop(entry.number, _NOBODY).answer(entry.replies, entry.clock)
+
+    def _on_results(self, results: Results) -> None:
+        for result in results.entries:
+            # Read before it is removed: after a malformed answer, the end of the link fails the call.
+            value = self._asked.get(result.number, _NOBODY).call.read_answer(result.value)
+            self._asked.pop(result.number, _NOBODY).answer(value, result.clock)
+
+    def _on_digests(self, answered: Digests) -> None:
+        asked, digests = self._digests.popleft(), answered.digests
+        for answer, ours, theirs in zip(asked.answers, asked.ours, digests, strict=True):
+            answer(theirs, ours)
+
+    def _on_records(self, answered: Records | Slots) -> None:
+        try:
+            self._asked.pop(answered.number, _NOBODY).answer(answered)
+        except UnreadableError as error:  # the question is gone, so whoever has asked would wait for ever
+            self.roster.store.abandon_turn(error)
+
+    def _on_gap(self, gap: Gap) -> None:
+        self.roster.coordinator.fill_gaps(self, gap)
+
+    def again(self, message: Fields) -> None:
+        """Process a frame once more, later than it has come."""
+        self._line.take(message)
+
+    def _on_pong(self, pong: Pong) -> None:
+        self.ponged_s = self.roster.turn.mono_s
+        asked_s, self.peer.heard_busy_s = self._asked_s.popleft()
+        if pong.view_number != self.peer.token:  # it is equal after a long script: nobody has taken over
+            self.roster.coordinator.peer_heard(self.peer, pong)
+        self.roster.renew_lease(self.peer, asked_s)
+        self.roster.peer_reported(self.peer, pong, pong.accepts, asked_s=asked_s)
+
+    def _on_busy(self, busy: Busy) -> None:
+        self.peer.busy_s = self.roster.turn.mono_s
+
+    def _on_report(self, report: Report) -> None:
+        self.roster.peer_reported(self.peer, report)
+
+    def _on_end(self, end: Refuse | Goodbye) -> None:
+        if isinstance(end, Refuse):
+            self.roster.identity.refused(self.peer, end)
+        elif not self.was_welcome:
+            self.peer.reason = end.reason
+        self.close(f"{self.peer.name} said: {end.reason}")
+
+    def _on_welcome(self, welcome: Welcome) -> None:
+        if welcome.name != self.peer.name:
+            self.peer.reason = f"its address leads to {welcome.name}"
+            self.close(f"expected {self.peer.name} there, found {welcome.name}")
+            return
+        roster, claim = self.roster, Claim.read(welcome.identity)
+        if reason := why_too_old(welcome):  # it takes any newer caller
+            roster.identity.refused(self.peer, Refuse(reason))
+        elif reason := roster.identity.why_foreign(claim):
+            roster.identity.met_foreign(self.peer, claim)
+        if reason:
+            self.close(reason)
+            return
+        roster.coordinator.peer_heard(self.peer, report_in(welcome))
+        self.is_open = self.was_welcome = True
+        self.peer.clock = Offset()  # it may be another process
+        asked_s, _ = self._asked_s.popleft()
+        roster.renew_lease(self.peer, asked_s)
+        roster.peer_reported(self.peer, report_in(welcome), asked_s=asked_s)
+        roster.link_opened(self.peer)
+        roster.identity.met(self.peer, claim)
+
+    def _on_ack(self, ack: Ack) -> None:
+        while self._acked < ack.frames:
+            self._acked += 1
+            batch, effects, _, size, _, token = self._unacked.popleft()
+            self.unacked_bytes -= size
+            if self._acked in ack.rejected:
+                # It may have followed another primary that did not have them.
+                if GUARDED <= token < NOT_AGREED:
+                    self.roster.coordinator.dropped(self.peer, effects)
+                self.roster.disagree(self.peer)
+                batch.lost()
+            else:
+                batch.acked(self.peer.node.datacenter)
+
+    def give_up_waiting(self) -> None:
+        """Report an unknown outcome to all requests that wait for this peer's acknowledgement."""
+        for batch, *_ in self._unacked:
+            batch.expire()
+
+    # The end
+
+    def close(self, reason: str) -> None:
+        """End the link. Data that the peer has not received yet is discarded."""
+        self.pipe.abort(reason)
+
+    def drained(self) -> None:
+        """Nothing waits for room here."""
+
+    def closed(self, reason: str) -> None:
+        """Resolve everything pending after the connection has ended."""
+        if self.is_closed:
+            return
+        self.is_closed, self.is_open = True, False
+        self._line.stop()
+        self.outbox.clear()
+        self.roster.link_lost(self.peer, self, reason)
+        lost = list(self._unacked)
+        self._unacked.clear()
+        for batch, effects, origin, _, _, token in lost:
+            if token and batch.effects and not batch.guarded:
+                self.roster.coordinator.unreplicated(effects, batch.acks)
+            if not batch.is_hinted:
+                self.peer.hints.append(origin, effects)
+            batch.lost()
+        asked, self._asked = self._asked, {}
+        for one in asked.values():  # a busy peer extends their deadlines
+            one.until_s = one.until_s and max(one.until_s, self.peer.busy_s + self.roster.settings.request_s)
+        self.peer.unanswered += asked.values()
+        self.peer.fail_unanswered(self.roster.turn.mono_s)
+        self.forget_digests()
+        self.on_closed()
+
+    @property
+    def is_late(self) -> bool:
+        """Whether a digest is overdue, because the peer or the network is slow."""
+        return bool(self._digests) and self.roster.turn.mono_s - self._digests[0].asked_s > LATE_S
+
+    def look_at_digests(self) -> None:
+        """Call the callbacks of overdue digests with LATE."""
+        for asked in list(self._digests) if self.is_late else ():
+            if not asked.is_late and self.roster.turn.mono_s - asked.asked_s > LATE_S:
+                asked.is_late = True
+                for answer in asked.answers:
+                    answer(LATE, 0)
+
+    def forget_digests(self) -> None:
+        """Fail all pending questions for digests, and ignore their answers."""
+        asked = [answer for sent in self._digests for answer in sent.answers]
+        asked += [answer for _, answer, _ in self._questions]
+        for sent in self._digests:
+            sent.answers = [_unheard] * len(sent.answers)
+        self._questions = []
+        for digest_answer in asked:
+            digest_answer(None, 0)
+
+
+_HANDLERS: dict[type[Fields], Callable[[Link, Any], None]] = {
+    Ack: Link._on_ack,
+    Answers: Link._on_answers,
+    Results: Link._on_results,
+    Digests: Link._on_digests,
+    Records: Link._on_records,
+    Slots: Link._on_records,
+    Gap: Link._on_gap,
+    Pong: Link._on_pong,
+    Busy: Link._on_busy,
+    Report: Link._on_report,
+    Welcome: Link._on_welcome,
+    Refuse: Link._on_end,
+    Goodbye: Link._on_end,
+}
+
+
+def _nobody(*answer: Any) -> None:
+    """Ignore the answer."""
+
+
+_NOBODY = Asked(_nobody)
+
+
+def _is_done(entry: AnswerEntry) -> bool:
+    """Whether the requests of an ANSWERS entry were executed."""
+    return entry.replies is not None
+
+
+def _unheard(theirs: int | None, ours: int) -> None:
+    """Ignore the digest."""

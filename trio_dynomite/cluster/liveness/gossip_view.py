@@ -1,0 +1,216 @@
+"""What the roster learns from gossip.
+
+Links decide: a peer that sent anything on its link within `down_after` is up, whatever gossip says, because a
+primary's lease depends on it. Gossip adds three things. A peer with a silent link that answers datagrams
+stays in limbo longer, since only the connection has a problem. A peer that announces its stop is down
+immediately. A peer that announces another address is connected to there.
+
+For a peer that sleeps (`neighbours.py`), gossip replaces the heartbeats: it brings the peer's state, and news
+of its death makes this node call it. So only a peer that gossip hears may sleep.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from attrs import define, evolve, field
+
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
+from trio_dynomite.membership.events import Event, EventKind
+from trio_dynomite.membership.gossip import Gossip
+from trio_dynomite.membership.member import Member, Status
+from trio_dynomite.model import NodeState
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.roster import Roster
+
+SPARED = 3
+"""How many `down_after_s` a peer stays in limbo if it answers datagrams but not on its link."""
+FRESH = 0.5
+"""The part of `down_after_s` for which an answer to a datagram shows that a peer is alive."""
+
+
+class NoGossip:
+    """For a roster whose node is not assembled yet."""
+
+    name_conflicts: int = 0
+    """How often two nodes were found to have one name."""
+    is_name_taken: bool = False
+    """Whether this node has stopped gossiping, because another has its name."""
+
+    def is_alive(self, peer: Peer) -> bool:
+        """Whether the peer has answered a datagram recently."""
+        return False
+
+    def watches(self, peer: Peer) -> bool:
+        """Whether gossip would report the peer's death."""
+        return False
+
+    def patience(self, peer: Peer) -> int:
+        """How many `down_after_s` the peer can stay in limbo."""
+        return 1
+
+    def look(self, peer: Peer) -> None:
+        """Ping a silent peer, so that its answer is known before it could be declared down."""
+
+    def keep_step(self) -> None:
+        """Probe now, because this node sends heartbeats anyway."""
+
+    def refused(self, peer: Peer) -> None:
+        """Tell the nodes for which a peer sleeps that nothing listens at its port any more."""
+
+
+@define(eq=False)
+class GossipView(NoGossip):
+    """Connects one node's gossip with its roster."""
+
+    roster: Roster
+    gossip: Gossip
+    name_conflicts: int = 0
+    is_name_taken: bool = False
+    _announced: dict[str, tuple[str, int]] = field(factory=dict)
+    """New addresses that connected peers have announced."""
+
+    def __attrs_post_init__(self) -> None:
+        self.gossip.prober.is_heard = self._is_heard
+        self.gossip.prober.is_busy = self._is_busy
+        self.gossip.on_busy = self._on_busy
+        self.gossip.is_admitted = self._is_admitted
+        self.gossip.outbox.cluster = lambda: self.roster.identity.cluster
+        self.gossip.outbox.run = lambda: self.roster.identity.run
+
+    def _is_admitted(self, name: str, run: int) -> bool:
+        """Whether a handshake has accepted this run of a peer. One that sleeps may never have had any."""
+        if (peer := self.roster.peers.get(name)) is None:
+            return False
+        if peer.run == run or (peer.is_asleep and not peer.run):
+            return True
+        return any([acceptor.peer is peer and acceptor.run == run for acceptor in self.roster.acceptors])
+
+    def _on_busy(self, name: str) -> None:
+        """Wait for a peer that runs a long script, and takes no connection or first ping meanwhile."""
+        peer, now_s = self.roster.peers.get(name), self.roster.turn.mono_s
+        if peer is None or peer.liveness is Liveness.DOWN:
+            return
+        if peer.is_asleep:
+            self.roster.sleeper_busy_s = now_s
+        if peer.link is None or not peer.is_open or not peer.link.ponged_s:
+            peer.busy_s = peer.since_s = now_s
+            if peer.link is not None:
+                peer.link.heard_s = now_s
+
+    def _is_heard(self, name: str) -> bool:
+        """Whether the peer sent anything on its link within about a heartbeat."""
+        peer = self.roster.peers.get(name)
+        if peer is None or peer.link is None or not peer.link.is_open:
+            return False
+        late_s = max(self.gossip.settings.interval_s, 1.5 * self.roster.settings.heartbeat_s)
+        return self.roster.turn.mono_s - peer.link.heard_s <= late_s
+
+    def _is_busy(self, name: str) -> bool:
+        """Whether the peer runs a long script. A slow command of that delays the next heartbeat."""
+        peer, roster = self.roster.peers.get(name), self.roster
+        return peer is not None and roster.turn.mono_s - peer.busy_s <= roster.settings.down_after_s
+
+    def is_alive(self, peer: Peer) -> bool:
+        """Whether the peer has answered a datagram recently."""
+        fresh_s = FRESH * self.roster.settings.down_after_s
+        return self.gossip.acked_s(peer.name) >= self.roster.turn.mono_s - fresh_s
+
+    def watches(self, peer: Peer) -> bool:
+        """Whether the peer has announced itself, and is alive."""
+        member = self.gossip.table.get(peer.name)
+        return member is not None and member.status is Status.ALIVE and member.incarnation > 0
+
+    def patience(self, peer: Peer) -> int:
+        """Return 0 for a peer that announced its stop and has not reconnected since."""
+        member = self.gossip.table.get(peer.name)
+        if member is not None and member.status is Status.LEFT:
+            return int(any(acceptor.peer is peer for acceptor in self.roster.acceptors))
+        return SPARED if self.is_alive(peer) else 1
+
+    def look(self, peer: Peer) -> None:
+        """Ping a silent peer, and add peers that gossip does not know yet."""
+        if not peer.is_open and peer.name in self._announced:
+            self._move(peer, *self._announced.pop(peer.name))
+        heard_s = peer.since_s if peer.link is None else peer.link.heard_s
+        silent_s = self.roster.turn.mono_s - heard_s
+        if peer.liveness is not Liveness.DOWN and silent_s > FRESH * self.roster.settings.down_after_s:
+            self.gossip.check(peer.name)
+        known = self.gossip.table.get(peer.name)
+        if known is None or not known.incarnation:
+            tokens = self.roster.members.known[peer.name].tokens  # a plan's tokens may not fit a datagram
+            self.gossip.add(Member.of(evolve(peer.node, tokens=tokens), 0), self.roster.turn.mono_s)
+
+    def keep_step(self) -> None:
+        """Probe now, so that this node and the probed one need not wake up again soon."""
+        self.gossip.prober.start_early(self.roster.turn.mono_s)
+
+    def refused(self, peer: Peer) -> None:
+        """Spread the peer's death. Until probes found it, others would send cluster clients there."""
+        if peer.state is NodeState.NORMAL:  # one that stops announces that itself
+            self.gossip.declare_dead(peer.name, self.roster.turn.mono_s)
+
+    def hear(self, events: list[Event]) -> None:
+        """Log gossip events, and follow announced addresses."""
+        for event in events:
+            member = event.member
+            detail = {"at": event.detail} if event.detail else {}
+            if event.kind is not EventKind.CHANGED:  # peers report their states themselves
+                self.roster.log(f"gossip.{event.kind.value}", member=member.name, **detail)
+            self.name_conflicts += event.kind is EventKind.CONFLICT
+            self.is_name_taken |= event.kind is EventKind.REFUSED
+            peer = self.roster.peers.get(member.name)
+            # Without an incarnation, it is no announcement, but what some node once knew.
+            if peer is not None and member.status is Status.ALIVE and member.incarnation:
+                self._move(peer, member.host, member.peer_port)
+            if peer is not None and peer.is_asleep:
+                self._follow(peer, member)
+
+    def _follow(self, peer: Peer, member: Member) -> None:
+        """Take news of a sleeping peer."""
+        if not member.is_active:
+            self.roster.neighbours.wake(peer)
+        elif member.state not in (peer.state, NodeState.UNKNOWN):
+            self.roster.note_state(peer, member.state)
+            self.roster.coordinator.routes_changed(peer)
+
+    def _move(self, peer: Peer, host: str, port: int) -> None:
+        """Connect to the peer at the address that it announces.
+
+        The announcement may come from a second node with that name. So a peer that is connected and has a run
+        id keeps its address until the connection ends."""
+        if (peer.node.host, peer.node.peer_port) == (host, port):
+            return
+        if peer.is_open and peer.run:
+            self._announced[peer.name] = host, port
+            return
+        peer.node = evolve(peer.node, host=host, peer_port=port)
+        self.roster.log("peer.moved", peer=peer.name, host=host, port=port)
+        if peer.link is not None:
+            peer.link.close("it announces another address")
+        self.roster.on_called(peer)
+
+    def facts(self) -> dict[str, Callable[[], object]]:
+        """The fields of INFO about gossip."""
+        table, counters = self.gossip.table, self.gossip.counters
+        return {
+            "gossip_members": lambda: len(table.records),
+            "gossip_alive": lambda: self._count(Status.ALIVE),
+            "gossip_suspect": lambda: self._count(Status.SUSPECT),
+            "gossip_dead": lambda: self._count(Status.DEAD),
+            "gossip_left": lambda: self._count(Status.LEFT),
+            "gossip_health": lambda: table.health.score,
+            "gossip_epoch": lambda: table.epoch,
+            "gossip_refutations": lambda: table.refutations,
+            "gossip_datagrams_in": lambda: counters.datagrams_in,
+            "gossip_datagrams_out": lambda: counters.datagrams_out,
+            "gossip_bytes_in": lambda: counters.bytes_in,
+            "gossip_bytes_out": lambda: counters.bytes_out,
+            "gossip_foreign": lambda: counters.foreign,
+            "gossip_malformed": lambda: counters.malformed,
+        }
+
+    def _count(self, status: Status) -> int:
+        return sum(record.member.status is status for record in self.gossip.table.records.values())

@@ -1,0 +1,106 @@
+"""What a sync may take from a peer in a slot of which that holds another part (`topology/divided.py`)."""
+
+from collections.abc import Callable, Iterable
+from functools import partial
+
+from attrs import frozen
+
+from trio_dynomite.cluster.liveness.own_state import OwnState
+from trio_dynomite.cluster.recovery.holdings import Holdings
+from trio_dynomite.cluster.recovery.runs import Runs
+from trio_dynomite.data.effect import FIELDS, Flat, selected
+from trio_dynomite.data.stamp import is_partial
+from trio_dynomite.storage.store import Store
+from trio_dynomite.topology.divided import holds, is_divided, is_second_hand, part_ends
+from trio_dynomite.topology.view import View
+
+
+def first_hand(effects: Flat, ring: View, is_copy: Callable[[bytes], bool]) -> Flat:
+    """Return a peer's records without its copies of other parts, in the slots that `ring` divides."""
+    if not (slots := {slot for slot in set(effects[1::FIELDS]) if is_divided(ring, slot)}):
+        return effects
+    return selected(effects, lambda one: not (one[1] in slots and is_copy(one[2])))
+
+
+@frozen
+class SecondHand:
+    """The rules for one peer. They change nothing in a slot that is not divided."""
+
+    own: OwnState
+    holdings: Holdings
+    runs: Runs
+    store: Store
+    peer: str
+    beside: set[int]
+    """The slots of which the peer holds only other parts."""
+    served: View | None
+    """The present ring, if the peer had all its parts of it when the sync began."""
+
+    @property
+    def _ring(self) -> View | None:
+        """The ring whose parts this node knows better than the holders of other parts do.
+
+        It has none with another node's data."""
+        holdings = self.holdings
+        return holdings.ring if holdings.owner == holdings.me else None
+
+    def _is_copy(self, ring: View, key: bytes) -> bool:
+        """Whether the peer has a key second-hand. It may have taken that part over since `ring`."""
+        is_new_owner = holds(self.served, self.peer, ring.partitioner.position(key))
+        return not is_new_owner and is_second_hand(ring, key, self.peer, self.holdings.me)
+
+    def wanted(self, effects: Flat, *, is_changing: bool) -> Flat:
+        """Leave out the peer's copies of this node's parts, unless it may be their former owner."""
+        if self.holdings.ring is None:
+            is_wiped = self.peer in self.runs.saw_later_run and not is_changing
+            is_stale = is_wiped and self.beside
+            return selected(effects, lambda one: one[1] not in self.beside) if is_stale else effects
+        if (ring := self._ring) is None:
+            return effects
+        return first_hand(effects, ring, partial(self._is_copy, ring))
+
+    def covered(self, slot: int, keys: Iterable[bytes] | None) -> Iterable[bytes] | None:
+        """Return the keys to which the peer's cutoff applies. None stands for all of the slot."""
+        if (ring := self._ring) is None or not is_divided(ring, slot):
+            return keys
+        known = self.store.records[slot] if keys is None else keys
+        return [key for key in known if not self._is_copy(ring, key)]
+
+    def has_unchecked_part(self, slot: int, was_read: Callable[[str], bool]) -> bool:
+        """Whether a part that the peer does not hold may still have deleted keys: no replica was read.
+
+        One that has given the part up may not have counted (`lacking`)."""
+        ring, me = self._ring, self.holdings.me
+        if ring is None or not is_divided(ring, slot):
+            return False
+        now, peer = self.own.view, self.peer
+        ours = [end for end in part_ends([ring, now], slot) if holds(ring, me, end)]
+        left = [end for end in ours if not (holds(ring, peer, end) or holds(self.served, peer, end))]
+        replicas = [set(now.placement_at(end).all) - {me, peer} for end in left]
+        return any([others and not any(map(was_read, others)) for others in replicas])
+
+    @property
+    def lacking(self) -> set[int]:
+        """The slots of which the peer holds only other parts, while this node may lack keys of its own.
+
+        With the peer's cutoff, it would take them for deleted if their replicas have a lower one."""
+        may_lack_keys = not self.own.has_all_data or self.holdings.is_behind
+        return self.beside if may_lack_keys else set()
+
+    def cutoffs(self, slots: Iterable[int], told: dict[int, int]) -> dict[int, int]:
+        """Return the cutoffs for merging the peer's records of these slots."""
+        told, own = told | dict.fromkeys(self.lacking, 0), self.store.cutoffs
+        gained = () if self.own.has_all_data else filter(self._gains_part, set(slots))
+        return told | {slot: max(told.get(slot, 0), own[slot]) for slot in gained}
+
+    def _gains_part(self, slot: int) -> bool:
+        """Whether this node takes over another part of a slot, of which the peer was an up-to-date replica.
+
+        An older version has decided this node's cutoff without that part, so it shows no deletions there."""
+        before, now, me = self.holdings.ring, self.own.view, self.holdings.me
+        if before is None or not is_divided(before, slot):
+            return False
+        if self.peer in self.runs.were_behind or is_partial(self.store.cutoffs[slot]):
+            return False
+        new = [end for end in part_ends([before, now], slot) if not holds(before, me, end)]
+        return any([holds(now, me, end) and holds(before, self.peer, end) for end in new])

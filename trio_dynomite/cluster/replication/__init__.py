@@ -1,0 +1,1 @@
+"""Replication: effects leave in a batch (`batch.py`), and a replica merges them (`replica.py`)."""
