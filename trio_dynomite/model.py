@@ -61,7 +61,7 @@ class Capabilities:
     """Its records take a node's own memory: a limit of memory has a meaning, and so have snapshots."""
     is_remote: bool = False
     """Its records are elsewhere: they are fetched before a command runs, and written after the turn."""
-    can_list: bool = True
+    is_scannable: bool = True
     """It can list its keys, which anti-entropy, initial sync and SCAN need."""
     has_stamps: bool = True
     """It keeps what is known of a key beside its value; else commands only pass through."""
@@ -80,11 +80,11 @@ ENGINES: Mapping[str, Capabilities] = {
     "memory": Capabilities(is_in_memory=True),
     "rocksdb": Capabilities(outlives_node=True),
     "redis": Capabilities(is_remote=True),
-    "memcached": Capabilities(is_remote=True, can_list=False, has_types=False),
+    "memcached": Capabilities(is_remote=True, is_scannable=False, has_types=False),
 }
 """The engines by the names that they have in settings."""
 
-PASSTHROUGH = Capabilities(is_remote=True, can_list=False, has_stamps=False)
+PASSTHROUGH = Capabilities(is_remote=True, is_scannable=False, has_stamps=False)
 """Of a Redis without timestamps (`redis.stamps = false`)."""
 
 

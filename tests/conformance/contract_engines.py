@@ -173,7 +173,7 @@ def capabilities(name: str) -> model.Capabilities:
     return model.ENGINES[name.split()[0]]
 
 
-LISTING = [name for name in ENGINES if capabilities(name).can_list]
+LISTING = [name for name in ENGINES if capabilities(name).is_scannable]
 """Those of which whole slots can be looked at."""
 
 

@@ -199,7 +199,7 @@ class Contract(RuleBasedStateMachine):
             expire_key(self.store, key, self.now_ms)
         self.model.expire(self.now_ms)
 
-    @precondition(lambda self: self.store.capabilities.can_list)
+    @precondition(lambda self: self.store.capabilities.is_scannable)
     @rule(slot=slots)
     def collect(self, slot: int) -> None:
         """Everything has been heard of: what is dead of it goes."""
@@ -280,7 +280,7 @@ class Contract(RuleBasedStateMachine):
     @invariant()
     def every_slot_is_known_as_in_the_model(self) -> None:
         """What is told of slots, in sums and by going through them."""
-        if self.store.capabilities.can_list:
+        if self.store.capabilities.is_scannable:
             self.engine.looking(self.store, PLACES, self._look)
 
     def _look(self) -> None:
@@ -316,7 +316,7 @@ class Contract(RuleBasedStateMachine):
     def teardown(self) -> None:
         """Whatever is kept by difference is right in the end."""
         faults: list[str] = []
-        if self.store.capabilities.can_list:
+        if self.store.capabilities.is_scannable:
             self.engine.looking(self.store, PLACES, lambda: faults.extend(unsound(self.store)))
         self.engine.end()
         assert not faults
@@ -353,7 +353,7 @@ def test_an_engine_keeps_its_identity_and_libraries_after_a_flush(name: str) -> 
         engine.settle(store)
         store = engine.restart(store, is_crash=True)
         assert (store.metadata.identity, store.metadata.libraries) == (b"of a node", b"libraries of a node")
-        assert store.metadata.members == (b"members of a node" if store.capabilities.can_list else b"")
-        assert store.metadata.unsettled() == (b"OF A NODE" if store.capabilities.can_list else b"")
+        assert store.metadata.members == (b"members of a node" if store.capabilities.is_scannable else b"")
+        assert store.metadata.unsettled() == (b"OF A NODE" if store.capabilities.is_scannable else b"")
     finally:
         engine.end()

@@ -55,7 +55,7 @@ class Lives:
 
     def turn(self) -> None:
         """Some commands, or now and then a flush; it leaves."""
-        if self.store.capabilities.can_list and self.rng.random() < 0.15:
+        if self.store.capabilities.is_scannable and self.rng.random() < 0.15:
             self.store.flush(0, 16383, self.clock.next())
         else:
             self.commands()
@@ -82,7 +82,7 @@ class Lives:
         first = max([at for at, (number, _) in enumerate(turns) if number <= safe])
         for key, now in self.known().items():
             assert now in [found[key] for _, found in turns[first:]], (key, safe)
-        if store.capabilities.can_list:
+        if store.capabilities.is_scannable:
             self.engine.looking(store, SLOTS, self.look)
 
     def look(self) -> None:

@@ -173,7 +173,7 @@ async def test_peer_connections_close_and_reads_continue(cluster: Cluster) -> No
 
 async def freeze(node: NodeProcess) -> None:
     """Let a node run no more turns, while its peers' connections stay open."""
-    for name in ("peer connections", "read repair", "pulse", "hub"):
+    for name in ("peer connections", "read repair", "ticker", "hub"):
         await node.services.stop(name)
 
 

@@ -207,5 +207,5 @@ def _takes_over(engine: Engine, peer: Peer) -> bool:
 
 
 def _lost_hints(engine: Engine, peer: Peer) -> bool:
-    can_repair = peer.is_open and engine.store.capabilities.can_list
+    can_repair = peer.is_open and engine.store.capabilities.is_scannable
     return can_repair and peer.hints.is_incomplete and not engine.roster.identity.is_durable

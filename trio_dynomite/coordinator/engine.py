@@ -581,7 +581,7 @@ class Engine:
     def _lacks_keys(self, route: Route) -> bool:
         holdings = self.roster.holdings
         is_growing = self.roster.has_served and holdings.ring is not None and not self.own.has_all_data
-        if not (is_growing and route.is_replica and self.store.capabilities.can_list):
+        if not (is_growing and route.is_replica and self.store.capabilities.is_scannable):
             return False
         return not are_covered(holdings.lacking(route.spans, self.own.view), [holdings.found])
 
@@ -614,7 +614,7 @@ class Engine:
             if own != held or any([route.is_replica and route.formers for route in table.routes]):
                 self.own.has_all_data = False
             self.replica.regained |= own - held
-            if self.roster.has_served and self.store.capabilities.can_list:
+            if self.roster.has_served and self.store.capabilities.is_scannable:
                 self.own.has_unlearned |= bool(own - held - self.replica.learned)
             self.read_your_writes.forget()
             self.repair.ring_changed()
@@ -661,7 +661,7 @@ class Engine:
         members = self.roster.members
         if members.plans.plan is not None:
             serving = members.plans.nodes(members.known, FORMER)
-        elif not members.is_open:
+        elif not members.has_seeds:
             return None
         elif self.roster.holdings.ring is not None and view.ranges == self.table.view.ranges:
             return self.table  # no key moves, as when a member announces another port

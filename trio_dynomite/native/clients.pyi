@@ -24,7 +24,7 @@ class Route:
 class Bundle:
     until_ms: float
     route: routes.Route
-    terms: tuple[int, int, int]
+    options: tuple[int, int, int]
     requests: PackedList
     is_away: bool
     is_asked: bool

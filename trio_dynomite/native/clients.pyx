@@ -245,7 +245,7 @@ cdef class Bundle:
         return list(self.keys)
 
     @property
-    def terms(self) -> tuple[int, int, int]:
+    def options(self) -> tuple[int, int, int]:
         """The read level, write level and protocol of its clients."""
         return self.read_level, self.write_level, self.resp
 

@@ -107,7 +107,7 @@ def build_engine(
     engine.moves.proposals.weights = {one.name: one.weight for one in settings.nodes}
     if settings.cluster.seeds is not None:
         roster.members.open(settings.timeouts.warm_up)
-    if store.capabilities.can_list:  # otherwise replicas cannot be compared
+    if store.capabilities.is_scannable:  # otherwise replicas cannot be compared
         engine.repair.interval_s, engine.repair.rate = settings.repair.interval, settings.repair.rate
         engine.repair.tombstones.grace_s = settings.repair.tombstone_grace
     if settings.repair.read_chance and not store.capabilities.is_remote:

@@ -141,7 +141,7 @@ class NodeProcess:
             server.troubles.reasons["hints_unstored"] = self.keeper.failure
         self.hub, raw.engine.read_mono_s = make_hub(raw, self._on_error), time.monotonic
         self.alarm = Alarm(self.hub)
-        raw.pulse.set_alarm = self.alarm.set
+        raw.ticker.set_alarm = self.alarm.set
         self.snapshots = store_factory.make_snapshotter(settings, engine, self.hub.turn)
         if self.snapshots is not None:
             engine.roster.unsaved.save = self.snapshots.want
@@ -250,7 +250,7 @@ class NodeProcess:
                     log.info("ready", clients=endpoint((self.engine.node.host, self.engine.node.client_port)))
                     task_status.started()
                     await stop.wait()
-                if "pulse" in self.services.names:  # otherwise it still waits for its storage server
+                if "ticker" in self.services.names:  # otherwise it still waits for its storage server
                     await self._drain()
                 nursery.cancel_scope.cancel()
             # Before the node has begun, only the loaded snapshot shows whether writes are missing.
@@ -300,7 +300,7 @@ class NodeProcess:
             if reason := why_not():
                 raise ConfigError("the configuration", (ConfigProblem(setting, reason),))
         await self.services.nursery.start(self._note_start)
-        await start("pulse", self._pulse)
+        await start("ticker", self._ticker)
         if self.snapshots is not None:
             start_soon("snapshots", self.snapshots.run)
         if self.disk_tasks is not None:
@@ -361,7 +361,7 @@ class NodeProcess:
         able, witness = self.engine.store.capabilities, self.engine.store.witness
         self._has_noted_start = True
         await self._note_run(has_stopped=False)
-        if witness or (able.is_remote and able.can_list and uses_files(self.settings)):
+        if witness or (able.is_remote and able.is_scannable and uses_files(self.settings)):
             self.services.start_soon("witness notes", partial(self._note_witness, witness))
         task_status.started()
 
@@ -378,12 +378,12 @@ class NodeProcess:
         note = partial(store_factory.note_run, self.settings, self.name, has_stopped=has_stopped)
         await trio.to_thread.run_sync(partial(note, witness=self.engine.store.witness))
 
-    async def _pulse(self, *, task_status: trio.TaskStatus[None]) -> None:
+    async def _ticker(self, *, task_status: trio.TaskStatus[None]) -> None:
         """Begin to join the cluster, and wake the node for its periodic work."""
         if self.storage is not None:
             self.engine.keyspace.clock.observe(self.engine.store.newest)
         self.hub.turn(lambda: self.engine.set_state(NodeState.JOINING))
-        self.raw.pulse.begin()
+        self.raw.ticker.begin()
         await self.alarm.run(task_status=task_status)
 
     async def _hand_off_hints(self, *, task_status: trio.TaskStatus[None]) -> None:

@@ -7,7 +7,7 @@ This is the only place where a node is put together. The process (`process.py`) 
 2. bytes for the handlers of connections (`open_session`, `Roster.accept`, `Roster.open_link`), and datagrams
    for `gossip`;
 3. `end`, then send what was written to the connections, until nothing is left (`turn.end_turn`);
-4. `flushed`. If `has_more`, another turn follows; otherwise `pulse.look` sets the alarm.
+4. `flushed`. If `has_more`, another turn follows; otherwise `ticker.look` sets the alarm.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.liveness.gossip_view import GossipView
-from trio_dynomite.coordinator.pulse import Pulse
+from trio_dynomite.coordinator.ticker import Ticker
 from trio_dynomite.membership.endpoint import Endpoint
 from trio_dynomite.membership.gossip import make_gossip
 from trio_dynomite.membership.member import Member
@@ -53,7 +53,7 @@ class RawNode:
     gossip: Endpoint
     gossip_view: GossipView
     sentinel_port: SentinelPort = field(init=False)
-    pulse: Pulse = field(init=False)
+    ticker: Ticker = field(init=False)
     """Its driver sets `set_alarm`, and calls `begin`."""
     keeper: HintKeeper | None = None
     """Of the hints on a disk."""
@@ -61,8 +61,8 @@ class RawNode:
 
     def __attrs_post_init__(self) -> None:
         self.sentinel_port = SentinelPort(self.server)
-        self.pulse = Pulse(self._tick, lambda: self.server.due_s, self._beat, self._beat_due_s, _ignore)
-        self.pulse.on_late = self.engine.was_late
+        self.ticker = Ticker(self._tick, lambda: self.server.due_s, self._beat, self._beat_due_s, _ignore)
+        self.ticker.on_late = self.engine.was_late
         self.engine.on_state = self._on_state
         self.engine.roster.on_busy = self.gossip.say_busy
         self.engine.disk.on_unstored = self.server.withhold
@@ -76,8 +76,8 @@ class RawNode:
         engine, server = self.engine, self.server
         if server.native is not None:
             server.native.end()
-        if engine.turn.mono_s >= self.pulse.may_s:
-            self.pulse.go_on(engine.turn.mono_s)
+        if engine.turn.mono_s >= self.ticker.may_s:
+            self.ticker.go_on(engine.turn.mono_s)
             if server.native is not None and server.native.core.is_congested:
                 server.native.end()  # if writers were released: the next commit may congest the disk again
         engine.end()

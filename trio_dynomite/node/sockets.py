@@ -25,7 +25,7 @@ def make_hub(
     """Make the hub that runs a node's turns, with the loop around its native core if it has one."""
     engine, native = raw.engine, raw.server.native
     hub = Hub(lambda: raw.begin(*read_clocks()), raw.end, raw.has_more, on_error)
-    hub.on_turn, hub.after, hub.on_wait = raw.server.statistics.durations.ended, raw.flushed, raw.pulse.look
+    hub.on_turn, hub.after, hub.on_wait = raw.server.statistics.durations.ended, raw.flushed, raw.ticker.look
 
     def look_at_clock() -> None:
         if read_clocks()[1] - engine.turn.mono_s > LAPSE_S:

@@ -32,6 +32,6 @@ class Databases:
         number = integer_argument(word)
         if not 0 <= number < min(self.count, HIDDEN):
             raise CommandError(DB_OUT_OF_RANGE)
-        if number and not self.engine.store.capabilities.can_list:
+        if number and not self.engine.store.capabilities.is_scannable:
             raise CommandError(_NO_LIST)
         return number

@@ -151,7 +151,7 @@ class Paced(Outbox):
         raise NotImplementedError
 
     def describe(self, client: Client) -> None:
-        """Tell the native core the terms of its requests."""
+        """Tell the native core the options of its requests."""
         raise NotImplementedError
 
     def requests_in(self, data: bytes) -> list[list[bytes]]:

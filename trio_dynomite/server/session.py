@@ -126,7 +126,7 @@ class Session(Paced):
             self.read_level, self.write_level = self.server.read_level, self.server.write_level
 
     def describe(self, client: Client) -> None:
-        """Tell the native core the terms of its requests."""
+        """Tell the native core the options of its requests."""
         assert self.server.native is not None
         client.read_level, client.write_level = self.read_level, self.write_level
         client.resp, client.until_ms = self.resp, self.lanes.until_ms

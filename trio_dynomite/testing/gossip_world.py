@@ -12,7 +12,7 @@ from collections.abc import Iterable
 
 from attrs import define, field
 
-from trio_dynomite.coordinator.pulse import BEAT_S
+from trio_dynomite.coordinator.ticker import BEAT_S
 from trio_dynomite.membership.events import Event, EventKind
 from trio_dynomite.membership.gossip import Gossip, make_gossip
 from trio_dynomite.membership.member import Member, Status

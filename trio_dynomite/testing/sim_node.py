@@ -16,8 +16,8 @@ from trio_dynomite.cluster.map.question import Question
 from trio_dynomite.cluster.map.seeds import Address
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.coordinator.pulse import TICK_S
 from trio_dynomite.coordinator.requests.lanes import Lanes
+from trio_dynomite.coordinator.ticker import TICK_S
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.raw import RawNode, assemble
@@ -192,7 +192,7 @@ class SimNode:
         self.front.statistics.tallies.on_slow_pipeline = lambda: None
         self.connections = {}
         alarm = SimAlarm(simulation.timeline, self.run_turn())
-        raw.pulse.set_alarm = lambda when_s: alarm.set(
+        raw.ticker.set_alarm = lambda when_s: alarm.set(
             when_s + self.behind_s + _ROUNDED_S * (self.behind_s > 0)
         )
         self.reply_gate = ReplyGate(self.engine.store.gate, not isinstance(self.engine.store, MemoryStore))
@@ -233,11 +233,11 @@ class SimNode:
         self.engine.set_state(NodeState.JOINING)
         self.raw.gossip.send = self._send_datagram
         run_number = self.run_number
-        begin_ticks = partial(self.run_turn(), self.raw.pulse.begin)
+        begin_ticks = partial(self.run_turn(), self.raw.ticker.begin)
         simulation.timeline.after(simulation.rng.uniform(0, TICK_S), begin_ticks)
         for peer in self.engine.roster.peers.values():
             self._connect_later(peer, simulation.rng.uniform(0, 0.02))
-        if members.is_open:
+        if members.has_seeds:
             simulation.timeline.after(simulation.rng.uniform(0, 0.02), lambda: self._ask_seeds(run_number))
 
     def _store_maker(self) -> Callable[[Partitioner], Store]:
@@ -389,7 +389,7 @@ class SimNode:
         end_turn(raw.end, self._flush)
         self.reply_gate.end_turn()
         raw.flushed()
-        raw.pulse.look()
+        raw.ticker.look()
         if raw.has_more() and not self._has_turn_ahead:
             self._has_turn_ahead = True
             self.simulation.timeline.after(_TURN_S, self._turn_ahead)

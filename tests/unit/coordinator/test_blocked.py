@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from trio_dynomite.coordinator.blocking.blocking import Blocked, Stake
+from trio_dynomite.coordinator.blocking.blocking import Blocked, KeyWait
 from trio_dynomite.coordinator.multi_key.atomic import submit_transaction
 from trio_dynomite.model import Level
 from trio_dynomite.testing.client import Client
@@ -408,9 +408,9 @@ def test_each_of_many_keys_with_changing_primaries_costs_the_same(
     cluster: Simulation, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     looks = []
-    slot = Stake.is_due
-    counted = property(lambda stake: looks.append(stake) or slot.__get__(stake), slot.__set__)
-    monkeypatch.setattr(Stake, "is_due", counted)
+    slot = KeyWait.is_due
+    counted = property(lambda key_wait: looks.append(key_wait) or slot.__get__(key_wait), slot.__set__)
+    monkeypatch.setattr(KeyWait, "is_due", counted)
     keys = [b"queue%d" % number for number in range(200)]
     cluster.ask(NODES[0], QUORUM, b"RPUSH", keys[-1], b"job")
 

@@ -6,7 +6,7 @@ from itertools import pairwise
 import pytest
 
 from trio_dynomite.cluster.links.link import Link
-from trio_dynomite.coordinator.pulse import BEAT_S
+from trio_dynomite.coordinator.ticker import BEAT_S
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 pytestmark = pytest.mark.usefixtures("few_slots")

@@ -158,7 +158,7 @@ def test_a_stored_plan_rules_out_another_rack():
 
 def test_a_file_without_seeds_must_list_the_nodes_of_the_stored_plan():
     members = planned()._node("c1").engine.roster.members
-    members.is_open, members.listed = False, {name: one.node for name, one in members.known.items()}
+    members.has_seeds, members.listed = False, {name: one.node for name, one in members.known.items()}
     assert not members.last_ring.why_not_listed()
 
     del members.listed["a1"]

@@ -12,7 +12,7 @@ from attrs import evolve
 
 from tests.servers import HoldPorts
 from tests.unit.membership.gossip_subject import member
-from trio_dynomite.coordinator.pulse import Pulse
+from trio_dynomite.coordinator.ticker import Ticker
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.membership.endpoint import Endpoint
 from trio_dynomite.membership.events import Event, EventKind
@@ -42,17 +42,17 @@ class Node:
         self.task = GossipTask(endpoint, self.hub, listen, port)
         self.alarm = Alarm(self.hub)
         due_s = partial(getattr, endpoint, "due_s")
-        self.pulse = Pulse(endpoint.tick, due_s, endpoint.tick, due_s, self.alarm.set)
-        self.hub.on_wait = self.pulse.look
+        self.ticker = Ticker(endpoint.tick, due_s, endpoint.tick, due_s, self.alarm.set)
+        self.hub.on_wait = self.ticker.look
 
     def _end(self) -> None:
-        if time.monotonic() >= self.pulse.may_s:
-            self.pulse.go_on(time.monotonic())
+        if time.monotonic() >= self.ticker.may_s:
+            self.ticker.go_on(time.monotonic())
 
     async def start(self, nursery: trio.Nursery) -> None:
         await nursery.start(self.task.run)
         nursery.start_soon(self.hub.run)
-        self.pulse.begin()
+        self.ticker.begin()
         nursery.start_soon(self.alarm.run)
 
 

@@ -88,7 +88,7 @@ LOST = object()
 """The answer to a request whose link has ended."""
 Answer = Callable[..., None]
 """Called with the answer to a request or LOST; for a command also with the clock of its effects."""
-Terms = tuple[Level, Level, int]
+RequestOptions = tuple[Level, Level, int]
 """The read level, the write level and the protocol of a client's requests."""
 LanePlace = tuple[int, int, bool]
 """The fields `lane`, `again` and `may_wait` of a group."""
@@ -245,12 +245,19 @@ class Link:
             self.heard_s = self.roster.turn.mono_s
 
     def serve(
-        self, terms: Terms, requests: Any, place: LanePlace, answer: Answer, until_s: float, *, writes: bool
+        self,
+        options: RequestOptions,
+        requests: Any,
+        place: LanePlace,
+        answer: Answer,
+        until_s: float,
+        *,
+        writes: bool,
     ) -> None:
         """Have the peer serve requests until a monotonic time of this node; `answer` gets their replies.
 
         `writes`: one of them is a write."""
-        (read_level, write_level, resp), (lane, again, may_wait) = terms, place
+        (read_level, write_level, resp), (lane, again, may_wait) = options, place
         number = self._ask(Asked(answer, until_s if writes else 0.0, may_wait))
         until_ms = self.peer.clock.at(until_s)
         self._groups.append(

@@ -87,7 +87,7 @@ class Identity:
         is_own = kept.get("node") == roster.node.name
         if self.run:
             self.founders = frozenset(() if is_copy else kept["founders"])
-            if roster.members.is_open and store.last_members and not self.founders:
+            if roster.members.has_seeds and store.last_members and not self.founders:
                 # The members can outlive the data. Without their id, they could get into another cluster.
                 self.founders = frozenset(founders_of(store.last_members, self._cluster_name))
             self.data = kept["data"] if is_own else self.run
@@ -146,9 +146,9 @@ class Identity:
         }
         if self.last_loss:
             stored["last_loss"] = self.last_loss
-        if store.capabilities.can_list:
+        if store.capabilities.is_scannable:
             stored["holdings"] = self.roster.holdings.stored()
-            if not self.roster.members.is_open:
+            if not self.roster.members.has_seeds:
                 stored["awaited"] = sorted(self.roster.peers.keys() - self.roster.members.listed.keys())
             elif seeds := self.roster.members.seeds.stored():
                 stored["seeds"] = seeds
@@ -243,13 +243,15 @@ class Identity:
 
     def _is_ours(self, claim: Claim) -> bool:
         """Whether an unfamiliar caller is of this cluster: by its id, or since only its file names one."""
-        remembers_cluster = self.roster.members.is_open and claim.expects is not None and claim.expects.peers
+        remembers_cluster = (
+            self.roster.members.has_seeds and claim.expects is not None and claim.expects.peers
+        )
         return bool(claim.founders & self.founders) or not remembers_cluster
 
     def _why_unfamiliar(self, name: str, peer: Peer | None, claim: Claim, namesake: str | None) -> str:
         """Why such a caller may be of another cluster, if no two ids can show that."""
         members, own_name = self.roster.members, self.roster.node.name
-        if (claim.founders and self.founders) or not (claim.founders or members.is_open):
+        if (claim.founders and self.founders) or not (claim.founders or members.has_seeds):
             return ""
         callee = None if claim.expects is None else claim.expects.name  # CLUSTER MEET takes any node
         if callee and callee != own_name:
@@ -263,7 +265,7 @@ class Identity:
         # Only the caller has an id. It may have a seed that has left, at this address.
         seeds = members.seeds
         is_lone = seeds.name_no_other and (callee is None or not seeds.are_unknown)
-        is_meant = members.is_open and (bool(callee) or is_lone)
+        is_meant = members.has_seeds and (bool(callee) or is_lone)
         if seeds.are_connected and (is_meant or callee is None):
             return ""
         if is_meant and members.admit_stranger():
@@ -402,7 +404,7 @@ class Identity:
         self._met_s = now if self._met_s is None else self._met_s
         wait_s = 0.0 if self.data == min(voices) else LATER_S
         # Nodes that are still unknown here may be connecting. One that starts late may have an older cluster.
-        if roster.members.is_open or len(voices) < len(self.durable_nodes):
+        if roster.members.has_seeds or len(voices) < len(self.durable_nodes):
             wait_s += roster.settings.warm_up_s
         if now - self._met_s >= wait_s:
             self.join(frozenset(voices))
@@ -418,7 +420,7 @@ class Identity:
         if not here or any(peer.refusal for peer in roster.peers.values()):
             return []
         here[self.roster.node.name] = self.data
-        if members.is_open:  # there is no list of all nodes: all known ones must be connected
+        if members.has_seeds:  # there is no list of all nodes: all known ones must be connected
             return list(here.values()) if members.seeds.are_among(here) else []
         owners = {name for name, node in roster.own.view.nodes.items() if node.tokens}
         electors = owners.intersection(self.durable_nodes) or owners

@@ -85,7 +85,7 @@ class Members:
     on_plan: Callable[[], None] = lambda: None
     """Called after that, and after any other change of the members or the plan."""
     plans: KnownPlan = field(init=False)
-    is_open: bool = False
+    has_seeds: bool = False
     """Nodes can join. Otherwise, the configuration lists all members."""
     is_introduced: bool = True
     """The members are known, or there is no other node, so this node can begin to serve."""
@@ -136,7 +136,7 @@ class Members:
         A file without tokens divides a rack evenly without seeds, and gives it to its first node with them.
         So such a node does not know its tokens yet. It has no incarnation until it does, and what others
         know of it stays valid."""
-        self.is_open, self.is_introduced, self.wait_s = True, False, wait_s
+        self.has_seeds, self.is_introduced, self.wait_s = True, False, wait_s
         self.seeds.silent = [SOURCE]  # opening the ports can take longer than `wait_s`
         self._incarnation = self.own.incarnation
         self.plans.listed = ()
@@ -164,7 +164,7 @@ class Members:
         """Make the tokens of the file pending, except those of the stored owners."""
         store, names = self.roster.store, [one.name for one in stored]
         is_of_older_version = store.is_restored and not stored
-        if is_of_older_version or not store.capabilities.can_list or self.roster.settings.accepts_loss:
+        if is_of_older_version or not store.capabilities.is_scannable or self.roster.settings.accepts_loss:
             return
         owners = [one for one in stored if one.tokens and one.status is not Status.FORGOTTEN]
         for one in [one for one in self.known.values() if one.tokens and one.name not in names]:
@@ -205,7 +205,7 @@ class Members:
     @property
     def _is_empty(self) -> bool:
         store = self.roster.store
-        return store.capabilities.can_list and not any(len(records) for records in store.records)
+        return store.capabilities.is_scannable and not any(len(records) for records in store.records)
 
     def introduction(self, address: Address) -> bytes:
         """This node's entry, for a question to the seed at this address."""
@@ -268,7 +268,7 @@ class Members:
     def last_ring(self) -> LastRing:
         """What the last run has stored."""
         roster, partitioner = self.roster, self.roster.own.view.partitioner
-        return LastRing(roster.store, roster.settings, partitioner, self.own, self.listed, self.is_open)
+        return LastRing(roster.store, roster.settings, partitioner, self.own, self.listed, self.has_seeds)
 
     def begin(self, *, had_no_seeds: bool) -> None:
         """Read the members from the open store.
@@ -278,12 +278,14 @@ class Members:
         self._put(evolve(self.own, is_durable=self.roster.identity.is_durable))
         store = self.roster.store
         data = store.last_members
-        has_run = store.is_restored or (store.capabilities.can_list and bool(self.roster.identity.founders))
-        self._lacks_members = self.is_open and has_run and not data
+        has_run = store.is_restored or (
+            store.capabilities.is_scannable and bool(self.roster.identity.founders)
+        )
+        self._lacks_members = self.has_seeds and has_run and not data
         self.had_others = self._lacks_members and (
             bool(self.roster.identity.founders) or has_other_authors(store, self.roster.node.id)
         )
-        if self.is_open and data:
+        if self.has_seeds and data:
             owner, stored, plan = decode_members(data, self.roster.settings.cluster)
             if had_no_seeds and self.roster.settings.accepts_loss:
                 # Nobody has noted the deleted ones as forgotten, so they would return to the ring.
@@ -291,9 +293,9 @@ class Members:
             if is_first:
                 self._withhold_tokens(stored)
             self._recall(owner, stored, plan)
-        elif self.is_open and is_first:
+        elif self.has_seeds and is_first:
             self._withhold_tokens([])
-        elif not self.is_open:
+        elif not self.has_seeds:
             self._recall_ring()
         self.on_plan()
 
@@ -406,7 +408,7 @@ class Members:
         roster = self.roster
         if self._lacks_members and len(self.known) == 1:
             return  # or the next start would be sure that there are no others
-        if self._has_begun and roster.store.capabilities.can_list:
+        if self._has_begun and roster.store.capabilities.is_scannable:
             # A node that has just got a disk must remember its loss until it has copied.
             has_lost = is_beside_disks(roster.store.start.members) and not roster.has_served
             self._kept_since_ms = roster.runs.since_ms
@@ -430,14 +432,14 @@ class Members:
     @property
     def may_lack_others(self) -> bool:
         """Whether this node knows only itself, although its seeds or its data suggest other nodes."""
-        if not self.is_open or len(self.known) > 1:
+        if not self.has_seeds or len(self.known) > 1:
             return False
         return not self.seeds.are_connected or self.had_others
 
     @property
     def lacks_list(self) -> bool:
         """Whether this node has seeds, but no list of them yet."""
-        return self.is_open and self.seeds.are_unknown
+        return self.has_seeds and self.seeds.are_unknown
 
     @property
     def _is_sure_of_ring(self) -> bool:
@@ -471,14 +473,14 @@ class Members:
         If the file cannot tell, it does if this node's does, or if only an older version tells of it."""
         identity, member = self.roster.identity, self.known.get(name)
         if name in identity.durable_nodes or (
-            identity.is_durable and (self.is_open or name not in self.listed)
+            identity.is_durable and (self.has_seeds or name not in self.listed)
         ):
             return True
         if member is None:
             return False
         if member.is_durable is not None:
             return member.is_durable
-        return self.is_open and bool(member.incarnation) and name not in self.listed
+        return self.has_seeds and bool(member.incarnation) and name not in self.listed
 
     @property
     def _is_beside_disks(self) -> bool:
@@ -508,13 +510,13 @@ class Members:
     def is_displaced(self, peer: Peer) -> bool:
         """Whether another node has the peer's last known address now."""
         present = [self.roster.node, *[other.node for other in self.roster.awake if other.is_open]]
-        return self.is_open and address_of(peer.node) in map(address_of, present)
+        return self.has_seeds and address_of(peer.node) in map(address_of, present)
 
     # Sending
 
     def packed(self) -> list[bytes]:
         """All members, encoded for a frame. A file that may have been edited is no ring for others."""
-        if not self.is_open and self._has_only_file:
+        if not self.has_seeds and self._has_only_file:
             return []
         return [encode_member(self._now(member)) for member in self.known.values()]
 
@@ -534,7 +536,7 @@ class Members:
         """A hash that is equal on nodes that know the same members and the same plan."""
         if self._digest is None:
             members = sorted([(member.name, *member.precedence) for member in self.known.values()])
-            if not self.is_open:  # the files differ during an edit
+            if not self.has_seeds:  # the files differ during an edit
                 members = [("", 0 if self.plans.plan else self.roster.own.view.ring, 0)]
             # These can become owners without a new version.
             unsure = sorted([one.name for one in self.known.values() if one.pending and not one.incarnation])
@@ -547,7 +549,7 @@ class Members:
 
     def exchange(self, peer: Peer) -> None:
         """Compare members with a peer, and exchange them if they differ."""
-        if peer.is_open and (self.is_open or self.plans.plan is not None or not peer.has_same_ring):
+        if peer.is_open and (self.has_seeds or self.plans.plan is not None or not peer.has_same_ring):
             self._send(peer, [])
 
     def _send(self, peer: Peer, members: list[bytes]) -> None:
@@ -603,7 +605,7 @@ class Members:
     def hear(self, members: Iterable[Member], plan: bytes = b"") -> None:
         """Merge members that another node has sent, and its plan."""
         members = list(members)
-        if not self.is_open:
+        if not self.has_seeds:
             self._hear_ring([one for one in members if one.status is not Status.FORGOTTEN], plan)
             return
         news = [member for member in members if member.name != self.own.name and self._is_news(member)]
@@ -777,11 +779,11 @@ class Members:
             reason = self._why_not(member) or (None if asks else self._why_gone(member))
             if reason is not None:
                 return reason
-            if self.is_open and member.name != self.own.name:
+            if self.has_seeds and member.name != self.own.name:
                 if asks and member.tokens and member.state is NodeState.NORMAL:
                     self._withhold_if_unused()
                 self.hear([member])
-            elif not self.is_open and member.is_durable not in (None, self.known[member.name].is_durable):
+            elif not self.has_seeds and member.is_durable not in (None, self.known[member.name].is_durable):
                 self._note_durability([member])
                 self.keep()
         return None
@@ -792,12 +794,12 @@ class Members:
             return None if is_us else f"{member.name!r} is the name of this node"
         known = self.known.get(member.name)
         if known is None:
-            if not self.is_open:
+            if not self.has_seeds:
                 return f"{unknown_peer(member.name)}, and cluster.seeds is not given"
             placed = member if self.plans.plan is None else evolve(member, tokens=(), pending=())
             return why_not_beside(placed, self.known.values(), self._ring_size)
         peer = self.roster.peers.get(member.name)
-        if self.is_open and peer is not None and peer.is_open and address_of(known) != address_of(member):
+        if self.has_seeds and peer is not None and peer.is_open and address_of(known) != address_of(member):
             return f"there is a {member.name!r} already, at {known.host} port {known.peer_port}"
         return self.plans.why_not(member, self.plans.plan)
 
@@ -889,7 +891,7 @@ class Members:
         """Give up the token that this node has for lack of a configured one, if its rack has an owner."""
         roster, own = self.roster, self.own
         if (
-            not (self.is_open and as_owner(own).tokens and is_token_taken(refusal))
+            not (self.has_seeds and as_owner(own).tokens and is_token_taken(refusal))
             or roster.settings.has_tokens
         ):
             return
@@ -971,7 +973,9 @@ class Members:
     def _may_be_called(self) -> bool:
         """Whether a running cluster may be about to call. If all its seeds are empty, they do not know it."""
         roster, now_s = self.roster, self.roster.turn.mono_s
-        is_new = roster.store.capabilities.can_list and roster.holdings.ring is None and not self._was_alone
+        is_new = (
+            roster.store.capabilities.is_scannable and roster.holdings.ring is None and not self._was_alone
+        )
         return (is_new and self._waited_s < min(FIRST_S, self.wait_s)) or now_s - self._stranger_s < FIRST_S
 
     def _introduced(self, how: str) -> None:
@@ -989,7 +993,7 @@ class Members:
     def tick(self) -> None:
         """Wait for seeds, and exchange members with a random peer when due."""
         now = self.roster.turn.mono_s
-        if self.is_open:
+        if self.has_seeds:
             self._find_cluster(now)
         elif self._has_stopped_leaver:
             self._use_ring(list(self.known.values()))
@@ -997,7 +1001,7 @@ class Members:
         if now - self._exchanged_s >= EXCHANGE_S:
             self._exchanged_s = now
             peers = [peer for peer in self.roster.awake if peer.is_open]
-            if not self.is_open and self.plans.plan is None:
+            if not self.has_seeds and self.plans.plan is None:
                 peers = [peer for peer in peers if not peer.has_same_ring]
             if peers:
                 self.exchange(peers[int(self.roster.keyspace.rng.random() * len(peers))])

@@ -172,4 +172,4 @@ class Histories:
     @property
     def _keys(self) -> int:
         store = self.roster.store
-        return store.key_count(0, SLOTS - 1) if store.capabilities.can_list else 0
+        return store.key_count(0, SLOTS - 1) if store.capabilities.is_scannable else 0

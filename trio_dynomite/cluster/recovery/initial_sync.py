@@ -86,7 +86,7 @@ def _note_saved(roster: Roster, syncs: int) -> None:
 
 def begin_again(roster: Roster, name: str) -> None:
     """Copy like a new node, since this one has begun without the older cluster that `name` knows."""
-    if roster.settings.accepts_loss or not roster.store.capabilities.can_list:
+    if roster.settings.accepts_loss or not roster.store.capabilities.is_scannable:
         return
     roster.log("data.began_early", peer=name)
     roster.holdings.take_back()
@@ -168,7 +168,7 @@ def _may_have_lost_writes(roster: Roster, read: set[str]) -> str:
 
     They do if, together with this node, the replicas that were not read are a majority. If a majority
     was behind, as after a power cut, writes are lost anyway; then only replicas that may run are awaited."""
-    if roster.settings.accepts_loss or not roster.store.capabilities.can_list:
+    if roster.settings.accepts_loss or not roster.store.capabilities.is_scannable:
         return ""
     awaited: set[str] = set()
     for names in roster.local_groups():
@@ -191,7 +191,7 @@ def may_have_data(roster: Roster, peer: Peer) -> bool:
 
 def _why_wait(roster: Roster) -> str:
     """Why this node must not serve a range that its data lacks; "" if it has read enough nodes for all."""
-    missing = roster.holdings.missing(roster.own.view) if roster.store.capabilities.can_list else []
+    missing = roster.holdings.missing(roster.own.view) if roster.store.capabilities.is_scannable else []
     for part in missing:
         if reason := _why_missing(roster, part):
             return f"slots {part.slots[0]} to {part.slots[-1]} are missing: {reason}"
@@ -221,7 +221,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
     if awaited := _elders(roster, part):
-        if roster.members.is_open:
+        if roster.members.has_seeds:
             return f"nodes that may have them do not answer ({awaited})"
         return f"nodes that may have them must restart with this node in [[nodes]] ({awaited})"
     if reason := _why_others_lack(roster, part, read):
@@ -245,13 +245,13 @@ def _elders(roster: Roster, part: Missing) -> str:
 
     Without seeds, those that refuse it run with the former `[[nodes]]`, and may have any range."""
     members, peers, here = roster.members, roster.peers.values(), (roster.node.datacenter, roster.node.rack)
-    has_joined = members.is_open and any(peer.is_serving for peer in peers)
+    has_joined = members.has_seeds and any(peer.is_serving for peer in peers)
     return ", ".join(
         peer.name
         for peer in peers
         if (peer.name in roster.holdings.elders or has_joined)
         and (
-            not members.is_open
+            not members.has_seeds
             or peer.name in part.replicas
             or (peer.node.datacenter, peer.node.rack) == here
         )
@@ -340,7 +340,7 @@ def _may_begin(roster: Roster, unheard: list[Peer]) -> bool:
         return False
     store = roster.store
     is_growing = roster.own.state is NodeState.NORMAL  # it lacks only the slots that it has just got
-    if (store.is_restored and not is_growing) or not store.capabilities.can_list:
+    if (store.is_restored and not is_growing) or not store.capabilities.is_scannable:
         return True
     silent = [peer for peer in unheard if _is_silent(roster, peer)]
     if 2 * len(silent) < len(roster.peers) + 1:

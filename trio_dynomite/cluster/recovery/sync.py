@@ -498,7 +498,7 @@ class Syncs:
 
         They do not serve, as after a stop of all nodes."""
         roster = self.roster
-        if roster.own.has_all_data or not roster.store.capabilities.can_list:
+        if roster.own.has_all_data or not roster.store.capabilities.is_scannable:
             return []
         return [
             peer

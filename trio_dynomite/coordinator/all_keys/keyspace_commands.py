@@ -56,7 +56,7 @@ _NO_LIST = replies.error("ERR this cluster's storage cannot list its keys (memca
 
 def submit(walker: Walker, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
     """Start the walk of a command."""
-    if not walker.surveyor.store.capabilities.can_list and row.name not in _FLUSHES:
+    if not walker.surveyor.store.capabilities.is_scannable and row.name not in _FLUSHES:
         return _NO_LIST
     try:
         return _COMMANDS[row.name](walker, args, caller)

@@ -300,7 +300,7 @@ def _empty(surveyor: Surveyor, first: int, last: int, level: Level, database: in
     store = surveyor.store
     if not store.is_numbered and not database:
         _flush(surveyor, first, last, level, answer)
-    elif not store.capabilities.can_list:
+    elif not store.capabilities.is_scannable:
         answer(_NO_LIST)
     elif not surveyor.table.of_position(first).is_ready:
         answer(None)

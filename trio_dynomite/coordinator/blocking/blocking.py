@@ -3,7 +3,7 @@
 The command is tried at the primary of its keys. If there is nothing to take, it waits there (`wait_queue.py`)
 and is tried again when it is called. So it runs once, as if the client had sent it at that moment, and a
 client that has disconnected takes nothing. If the keys have several routes, it is split (`split.py`), and
-each part waits at its primary (`Stake`). The parts are tried one after the other, in the order of the keys.
+each part waits at its primary (`KeyWait`). The parts are tried one after the other, in the order of the keys.
 
 Nodes exchange three messages. `block` tries a command, and queues it if there is nothing to take. `ready`
 calls a waiting command. `leave` removes it from its queues. A place in a queue is lost with the connection on
@@ -64,7 +64,7 @@ _TYPES = {"bl": "list", "br": "list", "bz": "zset", "xr": "stream"}
 
 
 @define(eq=False)
-class Stake:
+class KeyWait:
     """The keys of a blocking command that have one route, and where it waits for them."""
 
     route: Route
@@ -84,7 +84,7 @@ class Stake:
     is_parked: bool = False
     """Whether it cannot be tried now, because its primary or its records are missing."""
     awaited_until_s: float = 0.0
-    """Until when the stakes behind it wait while it is parked."""
+    """Until when it holds up the later keys while it is parked."""
     renewed_until_s: float = 0.0
     """The same after a long script has used up that time. It also holds after the command's timeout."""
     may_renew: bool = True
@@ -116,7 +116,7 @@ class Blocked(Request):
 
     blocking: Blocking = field(kw_only=True)
     owner: Caller = field(kw_only=True)
-    stakes: list[Stake] = field(factory=list)
+    key_waits: list[KeyWait] = field(factory=list)
     place: Waiter | None = None
     """Gets the reply; None while the command is being submitted."""
     reply: bytes | None = None
@@ -135,23 +135,23 @@ class Blocked(Request):
     is_expired: bool = False
     """Whether its timeout has passed. Keys that were never tried still are."""
     is_overdue: bool = False
-    """Whether the request timeout has passed since then, so that it waits for no parked stake."""
+    """Whether the request timeout has passed since then, so that no parked key wait holds it up."""
     has_waited: bool = False
     """Whether its first attempts have found nothing, so that Redis would have blocked it."""
     on_waiting: Callable[[], None] | None = None
     """Called at that moment."""
     move: Move | None = None
     """Its command, if the borrower must run that. This one is AWAIT then."""
-    _running: Stake = field(init=False)
-    """The stake that ran here last."""
-    _asked: Stake | None = field(default=None, init=False)
-    """The stake that was tried on another node last."""
+    _running: KeyWait = field(init=False)
+    """The key wait that ran here last."""
+    _asked: KeyWait | None = field(default=None, init=False)
+    """The key wait that was tried on another node last."""
     _passed: int = field(default=0, init=False)
-    """So many of the first stakes are not due. There may be thousands, so attempts do not go over all."""
+    """So many of the first key waits are not due. There may be thousands, so attempts do not go over all."""
     _routes: set[Route] = field(factory=set, init=False)
-    """The routes of the stakes that have no reply."""
-    _given_up: set[Stake] = field(factory=set, init=False)
-    """Stakes that other nodes have refused for too long. That takes time, so the others are tried first."""
+    """The routes of the key waits that have no reply."""
+    _given_up: set[KeyWait] = field(factory=set, init=False)
+    """The key waits that peers have refused for too long. That takes time, so the others are tried first."""
 
     @property
     def is_over(self) -> bool:
@@ -168,8 +168,8 @@ class Blocked(Request):
         return self._asked is not None and self._asked.is_asking
 
     def start(self) -> bytes | None:
-        """Try all stakes in the order of the keys. Return the reply, or None if it comes later."""
-        if self.row.name == "xreadgroup" and len(self.stakes) > 1:
+        """Try all key waits in the order of the keys. Return the reply, or None if it comes later."""
+        if self.row.name == "xreadgroup" and len(self.key_waits) > 1:
             self.is_checking = True
             check_groups(self.blocking.router, self.args, (self.read_level, self.write_level), self._checked)
         elif self.row.name == "xread" and reads_everywhere(self.blocking.router, self):
@@ -198,95 +198,97 @@ class Blocked(Request):
         self._replied(self._running, reply)
         self._go_on()
 
-    def call(self, stake: Stake) -> None:
-        """Try a stake whose keys were written. A pop tries the keys before them first."""
-        if not self.is_expired and stake in self.stakes:
-            earlier = [] if self.row.name in STREAMS else self.stakes[: self.stakes.index(stake)]
-            self._make_due(*earlier, stake)
+    def call(self, key_wait: KeyWait) -> None:
+        """Try a key wait whose keys were written. A pop tries the keys before them first."""
+        if not self.is_expired and key_wait in self.key_waits:
+            earlier = [] if self.row.name in STREAMS else self.key_waits[: self.key_waits.index(key_wait)]
+            self._make_due(*earlier, key_wait)
             if self.move is not None:
                 self.move.is_due = self.move.has_waited = True
         self._go_on()
 
-    def _make_due(self, *stakes: Stake) -> None:
-        for stake in stakes:
-            stake.is_due = True
+    def _make_due(self, *key_waits: KeyWait) -> None:
+        for key_wait in key_waits:
+            key_wait.is_due = True
         self._passed = 0
 
     def _go_on(self) -> None:
-        """Try the stakes that are due, one at a time."""
+        """Try the key waits that are due, one at a time."""
         while not (self.is_over or self.executed or self.is_busy):
-            stake = self._next_due()
+            key_wait = self._next_due()
             if self.ending is not None or self.until_ms <= self.blocking.turn.steady_ms:
                 # Take nothing for a client that has given up. After a pause, a write may precede the timeout.
                 late = self.null if self.waits else nothing_done("the deadline of this connection has passed")
                 self.finish(late if self.ending is None else self.ending)
             elif any([route.is_retired for route in self._routes]):
-                self._stake_again()
-            elif stake is not None and not stake.is_parked:
-                self._attempt(stake)
-            elif stake is not None and not self.has_waited:
+                self._wait_again()
+            elif key_wait is not None and not key_wait.is_parked:
+                self._attempt(key_wait)
+            elif key_wait is not None and not self.has_waited:
                 return  # even after the timeout, since null would say that these keys have nothing
-            elif stake is None and self._passed < len(self.stakes) and not self.waits:
+            elif key_wait is None and self._passed < len(self.key_waits) and not self.waits:
                 self.finish(nothing_done("no primary became ready in time"))
-            elif self.is_expired or (stake is None and any([one.reply for one in self.stakes])):
+            elif self.is_expired or (key_wait is None and any([one.reply for one in self.key_waits])):
                 self.finish(self._at_end())
-            elif stake is None and not self.has_waited:
+            elif key_wait is None and not self.has_waited:
                 self.has_waited = True
                 if self.on_waiting is not None:
                     self.on_waiting()
-            elif stake is None and self._given_up:
+            elif key_wait is None and self._given_up:
                 self._given_up.clear()
             else:
                 return
 
     def _at_end(self) -> bytes:
         """Return null; an error if some keys may not be empty."""
-        for stake in self.stakes if self.is_expired else ():
-            if reason := self._why_unsure(stake):
+        for key_wait in self.key_waits if self.is_expired else ():
+            if reason := self._why_unsure(key_wait):
                 self.blocking.groups.counters.refused += 1
                 return nothing_done(reason) if self.row.write else error(f"NOREPLICAS {reason}")
         return self.null
 
-    def _why_unsure(self, stake: Stake) -> str | None:
+    def _why_unsure(self, key_wait: KeyWait) -> str | None:
         """Nobody may have looked at its keys. If its queue has no quorum, they may be written elsewhere."""
-        route, level = stake.route, self.write_level if self.row.write else self.read_level
+        route, level = key_wait.route, self.write_level if self.row.write else self.read_level
         reason = (route.write_shortfall if self.row.write else route.read_shortfall)[level]
-        if not (stake.was_tried or any([one.reply for one in self.stakes])):
+        if not (key_wait.was_tried or any([one.reply for one in self.key_waits])):
             return reason or "no primary became ready in time"
-        return reason if level and (stake.entry or stake.peer) and not route.may_recover else None
+        return reason if level and (key_wait.entry or key_wait.peer) and not route.may_recover else None
 
-    def _next_due(self) -> Stake | None:
-        """Return the first stake that must be tried, or waited for."""
-        for at in range(self._passed, len(self.stakes)):
-            stake = self.stakes[at]
-            if stake.reply is not None or not stake.is_due:
+    def _next_due(self) -> KeyWait | None:
+        """Return the first key wait that must be tried, or waited for."""
+        for at in range(self._passed, len(self.key_waits)):
+            key_wait = self.key_waits[at]
+            if key_wait.reply is not None or not key_wait.is_due:
                 self._passed += at == self._passed
-            elif stake not in self._given_up and (not stake.is_parked or self._is_awaited(stake)):
-                return stake
+            elif key_wait not in self._given_up and (not key_wait.is_parked or self._is_awaited(key_wait)):
+                return key_wait
         return None
 
-    def _is_awaited(self, stake: Stake) -> bool:
-        """Whether the keys behind a parked stake wait for it. They do during a failover, but not for long."""
+    def _is_awaited(self, key_wait: KeyWait) -> bool:
+        """Whether a parked key wait holds up the later keys. It does during a failover, but not for long."""
         now_s = self.blocking.turn.mono_s
-        is_in_time = now_s < stake.awaited_until_s and not self.is_overdue
-        return (is_in_time or stake.renews(self.blocking.groups.deadlines, now_s)) and may_wait(stake.route)
+        is_in_time = now_s < key_wait.awaited_until_s and not self.is_overdue
+        return (is_in_time or key_wait.renews(self.blocking.groups.deadlines, now_s)) and may_wait(
+            key_wait.route
+        )
 
-    def _attempt(self, stake: Stake) -> None:
-        """Try a stake on its primary, or park it until there is one."""
-        primary = stake.route.primary
-        stake.route.use()
+    def _attempt(self, key_wait: KeyWait) -> None:
+        """Try a key wait on its primary, or park it until there is one."""
+        primary = key_wait.route.primary
+        key_wait.route.use()
         if self.move is not None and self.move.is_due:
             self.executed = self.is_checking = True
             self.move.attempt(self.blocking.router, self, self._moved)
-        elif stake.route.may_block(self.write_level if self.row.write else self.read_level):
-            if self.blocking.when_usable(self.row.keys(stake.args), partial(self._unpark, stake)):
-                self._attempt_here(stake)
+        elif key_wait.route.may_block(self.write_level if self.row.write else self.read_level):
+            if self.blocking.when_usable(self.row.keys(key_wait.args), partial(self._unpark, key_wait)):
+                self._attempt_here(key_wait)
             else:
-                self._note_parked(stake)
-        elif stake.entry is None and primary is not None and primary.is_open:
-            self._attempt_there(stake, primary)
+                self._note_parked(key_wait)
+        elif key_wait.entry is None and primary is not None and primary.is_open:
+            self._attempt_there(key_wait, primary)
         else:
-            self.park(stake)
+            self.park(key_wait)
 
     def _moved(self, reply: bytes | None) -> None:
         self.executed = self.is_checking = False
@@ -294,93 +296,97 @@ class Blocked(Request):
             self.finish(reply or self.null)
         self._go_on()
 
-    def park(self, stake: Stake) -> None:
-        """Try a stake when something has changed."""
-        self._note_parked(stake)
-        self.blocking.parking.call(partial(self._unpark, stake))
+    def park(self, key_wait: KeyWait) -> None:
+        """Try a key wait when something has changed."""
+        self._note_parked(key_wait)
+        self.blocking.parking.call(partial(self._unpark, key_wait))
 
-    def _note_parked(self, stake: Stake) -> None:
+    def _note_parked(self, key_wait: KeyWait) -> None:
         until_s = self.blocking.turn.mono_s + self.blocking.groups.deadlines.patience_s
-        stake.is_parked, stake.awaited_until_s = True, stake.awaited_until_s or until_s
-        self._make_due(stake)
+        key_wait.is_parked, key_wait.awaited_until_s = True, key_wait.awaited_until_s or until_s
+        self._make_due(key_wait)
 
-    def _unpark(self, stake: Stake) -> None:
-        stake.is_parked = False
+    def _unpark(self, key_wait: KeyWait) -> None:
+        key_wait.is_parked = False
         self._go_on()
 
-    def _attempt_here(self, stake: Stake) -> None:
+    def _attempt_here(self, key_wait: KeyWait) -> None:
         blocking = self.blocking
-        stake.is_due = False
-        stake.note_tried()
-        self._running, self.is_trying = stake, True
+        key_wait.is_due = False
+        key_wait.note_tried()
+        self._running, self.is_trying = key_wait, True
         try:
-            reply = blocking.run(self.row, stake.args, stake.route, self, is_queued=stake.entry is not None)
+            reply = blocking.run(
+                self.row, key_wait.args, key_wait.route, self, is_queued=key_wait.entry is not None
+            )
         finally:
             self.is_trying = False
         if reply is None:
             return
-        if stake.entry is not None and reply is BLOCKED:
-            blocking.release(stake.entry)
+        if key_wait.entry is not None and reply is BLOCKED:
+            blocking.release(key_wait.entry)
         elif reply is BLOCKED:
-            stake.args = blocking.resolved(self.row, stake.args)
-            stake.number = stake.number or blocking.room.next_number()
-            keys = self.row.keys(stake.args)
-            call = partial(self._called_here, stake)
-            stake.entry = QueueEntry(stake.number, keys, call, _group_of(self.row, stake.args))
-            blocking.enqueue(stake.entry)
+            key_wait.args = blocking.resolved(self.row, key_wait.args)
+            key_wait.number = key_wait.number or blocking.room.next_number()
+            keys = self.row.keys(key_wait.args)
+            call = partial(self._called_here, key_wait)
+            key_wait.entry = QueueEntry(key_wait.number, keys, call, _group_of(self.row, key_wait.args))
+            blocking.enqueue(key_wait.entry)
         else:
-            self._replied(stake, reply)
+            self._replied(key_wait, reply)
 
-    def _called_here(self, stake: Stake) -> bool:
+    def _called_here(self, key_wait: KeyWait) -> bool:
         was_busy = self.is_busy
-        self.call(stake)
-        if stake.entry is not None and (self.is_busy or stake.is_parked) and not was_busy:
+        self.call(key_wait)
+        if key_wait.entry is not None and (self.is_busy or key_wait.is_parked) and not was_busy:
             # Else the commands behind it would ask other nodes, too, or pass it while its key is on loan.
-            self.blocking.reserve(stake.entry)
-        return stake.entry is None
+            self.blocking.reserve(key_wait.entry)
+        return key_wait.entry is None
 
-    def _attempt_there(self, stake: Stake, primary: Peer) -> None:
-        if stake.peer is not primary:
-            self._leave(stake)
-        self._asked, stake.peer, stake.is_asking, stake.is_due = stake, primary, True, False
-        call = Block(stake.token, stake.number, self.read_level, self.write_level, self.resp, stake.args)
+    def _attempt_there(self, key_wait: KeyWait, primary: Peer) -> None:
+        if key_wait.peer is not primary:
+            self._leave(key_wait)
+        self._asked, key_wait.peer, key_wait.is_asking, key_wait.is_due = key_wait, primary, True, False
+        call = Block(
+            key_wait.token, key_wait.number, self.read_level, self.write_level, self.resp, key_wait.args
+        )
         groups, link = self.blocking.groups, primary.link
 
         def answered(answer: bytes | Queued) -> None:
-            stake.is_asking = False
+            key_wait.is_asking = False
             if not isinstance(answer, Queued):
-                stake.peer = None
-                self._replied(stake, answer)
+                key_wait.peer = None
+                self._replied(key_wait, answer)
             elif primary.link is link:
-                stake.number, stake.args = answer.number, answer.args
-                stake.note_tried()
+                key_wait.number, key_wait.args = answer.number, answer.args
+                key_wait.note_tried()
                 if self.is_over:
-                    self._leave(stake)
+                    self._leave(key_wait)
             else:  # its place was lost with the link, while the answer waited for this node's copy
-                self._failed(stake, REFUSED)
+                self._failed(key_wait, REFUSED)
             self._go_on()
 
-        group = Group(groups, stake.route, primary, answered, partial(self._failed, stake))
+        group = Group(groups, key_wait.route, primary, answered, partial(self._failed, key_wait))
         groups.send_call(group, call, self.until_ms)
 
-    def _failed(self, stake: Stake, failure: Failure) -> None:
+    def _failed(self, key_wait: KeyWait, failure: Failure) -> None:
         """Try again later, unless the command may have taken something."""
-        stake.peer, stake.is_asking = None, False
+        key_wait.peer, key_wait.is_asking = None, False
         self.ending = final_reply(failure, is_write=self.row.write) or self.ending
-        self.park(stake)
-        if not self._is_awaited(stake):
-            self._given_up.add(stake)
+        self.park(key_wait)
+        if not self._is_awaited(key_wait):
+            self._given_up.add(key_wait)
         self._go_on()
 
-    def _replied(self, stake: Stake, reply: bytes) -> None:
-        """Take the reply of a stake. That of streams is kept until the others were tried."""
+    def _replied(self, key_wait: KeyWait, reply: bytes) -> None:
+        """Take the reply of a key wait. That of streams is kept until the others were tried."""
         if self.move is not None and not is_error(reply):  # its source has elements
             self.move.is_due = True
-            self._make_due(stake)
-        elif self.row.name in STREAMS and len(self.stakes) > 1 and not is_error(reply):
-            stake.reply = reply
-            self._routes = {one.route for one in self.stakes if one.reply is None}
-            self._leave(stake)
+            self._make_due(key_wait)
+        elif self.row.name in STREAMS and len(self.key_waits) > 1 and not is_error(reply):
+            key_wait.reply = reply
+            self._routes = {one.route for one in self.key_waits if one.reply is None}
+            self._leave(key_wait)
         else:
             self.finish(reply)
 
@@ -406,7 +412,7 @@ class Blocked(Request):
         """Answer, and leave all queues."""
         if self.is_over:
             return
-        read = [stake.reply for stake in self.stakes if stake.reply is not None]
+        read = [key_wait.reply for key_wait in self.key_waits if key_wait.reply is not None]
         # A group does not deliver entries twice, so they count more than a later error that is certain.
         if read and (not is_error(reply) or (self.row.write and not reply.startswith(b"-UNKNOWN"))):
             reply = joined(self.row.keys(self.args), read, self.resp) or reply
@@ -419,50 +425,50 @@ class Blocked(Request):
             ask(self.blocking.router, lookup(request), request, (self.read_level, self.write_level), NOBODY)
 
     def _leave_all(self) -> None:
-        for stake in self.stakes:
-            self._leave(stake)
+        for key_wait in self.key_waits:
+            self._leave(key_wait)
 
-    def _leave(self, stake: Stake) -> None:
+    def _leave(self, key_wait: KeyWait) -> None:
         blocking = self.blocking
-        if stake.entry is not None:
-            blocking.room.leave(stake.entry)
-            blocking.release(stake.entry)
-            stake.entry = None
-        if stake.peer is not None and not stake.is_asking:
-            blocking.leave(stake.peer, stake.token)
-            stake.peer = None
+        if key_wait.entry is not None:
+            blocking.room.leave(key_wait.entry)
+            blocking.release(key_wait.entry)
+            key_wait.entry = None
+        if key_wait.peer is not None and not key_wait.is_asking:
+            blocking.leave(key_wait.peer, key_wait.token)
+            key_wait.peer = None
 
-    def _stake_again(self) -> None:
+    def _wait_again(self) -> None:
         """Wait in the queues of the new primaries: the ring has changed."""
         self._leave_all()
-        old, self.stakes, self._passed, self._routes = self.stakes, [], 0, set()
-        for stake in old:
-            if stake.reply is None:
-                self.stake(stake.args, was_tried=stake.was_tried)
+        old, self.key_waits, self._passed, self._routes = self.key_waits, [], 0, set()
+        for key_wait in old:
+            if key_wait.reply is None:
+                self.key_wait(key_wait.args, was_tried=key_wait.was_tried)
             else:
-                self.stakes.append(stake)
-        if len(self.stakes) > 1 and self.row.name in MOVES:
+                self.key_waits.append(key_wait)
+        if len(self.key_waits) > 1 and self.row.name in MOVES:
             self.finish(CROSS_SLOT)
 
-    def stake(self, args: list[bytes], *, was_tried: bool = False) -> None:
+    def key_wait(self, args: list[bytes], *, was_tried: bool = False) -> None:
         """Wait for the keys of `args`, each at its route."""
         if self.row.name in MOVES and self.blocking.is_for_borrower(self.row, args, self):
             self.move, self.row = Move(self.row, args), AWAIT
             self.args = args = [AWAIT.name.encode(), args[1]]
         parts = split(self.blocking.router, self.row, args)
         for route, part in parts:
-            self.stakes.append(Stake(route, part, self.blocking.next_token(), was_tried=was_tried))
+            self.key_waits.append(KeyWait(route, part, self.blocking.next_token(), was_tried=was_tried))
             self._routes.add(route)
 
     def reroute(self) -> None:
         """Move to the queue of the current primary."""
-        for stake in self.stakes:
-            moved_here = stake.entry is not None and not stake.route.is_ready
-            moved_there = stake.peer is not None and stake.peer is not stake.route.primary
-            if (moved_here or moved_there) and not stake.is_asking:
-                self._leave(stake)
-                stake.number = 0
-                self._make_due(stake)
+        for key_wait in self.key_waits:
+            moved_here = key_wait.entry is not None and not key_wait.route.is_ready
+            moved_there = key_wait.peer is not None and key_wait.peer is not key_wait.route.primary
+            if (moved_here or moved_there) and not key_wait.is_asking:
+                self._leave(key_wait)
+                key_wait.number = 0
+                self._make_due(key_wait)
         self._go_on()
 
 
@@ -530,7 +536,7 @@ class Blocking:
         return not self.room.queues
 
     def next_token(self) -> int:
-        """Return a new name for a stake."""
+        """Return a new name for a key wait."""
         self._tokens += 1
         return self._tokens
 
@@ -598,7 +604,7 @@ class Blocking:
         blocked.waits, timeout_s = timeout_s >= 0, max(timeout_s, 0)
         if row.write and (timeout_s or not blocked.waits) and caller.lanes is not None:
             blocked.until_ms = caller.lanes.until_ms + timeout_s * 1000
-        blocked.stake(args)
+        blocked.key_wait(args)
         return self.start(blocked, timeout_s)
 
     def start(self, blocked: Blocked, timeout_s: float) -> bytes | None:
@@ -618,7 +624,9 @@ class Blocking:
     def only_waits(self, owner: Any) -> bool:
         """Whether a client's command is blocked, and keeps no entries that a group has delivered to it."""
         blocked = self.blocked.get(owner)
-        return blocked is not None and not (blocked.row.write and any([one.reply for one in blocked.stakes]))
+        return blocked is not None and not (
+            blocked.row.write and any([one.reply for one in blocked.key_waits])
+        )
 
     def is_new(self, owner: Caller, on_waiting: Callable[[], None]) -> bool:
         """Whether a client's command is in its first attempts. If they find nothing, call `on_waiting`."""
@@ -677,8 +685,8 @@ class Blocking:
 
     def _hold_links(self) -> None:
         for blocked in self.blocked.values():
-            for stake in blocked.stakes:
-                stake.route.use()
+            for key_wait in blocked.key_waits:
+                key_wait.route.use()
 
     def leave(self, peer: Peer, token: int) -> None:
         """Remove a command from the queues of another node."""
@@ -690,9 +698,9 @@ class Blocking:
         peer = acceptor.peer
         assert peer is not None
         for blocked in list(self.blocked.values()):
-            for stake in blocked.stakes:
-                if stake.token == call.waiter_id and stake.peer is peer:
-                    blocked.call(stake)
+            for key_wait in blocked.key_waits:
+                if key_wait.token == call.waiter_id and key_wait.peer is peer:
+                    blocked.call(key_wait)
                     return
         self.leave(peer, call.waiter_id)
 
@@ -714,8 +722,8 @@ class Blocking:
             answer(None)
             return
         # The reply is None if this node is no longer primary for the keys.
-        terms = (call.read_level, call.write_level, call.resp)
-        attempt = Request(row, args, *terms, None, ReplyTo(answer))
+        options = (call.read_level, call.write_level, call.resp)
+        attempt = Request(row, args, *options, None, ReplyTo(answer))
         reply = self.run(row, args, route, attempt, is_queued=bool(number))
         if reply is BLOCKED:
             number = number or self.room.next_number()
@@ -776,10 +784,10 @@ class Blocking:
     def peer_gone(self, peer: Peer) -> None:
         """Queue again the commands that waited on a peer which has disconnected."""
         for blocked in list(self.blocked.values()):
-            for stake in blocked.stakes:
-                if stake.peer is peer and not stake.is_asking:
-                    stake.peer = None
-                    blocked.park(stake)
+            for key_wait in blocked.key_waits:
+                if key_wait.peer is peer and not key_wait.is_asking:
+                    key_wait.peer = None
+                    blocked.park(key_wait)
 
     def wake(self, keys: list[bytes], after: int = 0) -> None:
         """Call the commands that wait for these keys, behind the number `after`."""

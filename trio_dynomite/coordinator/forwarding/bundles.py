@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.links.link import LATE, Terms
+from trio_dynomite.cluster.links.link import LATE, RequestOptions
 from trio_dynomite.cluster.links.packed import raw
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group
 from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, row_of, run_each
@@ -56,50 +56,51 @@ class Bundles:
         for bundle in core.take_bundles():
             if not (bundle.is_away or bundle.is_asked or bundle.is_fetched):
                 if (keys := bundle.withdraw()) is not None:
-                    self.confirm(bundle.route, _terms(bundle), keys, bundle)
+                    self.confirm(bundle.route, _options(bundle), keys, bundle)
             elif not forwarder.load.has_room:
                 forwarder.counters.refused += len(bundle.requests)
                 core.answer(bundle, forwarder.load.refusal())
             elif bundle.is_asked:
-                Compared(forwarder, core, bundle.route, _terms(bundle), bundle.requests, bundle).begin()
+                Compared(forwarder, core, bundle.route, _options(bundle), bundle.requests, bundle).begin()
             else:
                 Sent(forwarder, core, bundle).send()
 
-    def confirm(self, route: Route, terms: Terms, keys: list[bytes], waiter: Waiter) -> None:
+    def confirm(self, route: Route, options: RequestOptions, keys: list[bytes], waiter: Waiter) -> None:
         """Compare replicas for requests that have run here and changed nothing. `waiter` gets an error, or an
         empty reply if their replies are valid."""
         keys = keys + self.quorums.on_route(route, self.quorums.executor.found_in_turn)
-        request = Request(PROBE, [PROBE.name.encode(), *dict.fromkeys(keys)], *terms, None, waiter)
+        request = Request(PROBE, [PROBE.name.encode(), *dict.fromkeys(keys)], *options, None, waiter)
         if (reply := self.quorums.confirm(route, PROBE, request.args, request, b"")) is not None:
             waiter.done(reply)
 
-    def run(self, route: Route, terms: Terms, requests: PackedList) -> Ran:
+    def run(self, route: Route, options: RequestOptions, requests: PackedList) -> Ran:
         """Run the first requests of a peer's group, as many as the core can. This node is their primary."""
         assert route.native is not None
         replies = type(requests)()
-        self.core.run_group(route.native, requests, replies, terms[2], route.acks[terms[1]])
-        return Ran(self, route, terms, requests, replies)
+        self.core.run_group(route.native, requests, replies, options[2], route.acks[options[1]])
+        return Ran(self, route, options, requests, replies)
 
-    def serve_reads(self, route: Route, terms: Terms, requests: PackedList, group: Whole) -> bool:
+    def serve_reads(self, route: Route, options: RequestOptions, requests: PackedList, group: Whole) -> bool:
         """Answer a peer's group of reads. False: they must come one by one."""
         assert route.native is not None
-        if terms[0] and route.compared(terms[0]):
-            is_possible = self.forwarder.load.has_room and route.read_shortfall[terms[0]] is None
+        if options[0] and route.compared(options[0]):
+            is_possible = self.forwarder.load.has_room and route.read_shortfall[options[0]] is None
             return (
-                is_possible and Compared(self.forwarder, self.core, route, terms, requests, group=group).ask()
+                is_possible
+                and Compared(self.forwarder, self.core, route, options, requests, group=group).ask()
             )
         replies = type(requests)()
-        if route.read_shortfall[terms[0]] is None:
-            self.core.run_group(route.native, requests, replies, terms[2], _ONLY_READS)
+        if route.read_shortfall[options[0]] is None:
+            self.core.run_group(route.native, requests, replies, options[2], _ONLY_READS)
         if len(replies) < len(requests):
             return False
         group.have(0, replies)
         return True
 
 
-def _terms(bundle: Bundle) -> Terms:
+def _options(bundle: Bundle) -> RequestOptions:
     """Return the read level, write level and protocol of the bundle's clients."""
-    read_level, write_level, resp = bundle.terms
+    read_level, write_level, resp = bundle.options
     return _LEVELS[read_level], _LEVELS[write_level], resp
 
 
@@ -109,21 +110,21 @@ class Ran:
 
     bundles: Bundles
     route: Route
-    terms: Terms
+    options: RequestOptions
     requests: PackedList
     replies: Replies
     deliver: Callable[[Replies], None] = field(init=False)
 
     def promise(self, deliver: Callable[[Replies], None]) -> None:
         """Deliver the replies when their level is reached."""
-        route, need, self.deliver = self.route, self.route.acks[self.terms[1]], deliver
+        route, need, self.deliver = self.route, self.route.acks[self.options[1]], deliver
         if not need or not self.replies:
             deliver(self.replies)
         elif route.batch.effects:
             route.batch.waiting.append((need, self, b""))
         else:
             keys = [key for args in self.requests[: len(self.replies)] for key in row_of(args).keys(args)]
-            self.bundles.confirm(route, self.terms, keys, self)
+            self.bundles.confirm(route, self.options, keys, self)
 
     def done(self, reply: bytes) -> None:
         """Deliver the replies: the level is reached, or `reply` is the error."""
@@ -155,7 +156,7 @@ class Sent:
         replied = partial(self.core.answer, bundle)
         group = Group(groups, route, peer, replied, self._failed, requests.size, len(requests))
         until_ms = bundle.until_ms if writes else inf
-        self.deadline_s = groups.send_many(group, _terms(bundle), requests, until_ms, writes=writes)
+        self.deadline_s = groups.send_many(group, _options(bundle), requests, until_ms, writes=writes)
 
     def _failed(self, failure: Failure) -> None:
         for client, part, requests in self.bundle.each():
@@ -183,7 +184,7 @@ class Compared:
     forwarder: Forwarder
     core: Core
     route: Route
-    terms: Terms
+    options: RequestOptions
     requests: PackedList
     bundle: Bundle | None = None
     """Their bundle, if they come from this node's clients."""
@@ -197,12 +198,12 @@ class Compared:
 
     def begin(self) -> None:
         """Compare the reads together if possible, or else one by one."""
-        if self.route.read_shortfall[self.terms[0]] is not None or not self.ask():
+        if self.route.read_shortfall[self.options[0]] is not None or not self.ask():
             self._answer_each(range(len(self.requests)))
 
     def ask(self) -> bool:
         """Run the reads, and ask the other replicas for digests. False: the core cannot run all."""
-        forwarder, route, (level, _, resp) = self.forwarder, self.route, self.terms
+        forwarder, route, (level, _, resp) = self.forwarder, self.route, self.options
         assert route.native is not None
         try:
             read = self.core.read(route.native, self.requests, resp, self.bundle)
@@ -254,7 +255,7 @@ class Compared:
 
     def _hurry(self) -> None:
         """A replica is late: compare again with others, if there are any."""
-        if not any([peer.link is None or peer.link.is_late for peer in self.route.compared(self.terms[0])]):
+        if not any([peer.link is None or peer.link.is_late for peer in self.route.compared(self.options[0])]):
             self.missing = 0
             self._answer_each(range(len(self.requests)))
             self._end()
@@ -265,7 +266,7 @@ class Compared:
         start = 0
         for at, (whole, part, requests) in enumerate(self._each()):
             if at in unconfirmed:
-                run_each(self.forwarder.router, whole, part, self.terms, requests).ready()
+                run_each(self.forwarder.router, whole, part, self.options, requests).ready()
             else:
                 whole.have(part, self.replies[start : start + len(requests)])
             start += len(requests)
@@ -280,7 +281,7 @@ class Compared:
         """Answer with an error: the deadline has passed."""
         if self.missing > 0:
             self.missing = 0
-            self._answer(error(f"TIMEOUT {self.terms[0].name}: not enough replicas answered in time"))
+            self._answer(error(f"TIMEOUT {self.options[0].name}: not enough replicas answered in time"))
             self._end()
 
 

@@ -208,8 +208,8 @@ class Forward(Request):
             place = forwarder.enter(lane, peer)
         self.tried.append(peer)
         self._group = group = Group(forwarder.groups, self.route, peer, self._replied, self._failed)
-        terms = (self.read_level, self.write_level, self.resp)
-        forwarder.groups.send_one(group, terms, self.args, place, self.deadline_s, writes=writes)
+        options = (self.read_level, self.write_level, self.resp)
+        forwarder.groups.send_one(group, options, self.args, place, self.deadline_s, writes=writes)
 
     def _replied(self, replies: list[bytes]) -> None:
         self._group = None
@@ -413,7 +413,7 @@ class Forwarder:
 
         Part `at` of `whole` gets all replies, after the caller has let the lane go on and called `ready`."""
         apart = Part(whole, at)
-        terms = (client.read_level, client.write_level, client.resp, lane.client)
+        options = (client.read_level, client.write_level, client.resp, lane.client)
         for number, args in enumerate(requests):
             row = row_of(args)
             reply = _final_reply(failure, row, args, is_last=order + number == lane.client.count)
@@ -421,7 +421,7 @@ class Forwarder:
             if reply is None:
                 apart.missing += 1
                 request = Forward(
-                    row, args, *terms, Member(apart, number, args), route=lane.route, forwarder=self
+                    row, args, *options, Member(apart, number, args), route=lane.route, forwarder=self
                 )
                 request.deadline_s, request.order, request.lane = deadline_s, order + number, lane
                 request.until_ms = lane.client.until_ms if row.write else inf

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define
 
-from trio_dynomite.cluster.links.link import LOST, NO_LANE, LanePlace, Terms
+from trio_dynomite.cluster.links.link import LOST, NO_LANE, LanePlace, RequestOptions
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.protocol.calls import Block, Empty, Flush, Survey
 from trio_dynomite.protocol.replies import error
@@ -130,19 +130,26 @@ class GroupSender:
     counters: Counters
 
     def send_one(
-        self, group: Group, terms: Terms, args: list[bytes], place: LanePlace, until_s: float, *, writes: bool
+        self,
+        group: Group,
+        options: RequestOptions,
+        args: list[bytes],
+        place: LanePlace,
+        until_s: float,
+        *,
+        writes: bool,
     ) -> None:
         """Send a request that already waits, with its own deadline."""
         peer = group.peer
         assert peer.link is not None
         group.route.use()
         self.counters.forwarded += 1
-        peer.link.serve(terms, [args], place, group.answered, until_s, writes=writes)
+        peer.link.serve(options, [args], place, group.answered, until_s, writes=writes)
 
     def send_many(
         self,
         group: Group,
-        terms: Terms,
+        options: RequestOptions,
         requests: Any,
         until_ms: float,
         place: LanePlace = NO_LANE,
@@ -158,7 +165,7 @@ class GroupSender:
         self.load.begin(group.size, group.count)
         self.counters.forwarded += len(requests)
         until_s = self.deadlines.watch(group, self.turn.mono_s, self.deadlines.within(until_ms, self.turn))
-        link.serve(terms, requests, place, group.answered, until_s, writes=writes)
+        link.serve(options, requests, place, group.answered, until_s, writes=writes)
         return until_s
 
     def send_call(self, group: Group, call: Block | Survey, until_ms: float) -> None:

@@ -134,8 +134,8 @@ class Here(Part):
         self, router: Router, row: Row, args: list[bytes], lanes: Lanes | None = None, until_s: float = 0.0
     ) -> None:
         """Run the next request, which may wait in `lanes`, and is answered in its own time."""
-        self._args, terms = args, (self.read_level, self.write_level, self.resp)
-        request = Request(row, args, *terms, lanes, self.wait(), deadline_s=until_s)
+        self._args, options = args, (self.read_level, self.write_level, self.resp)
+        request = Request(row, args, *options, lanes, self.wait(), deadline_s=until_s)
         if (reply := router.submit(row, args, request)) is not None:
             request.waiter.done(reply)
 
@@ -173,7 +173,7 @@ class Member(Inner):
 
 
 def run_each(
-    router: Router, whole: Whole, at: int, terms: tuple[Level, Level, int], requests: Sequence[list[bytes]]
+    router: Router, whole: Whole, at: int, options: tuple[Level, Level, int], requests: Sequence[list[bytes]]
 ) -> Part:
     """Run reads separately. Their replies are delivered after the caller has called `ready`, too.
 
@@ -181,7 +181,7 @@ def run_each(
     lanes = Lanes()
     apart = Part(whole, at, replies=[b""] * len(requests), missing=len(requests) + 1)
     for number, args in enumerate(requests):
-        request = Request(row_of(args), args, *terms, lanes, Member(apart, number, args))
+        request = Request(row_of(args), args, *options, lanes, Member(apart, number, args))
         reply = router.submit(request.row, args, request)
         if reply is not None:
             apart.have(number, reply)

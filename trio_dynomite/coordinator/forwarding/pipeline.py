@@ -100,9 +100,12 @@ class Away:
         assert peer is not None
         size = sum([len(argument) for args in self.requests for argument in args])
         group = Group(forwarder.groups, self.route, peer, self._replied, self._failed, size, 1)
-        terms, place = (client.read_level, client.write_level, client.resp), forwarder.enter(self.lane, peer)
+        options, place = (
+            (client.read_level, client.write_level, client.resp),
+            forwarder.enter(self.lane, peer),
+        )
         self.deadline_s = forwarder.groups.send_many(
-            group, terms, self.requests, client.lanes.until_ms, place
+            group, options, self.requests, client.lanes.until_ms, place
         )
 
     def _replied(self, replies: Replies) -> None:

@@ -104,7 +104,7 @@ class Serving:
         refused = acceptor.refused
         for group in groups:
             requests, lane, again, until_ms = group.requests, group.lane, group.again, group.until_ms
-            terms = (group.read_level, group.write_level, group.resp)
+            options = (group.read_level, group.write_level, group.resp)
             answer = Served(acceptor, group.number, lane=lane, again=again)
             late_ms = self.turn.steady_ms - until_ms
             if 0 <= late_ms < _JUST_MS and not _was_busy(acceptor.roster):
@@ -121,12 +121,12 @@ class Serving:
             if group.may_wait or ((held := acceptor.passed_on.get(lane)) is not None and held.are_busy):
                 answer.lanes = _lanes_of(acceptor, lane, stays=not group.may_wait)
             if len(requests) > 1:
-                if acceptor.is_full or not self.run_together(answer, terms, requests):
+                if acceptor.is_full or not self.run_together(answer, options, requests):
                     answer.refuse()
                 continue
             args = requests[0]
             lanes = self._lanes_for(answer, args) if lane else answer.lanes
-            self.run(answer, (*terms, lanes), args, answer.until_s)
+            self.run(answer, (*options, lanes), args, answer.until_s)
 
     def _is_misrouted(self, acceptor: Acceptor, group: GroupEntry) -> bool:
         """Whether a request was routed by another ring, and may need the borrower in this one. Only its
@@ -136,9 +136,9 @@ class Serving:
         peer = acceptor.peer
         if peer is None or (peer.has_same_ring and self.turn.mono_s >= peer.rings_changed_s + _OVERTAKEN_S):
             return False
-        terms = (group.read_level, group.write_level, group.resp, None)
+        options = (group.read_level, group.write_level, group.resp, None)
         rows = [(INTERNAL.get(args[0]) or find(args), args) for args in group.requests]
-        return any([self.router.may_span(Request(row, args, *terms, NOBODY)) for row, args in rows if row])
+        return any([self.router.may_span(Request(row, args, *options, NOBODY)) for row, args in rows if row])
 
     def _lanes_for(self, answer: Served, args: list[bytes]) -> Lanes | None:
         """Return the lanes of a group's next request. If it must wait here, so must the later ones."""
@@ -155,7 +155,7 @@ class Serving:
     def run(
         self,
         answer: Answer,
-        terms: tuple[Level, Level, int, Lanes | None],
+        options: tuple[Level, Level, int, Lanes | None],
         args: list[bytes],
         until_s: float = 0.0,
     ) -> None:
@@ -171,24 +171,24 @@ class Serving:
         before = self.router.keyspace.clock.last
         if row.write and row.blocking is None:
             answer.acceptor.writing.add(answer)
-        request = Request(row, args, *terms, answer, deadline_s=until_s)
+        request = Request(row, args, *options, answer, deadline_s=until_s)
         reply = self.router.submit(row, args, request)
         answer.made(before)
         if reply is not None:
             answer.done(reply)
 
-    def run_together(self, answer: Served, terms: tuple[Level, Level, int], requests: Any) -> bool:
+    def run_together(self, answer: Served, options: tuple[Level, Level, int], requests: Any) -> bool:
         """Run a group from another node, all on one route. False: it cannot run here, and nothing was done.
 
         `requests` are lists of arguments, or the bytes as they came (`links/packed.py`). If the first one is
         a read, all are. Otherwise, reads that compare replicas are never among them."""
-        write_level, is_packed = terms[1], type(requests) is not list
+        write_level, is_packed = options[1], type(requests) is not list
         first = requests.first() if is_packed else requests[0]
         route = route_of(self.router, first)
         bundles = self.bundles() if is_packed and answer.lanes is None else None
         if not row_of(first).write:
             return (
-                bundles is not None and route.serves and bundles.serve_reads(route, terms, requests, answer)
+                bundles is not None and route.serves and bundles.serve_reads(route, options, requests, answer)
             )
         need = route.acks[write_level]
         if not (route.is_ready and route.serves) or need == UNREACHABLE:
@@ -196,9 +196,9 @@ class Serving:
         before = self.router.keyspace.clock.last
         answer.acceptor.writing.add(answer)
         is_apart = need < 0 or self.router.keyspace.store.capabilities.is_remote
-        here = Here(answer, 0, *terms)
+        here = Here(answer, 0, *options)
         if bundles is not None and need >= 0:
-            ran = bundles.run(route, terms, requests)
+            ran = bundles.run(route, options, requests)
             answer.made(before)
             if len(ran.replies) == len(requests):
                 ran.promise(partial(answer.have, 0))

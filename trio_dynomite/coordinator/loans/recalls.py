@@ -155,8 +155,8 @@ class Recalls:
             return
         forwarder.on_read_elsewhere(request.row, request.args)
         group = Group(forwarder.groups, route, primary, lambda replies: request.done(replies[0]), again)
-        terms = (request.read_level, request.write_level, request.resp)
-        forwarder.groups.send_one(group, terms, request.args, NO_LANE, request.deadline_s, writes=False)
+        options = (request.read_level, request.write_level, request.resp)
+        forwarder.groups.send_one(group, options, request.args, NO_LANE, request.deadline_s, writes=False)
 
     def are_free(self, keys: list[bytes]) -> bool:
         """Whether these keys are not lent, and no earlier command waits for them."""

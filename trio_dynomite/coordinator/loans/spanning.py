@@ -227,7 +227,7 @@ class Spanning:
 
     def __attrs_post_init__(self) -> None:
         able = self.roster.store.capabilities
-        self.is_possible = able.can_list and able.has_stamps and able.has_types
+        self.is_possible = able.is_scannable and able.has_stamps and able.has_types
         if self.is_possible:
             self.roster.own.abilities |= Ability.LOANS | LOANS_IN_USE
 

@@ -59,7 +59,7 @@ class FromFile:
     def decides(self) -> bool:
         """Whether the file says which slots this node has, and not the planner."""
         roster, members = self.roster, self.roster.members
-        if not members.is_open:
+        if not members.has_seeds:
             return True
         if members.plans.plan is not None and not members.plans.plan.follows_files:
             return False
@@ -76,7 +76,7 @@ class FromFile:
         """Whether the lists of the other nodes have deleted this one."""
         plans = self.roster.members.plans
         share = plans.plan and plans.plan.share(plans.me)
-        return not self.roster.members.is_open and (share.is_leaving if share else plans.has_left)
+        return not self.roster.members.has_seeds and (share.is_leaving if share else plans.has_left)
 
     @property
     def is_busy(self) -> bool:
@@ -87,12 +87,12 @@ class FromFile:
     def node_list(self) -> int:
         """As in `Progress`."""
         members = self.roster.members
-        return 0 if members.is_open else digest_of(members.listed.values())
+        return 0 if members.has_seeds else digest_of(members.listed.values())
 
     def follow(self) -> None:
         """Compare the file with a new plan or ring."""
         members, plan = self.roster.members, self.roster.members.plans.plan
-        if members.is_open:
+        if members.has_seeds:
             share = plan and plan.share(members.own.name)
             has = members.own.tokens if plan is None else share.target if share else ()
             is_edited = self.roster.settings.has_tokens and has != members.listed[members.own.name].tokens
@@ -108,7 +108,7 @@ class FromFile:
 
     def _edited(self, plan: Plan) -> Plan:
         members, settings = self.roster.members, self.roster.settings
-        if not members.is_open:
+        if not members.has_seeds:
             return with_list(plan, members.listed.values(), spreads=settings.spreads_in_file)
         if not self.decides:
             return plan
@@ -133,7 +133,7 @@ class FromFile:
 
     def _has_rival_ring(self) -> bool:
         roster = self.roster
-        if roster.members.is_open or roster.members.plans.plan is not None or roster.holdings.ring is None:
+        if roster.members.has_seeds or roster.members.plans.plan is not None or roster.holdings.ring is None:
             return False
         return any([peer.is_serving and not peer.has_same_ring for peer in roster.awake])
 
@@ -158,7 +158,7 @@ class FromFile:
 
     def _note_needed(self, down: list[str]) -> None:
         roster, before = self.roster, self.needed
-        can_copy = roster.store.capabilities.can_list
+        can_copy = roster.store.capabilities.is_scannable
         self.needed = [name for name in down if can_copy and why_needed(roster, self.table, name)]
         if self.needed and self.needed != before:
             roster.log("data.unread", peers=self.needed)
@@ -171,7 +171,7 @@ class FromFile:
             return f"the ring changes when all nodes are upgraded: upgrade {', '.join(older)}"
         if unsure := sorted([name for name, one in answers.items() if one.awaits_seeds]):
             return f"a change of the ring waits for {unsure[0]}, which {UNANSWERED_SEEDS}"
-        if members.is_open:
+        if members.has_seeds:
             return ""
         refusing = [name for name, peer in roster.peers.items() if members.is_unknown_to(peer)]
         self.with_other_list = sorted((members.listed.keys() & {*answers, *refusing}) - {*agreeing})

@@ -30,7 +30,7 @@ def why_needed(roster: Roster, table: RouteTable, name: str) -> str:
             " start these, or start it and add a rack that copies them"
         )
     sure = _sure(roster) - unstored
-    for route in table.routes if roster.store.capabilities.can_list else ():
+    for route in table.routes if roster.store.capabilities.is_scannable else ():
         if name in route.local_names and _has_begun_alone(roster, route):
             return f"{name} may have data, and this node has started empty without it: start {name}"
         if awaited := " or ".join(sorted(_last_writers(roster, route, name, sure))):
@@ -50,7 +50,7 @@ def why_not_take(roster: Roster, table: RouteTable) -> str:
 
 def or_give_up(roster: Roster) -> str:
     """The end of a sentence that says how to go on without a node."""
-    if roster.members.is_open:
+    if roster.members.has_seeds:
         return "or use `remove --force`"
     return "or delete it from [[nodes]], and start one node with storage.accept_loss=true"
 

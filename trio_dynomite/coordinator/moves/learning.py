@@ -79,7 +79,7 @@ class Learning:
     @property
     def has_copied(self) -> bool:
         """Whether a switch is safe, and would leave little to copy."""
-        if not self.slots or not self.roster.store.capabilities.can_list:
+        if not self.slots or not self.roster.store.capabilities.is_scannable:
             return True
         is_saved = self.roster.unsaved.save is None or self.slots <= self._saved
         return self._is_current and is_saved and not why_not_take(self.roster, self.table)
@@ -94,7 +94,7 @@ class Learning:
             if peer is None:
                 mine.update(move.slots)
             for route, slots in (
-                self.table.routes_of(move.slots) if roster.store.capabilities.can_list else ()
+                self.table.routes_of(move.slots) if roster.store.capabilities.is_scannable else ()
             ):
                 if move.learner in route.placement.all:  # the other part of a divided slot
                     continue
@@ -122,7 +122,7 @@ class Learning:
         if self._paced is not None:
             go_on, self._paced = self._paced, None
             go_on()
-        elif self.slots and self.sync is None and self.roster.store.capabilities.can_list:
+        elif self.slots and self.sync is None and self.roster.store.capabilities.is_scannable:
             self._begin()
 
     def _begin(self) -> None:

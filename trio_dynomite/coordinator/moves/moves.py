@@ -230,7 +230,7 @@ class Moves:
     def _why_not_without(self, down: set[str], following: Plan) -> str:
         """Why a step must not take slots from nodes that are down: their successors may lack writes."""
         losers = [one.name for one in following.shares if one.name in down and one.former != one.tokens]
-        if not self.roster.store.capabilities.can_list:  # nothing is copied anyway
+        if not self.roster.store.capabilities.is_scannable:  # nothing is copied anyway
             return ""
         return next(filter(None, [why_needed(self.roster, self.table, name) for name in losers]), "")
 
@@ -246,7 +246,7 @@ class Moves:
 
     def _idle(self, plan: Plan) -> list[str]:
         """Return the members without a share that have been down for a while."""
-        if not self.roster.members.is_open:
+        if not self.roster.members.has_seeds:
             return []
         since_s = self.roster.turn.mono_s - _IDLE_DOWNS * self.roster.settings.down_after_s
         down = [peer for peer in self.roster.peers.values() if peer.liveness is Liveness.DOWN]
@@ -254,5 +254,5 @@ class Moves:
 
     def _forgetting(self, names: list[str], plan: Plan) -> Plan:
         """Forget members by the plan: an outdated node would forget one that has got slots since."""
-        known, names = self.roster.members.known, names if self.roster.members.is_open else []
+        known, names = self.roster.members.known, names if self.roster.members.has_seeds else []
         return replace(plan, forgotten=tuple([(name, known[name].incarnation) for name in names]))

@@ -70,7 +70,7 @@ class Proposals:
             raise PlanError(
                 "Dynomite's partitioners need tokens: add nodes with tokens, and use CLUSTER FORGET"
             )
-        if not roster.members.is_open:
+        if not roster.members.has_seeds:
             raise PlanError(
                 "the members are fixed: add cluster.seeds to the file, and restart each node in turn"
             )
@@ -205,7 +205,7 @@ def why_no_majority(voting: Voting, plan: Plan) -> str:
     voters = voting.voters(plan)
     if 2 * len(voting.silent) < len(voters):
         return ""
-    way = "use `trio-dynomite remove --force` for" if voting.roster.members.is_open else "delete"
+    way = "use `trio-dynomite remove --force` for" if voting.roster.members.has_seeds else "delete"
     return (
         f"a change of the ring needs a majority of {', '.join(voters)}: start {', '.join(voting.silent)}, or"
         f" {way} a node that is lost"

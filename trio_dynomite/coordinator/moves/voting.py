@@ -130,7 +130,7 @@ class Voting:
     def _may_begin_with(self, ring: int) -> bool:
         """Whether the first plan may have this ring. 0.3.0 may have switched to an edited file."""
         roster, view = self.roster, self.roster.own.view
-        if ring == view.ring or roster.members.is_open or not roster.has_served:
+        if ring == view.ring or roster.members.has_seeds or not roster.has_served:
             return ring == view.ring
         return (
             ring

@@ -171,7 +171,7 @@ class QuorumRead(Comparison):
 
     def _ask_primary(self, primary: Peer) -> None:
         self.has_asked_primary = True
-        forwarder, terms = self.quorums.forwarder, (self.level, self.level, self.resp)
+        forwarder, options = self.quorums.forwarder, (self.level, self.level, self.resp)
         forwarder.on_read_elsewhere(self.row, self.args)
         group = Group(
             forwarder.groups,
@@ -182,7 +182,7 @@ class QuorumRead(Comparison):
         )
         # Long scripts, here or there, postpone this read's own deadline.
         until_s = forwarder.turn.mono_s + forwarder.deadlines.patience_s
-        forwarder.groups.send_one(group, terms, self.args, NO_LANE, until_s, writes=False)
+        forwarder.groups.send_one(group, options, self.args, NO_LANE, until_s, writes=False)
 
     def _primary_answered(self, replies: list[bytes] | None) -> None:
         if self.is_over:

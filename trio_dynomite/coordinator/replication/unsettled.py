@@ -113,7 +113,7 @@ class Unsettled:
 
     def __attrs_post_init__(self) -> None:
         able = self.roster.store.capabilities
-        if able.can_list and able.has_stamps:  # caches cannot copy a primary's records
+        if able.is_scannable and able.has_stamps:  # caches cannot copy a primary's records
             self.roster.own.abilities |= int(Ability.GUARDS)
         self.roster.broadcasts.listen_late(Confirm, self._on_confirm)
         self.roster.broadcasts.listen_late(Settle, self._on_settle)

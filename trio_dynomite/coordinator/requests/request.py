@@ -1,4 +1,4 @@
-"""A request: who asked, on which terms, and who gets the reply."""
+"""A request: who asked, with which options, and who gets the reply."""
 
 from __future__ import annotations
 
@@ -104,10 +104,10 @@ class Request:
     def of(cls, caller: Caller, row: Row, args: list[bytes], waiter: Waiter, **more: Any) -> Self:
         """Make the request of `caller`, with its levels and protocol."""
         deadline_s = caller.deadline_s if isinstance(caller, Request) else 0.0
-        terms = (caller.read_level, caller.write_level, caller.resp, caller.lanes)
+        options = (caller.read_level, caller.write_level, caller.resp, caller.lanes)
         source = caller if isinstance(caller, Request) else caller.lanes
         until_ms = source.until_ms if source is not None and row.write else inf
-        return cls(row, args, *terms, waiter, deadline_s=deadline_s, until_ms=until_ms, **more)
+        return cls(row, args, *options, waiter, deadline_s=deadline_s, until_ms=until_ms, **more)
 
     # Beginning and end
 

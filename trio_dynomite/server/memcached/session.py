@@ -55,7 +55,7 @@ class MemcachedSession(Paced):
         self.read_level, self.write_level = self.server.read_level, self.server.write_level
 
     def describe(self, client: Client) -> None:
-        """Tell the native core the terms of its requests."""
+        """Tell the native core the options of its requests."""
         client.read_level, client.write_level, client.resp = self.read_level, self.write_level, self.resp
         client.item_max, client.spoken = b"%d" % self.service.item_max, spoken
 

@@ -133,7 +133,7 @@ class Queue:
             blocked = node.engine.blocking.blocked.get(client) if client is not None else None
             if blocked is None:
                 return
-            waits = not blocked.executed and not any(stake.is_asking for stake in blocked.stakes)
+            waits = not blocked.executed and not any(key_wait.is_asking for key_wait in blocked.key_waits)
             node.engine.blocking.gone(blocked.owner)
             sent.end(NULL_ARRAY[2] if waits else b"")
 

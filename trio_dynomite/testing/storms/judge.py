@@ -56,7 +56,7 @@ def _replicas(simulation: Simulation, key: bytes) -> list[SimNode]:
 def _diverged(simulation: Simulation) -> Iterator[str]:
     """Check that all replicas of a key have equal records. Servers without lists of keys converge only on
     reads."""
-    if all(node.engine.store.capabilities.can_list for node in simulation.nodes.values()):
+    if all(node.engine.store.capabilities.is_scannable for node in simulation.nodes.values()):
         yield from differences(simulation.nodes)
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from tests.unit.cluster.peer_subject import A, B, Pair, make_pair
 from trio_dynomite.cluster.acceptor import Acceptor
-from trio_dynomite.coordinator.pulse import LATE_S
+from trio_dynomite.coordinator.ticker import LATE_S
 from trio_dynomite.protocol.pipe import Pipe
 
 

@@ -70,7 +70,7 @@ def _forget_if_spare(engine: Engine, name: str, done: Callable[[bytes], None]) -
 
 def _open_members(session: Session) -> Members:
     members = session.server.engine.roster.members
-    if not members.is_open:
+    if not members.has_seeds:
         raise CommandError(_FIXED)
     return members
 

@@ -33,7 +33,7 @@ def repair(session: Session, args: list[bytes]) -> bytes | None:
         raise CommandError(
             f"ERR CLUSTER REPAIR NOW [first-slot last-slot], or STATUS, not {shown} with {len(args) - 3} more"
         )
-    if not session.server.engine.store.capabilities.can_list:
+    if not session.server.engine.store.capabilities.is_scannable:
         raise CommandError("ERR replicas are not compared with memcached as storage, or in a plain cache")
     slots = [integer_argument(arg) for arg in args[3:]]
     if slots and not 0 <= slots[0] <= slots[1] < SLOT_COUNT:

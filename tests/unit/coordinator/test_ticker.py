@@ -1,25 +1,25 @@
-"""The pulse schedules ticks and heartbeats: often on a busy node, rarely on an idle one."""
+"""The ticker schedules ticks and heartbeats: often on a busy node, rarely on an idle one."""
 
 import random
 
 from attrs import define, field
 
-from trio_dynomite.coordinator.pulse import REST_S, TICK_S, Pulse
+from trio_dynomite.coordinator.ticker import REST_S, TICK_S, Ticker
 
 
 @define(eq=False)
 class Node:
-    """What a pulse asks, and what it does; time is told."""
+    """What a ticker asks, and what it does; time is told."""
 
     done: list[str] = field(factory=list)
     tick_due_s: float = 0.0
     beat_due_s: float = 0.0
     alarm_s: float = 0.0
     late_s: float = 0.0
-    pulse: Pulse = field(init=False)
+    ticker: Ticker = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        self.pulse = Pulse(
+        self.ticker = Ticker(
             lambda: self.done.append("tick"),
             lambda: self.tick_due_s,
             lambda: self.done.append("beat"),
@@ -37,16 +37,16 @@ class Node:
     def turn(self, now_s: float) -> list[str]:
         """A turn, after which the node waits; what it took along."""
         self.done.clear()
-        if now_s >= self.pulse.may_s:
-            self.pulse.go_on(now_s)
-        self.pulse.look()
+        if now_s >= self.ticker.may_s:
+            self.ticker.go_on(now_s)
+        self.ticker.look()
         return list(self.done)
 
 
 def resting(tick_due_s: float = 1000.0, beat_due_s: float = 1000.0) -> Node:
     """A node that had its first tick at time 100, and has nothing to do before these times."""
     node = Node(tick_due_s=tick_due_s, beat_due_s=beat_due_s)
-    node.pulse.begin()
+    node.ticker.begin()
     assert node.turn(100.0) == ["tick"]
     return node
 
@@ -135,6 +135,6 @@ def test_tick_long_after_its_timer_counts_as_event_loop_lag() -> None:
 
 def test_long_loop_iteration_counts_as_event_loop_lag() -> None:
     node = resting(tick_due_s=0.0)
-    node.pulse.go_on(100.1)
-    node.pulse.go_on(102.15)
+    node.ticker.go_on(100.1)
+    node.ticker.go_on(102.15)
     assert round(node.late_s, 3) == 2.0

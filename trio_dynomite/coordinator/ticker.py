@@ -28,7 +28,7 @@ time."""
 
 
 @define(eq=False)
-class Pulse:
+class Ticker:
     """Schedules the ticks and beats of one node."""
 
     tick: Callable[[], None]
