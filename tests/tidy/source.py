@@ -18,7 +18,7 @@ class Module:
     path: Path
     tree: ast.Module
     name: str = field(init=False)
-    """Dotted, without the package's own name: `peers.link`; the package itself is ""."""
+    """Dotted, without the package's own name: `cluster.roster`; the package itself is ""."""
 
     @name.default
     def _name(self) -> str:

@@ -43,6 +43,12 @@ def test_no_function_is_too_long() -> None:
     assert not long
 
 
+def test_only_the_holdings_change_themselves() -> None:
+    changers = ("add", "clear", "discard", "pop", "remove", "update")
+    change = re.compile(rf"holdings\.\w+( [|&+-]?= |\.({'|'.join(changers)})\()")
+    assert not [module.name for module in modules() if change.search(module.path.read_text(encoding="utf-8"))]
+
+
 def test_every_module_has_a_docstring() -> None:
     silent = [
         str(module.path)

@@ -273,8 +273,7 @@ class Roster:
             self.delivery.expect([other for other in self.awake if not other.was_refused])
         peer.was_refused = peer.is_unnamed = peer.hangs = peer.is_wiped_out = False
         peer.expected_until_s = 0.0
-        if peer.name not in self.holdings.read:
-            self.holdings.waits_for = ""  # the initial sync decides again when it has read this peer
+        self.holdings.note_connected(peer.name)
         self._become(peer, Liveness.UP, "connected")
         if all([one.is_open and not one.hints for one in self.awake]):  # none has missed a write
             self.own.abilities &= ~int(Ability.WAS_ALONE)
@@ -382,7 +381,7 @@ class Roster:
     def ring_changed(self) -> None:
         """Drop all agreements after this node's ring has changed, and report the new ring to all peers."""
         self._warming_s = self.turn.mono_s
-        self.holdings.read.clear()
+        self.holdings.read_again(self.holdings.read)
         for peer in self.peers.values():
             self._compare_rings(peer)
         for acceptor in self.acceptors:

@@ -112,8 +112,8 @@ class Identity:
             holdings = (
                 holdings | {"began_ms": 0} if holdings and roster.members.last_ring.has_other_slots else None
             )
-        roster.holdings.recall(holdings, store, roster.members.presumed_ring)
-        roster.holdings.is_emptied &= self.is_durable or is_beside_disks(store.start.members)
+        expects_data = self.is_durable or is_beside_disks(store.start.members)
+        roster.holdings.recall(holdings, store, roster.members.presumed_ring, expects_data=expects_data)
         if roster.holdings.is_emptied and store.last_members:
             roster.holdings.remember(store.last_members, self._cluster_name, roster.own.view)
         roster.members.keep()
@@ -324,7 +324,7 @@ class Identity:
                 self.roster.log("peer.refuses", peer=peer.name, reason=reason)
             peer.refusal = reason
             if self.roster.members.is_unknown_to(peer):
-                self.roster.holdings.elders.add(peer.name)
+                self.roster.holdings.note_elder(peer.name)
                 self.keep()
         is_welcome = any(other.is_up for other in self.roster.peers.values())
         if refusal.code == TAKEN and not is_welcome and not self.is_taken:

@@ -64,7 +64,7 @@ class Histories:
             self.roster.conflicts.last_heard_by(peer.node.id, history.heard_ms)
         is_news |= self.roster.runs.hear(peer.name, history)
         if history.saw_later_run and self.roster.store.is_restored:
-            self.roster.holdings.may_predate_moves |= self.roster.holdings.is_behind
+            self.roster.holdings.suspect_backup()
         for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):
             self.roster.conflicts.wiped(node, began_ms)
         if is_news:
@@ -107,7 +107,7 @@ class Histories:
         if is_older and (history.is_emptied or history.keys > self._keys):
             begin_again(roster, peer.name)
         elif holdings.began_ms and self._has_met_all_but(peer):
-            holdings.began_ms = 0
+            holdings.note_all_met()
         runs.since_ms = min(runs.since_ms, history.since_ms)
         knows_lost_run = history.saw_later_run and roster.identity.is_durable
         is_news = holdings.note_keys(peer.name, has_keys=bool(history.keys), knows_lost_run=knows_lost_run)

@@ -13,10 +13,13 @@ all its data, because they remember when its last run began (`runs.py`).
 
 A node that is behind counts for no quorum until the replicas that it has not read are too few to have made a
 majority with it.
+
+Only the methods of `Holdings` change it. Other modules read it, and tell it what has happened.
 """
 
 from __future__ import annotations
 
+import enum
 from bisect import bisect_left
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
@@ -27,7 +30,7 @@ from trio_dynomite.membership.member import Member, decode_member, encode_member
 from trio_dynomite.membership.ring import is_on_ring, nodes_of
 from trio_dynomite.membership.stored import decode_members, saved_syncs_of
 from trio_dynomite.model import FormerRange, Node
-from trio_dynomite.topology.spans import Spans, are_covered, common, union
+from trio_dynomite.topology.spans import Spans, are_covered, common, union, without
 from trio_dynomite.topology.view import Placement, View
 
 if TYPE_CHECKING:
@@ -66,6 +69,19 @@ def _holders(ranges: Iterable[FormerRange]) -> Iterator[tuple[range, frozenset[s
     """Iterate over the slots of each range, with its replicas in all datacenters."""
     for first, last, replicas in sorted(ranges):
         yield range(first, last + 1), frozenset(Placement(replicas).all)
+
+
+class Recovery(enum.Enum):
+    """Whether a node has the writes that it has acknowledged. In one run, it only moves down this list."""
+
+    INTACT = enum.auto()
+    """Nothing shows that it has lost any."""
+    BEHIND = enum.auto()
+    """It may lack some of an earlier run."""
+    CAUGHT_UP = enum.auto()
+    """It was behind, and has read enough replicas since."""
+    CAUGHT_UP_WITH_LOSS = enum.auto()
+    """The same, but most replicas of one of its ranges were behind, too. Quorum writes may be lost."""
 
 
 @frozen
@@ -126,28 +142,45 @@ class Holdings:
     """The slots that were read from peers which held them, since the last initial sync."""
     given_up: Spans = ()
     """Those whose loss CLUSTER FORGET has accepted since then."""
-    is_behind: bool = False
-    """The node may lack writes that it has acknowledged in an earlier run."""
-    has_caught_up: bool = False
-    """It was behind in this run, and has read enough replicas since."""
-    were_most_behind: bool = False
-    """When it caught up, so were most replicas of one of its ranges. Quorum writes may be lost."""
+    recovery: Recovery = Recovery.INTACT
     waits_for: str = ""
     """Why the initial sync cannot end, if only an operator or a returning node can change that."""
     _missing: tuple[View, list[Missing]] | None = None
+
+    @property
+    def is_behind(self) -> bool:
+        """Whether the node may lack writes that it has acknowledged."""
+        return self.recovery is Recovery.BEHIND
+
+    @property
+    def has_caught_up(self) -> bool:
+        """Whether it was behind in this run, and is no more."""
+        return self.recovery in (Recovery.CAUGHT_UP, Recovery.CAUGHT_UP_WITH_LOSS)
+
+    @property
+    def were_most_behind(self) -> bool:
+        """Whether it has caught up with replicas that may all lack a quorum write."""
+        return self.recovery is Recovery.CAUGHT_UP_WITH_LOSS
 
     @property
     def former_nodes(self) -> Mapping[str, Node]:
         """The nodes of `former_ring`."""
         return {} if self.former_ring is None else self.former_ring.nodes
 
-    def recall(self, stored: Mapping[str, Any] | None, store: Store, view: View) -> None:
+    # The start
+
+    def recall(
+        self, stored: Mapping[str, Any] | None, store: Store, view: View, *, expects_data: bool
+    ) -> None:
         """Read the stored holdings. Data without any is of an older version.
 
-        That is taken to be complete, unless records of other nodes show that `[[nodes]]` was edited."""
-        self.is_behind |= store.start.may_lack_writes or bool(stored and stored.get("is_behind"))
+        That is taken to be complete, unless records of other nodes show that `[[nodes]]` was edited.
+        `expects_data` is false if the whole cluster starts empty anyhow: then an empty store is no loss."""
+        if store.start.may_lack_writes or (stored and stored.get("is_behind")):
+            self._fall_behind()
         self.elders.update(stored.get("elders", ()) if stored else ())
         self.is_emptied = store.start.has_lost_data or bool(stored and stored.get("has_lost_data"))
+        self.is_emptied &= expects_data
         self.saved_syncs = saved_syncs_of(store.last_members)
         if stored:
             self.syncs = stored.get("syncs", 0)
@@ -194,6 +227,43 @@ class Holdings:
         origin = {"began_ms": self.began_ms, "first_ring": self.first_ring, "syncs": self.syncs}
         return both | doubts | origin | {"owner": self.owner, "ring": ring, "held": self.held}
 
+    # What peers show
+
+    def note_history(self, *, saw_later_run: bool, is_emptied: bool) -> None:
+        """Note that a peer has met a run that this data does not know, or has lost its own data."""
+        if saw_later_run:
+            self._fall_behind()
+        self.is_emptied |= is_emptied and self.ring is None  # or that peer would trust an empty start here
+
+    def _fall_behind(self) -> None:
+        if self.recovery is Recovery.INTACT:
+            self.recovery = Recovery.BEHIND
+
+    def suspect_backup(self) -> None:
+        """Note that the stored data is older than a run which a peer has met."""
+        self.may_predate_moves |= self.is_behind
+
+    def note_elder(self, name: str) -> None:
+        """Note that a peer runs with a `[[nodes]]` that lacks this node."""
+        self.elders.add(name)
+
+    def note_connected(self, name: str) -> None:
+        """Let the initial sync decide again what it waits for, if it has yet to read this peer."""
+        if name not in self.read:
+            self.waits_for = ""
+
+    def note_all_met(self) -> None:
+        """Note that no peer is left that could know an older cluster."""
+        self.began_ms = 0
+
+    def note_ring_confirmed(self) -> None:
+        """Note that the ring is no guess."""
+        self.is_guess = False
+
+    def note_all_agree(self) -> None:
+        """Note that the data is not from before a change of the ring."""
+        self.may_predate_moves = False
+
     def is_no_source(self, ring: int) -> bool:
         """Whether a node with this ring must not rely on this one for the ranges of a former ring."""
         return self.ring is None or ring == self.first_ring != 0
@@ -214,6 +284,8 @@ class Holdings:
         self.is_wiped |= knows_lost_run and name in self.seen_with_keys
         return before != (len(self.seen_with_keys), self.is_wiped)
 
+    # Copying
+
     def note_read(self, name: str, withheld: set[int], held: Spans) -> None:
         """Note a complete sync with a peer, which held these of its slots."""
         self.found = union(self.found + held)
@@ -221,6 +293,18 @@ class Holdings:
         self.withheld.pop(name, None)
         if withheld:
             self.withheld[name] = withheld
+
+    def read_again(self, names: Iterable[str]) -> None:
+        """Let these peers count as unread."""
+        self.read -= set(names)
+
+    def wait_for(self, reason: str) -> None:
+        """Note why the initial sync cannot end."""
+        self.waits_for = reason
+
+    def catch_up(self, *, were_most_behind: bool) -> None:
+        """Note that enough replicas were read to have all writes that this node has lost."""
+        self.recovery = Recovery.CAUGHT_UP_WITH_LOSS if were_most_behind else Recovery.CAUGHT_UP
 
     def give_up(self, name: str, running: Collection[str], view: View) -> None:
         """Accept the loss of the slots that a member had without any running node."""
@@ -244,8 +328,13 @@ class Holdings:
         """The peers that have withheld keys of a missing part."""
         return {name for name, slots in self.withheld.items() if any(slot in part.slots for slot in slots)}
 
-    def complete(self, view: View, now_ms: int) -> None:
-        """Note that the data has all of this node's ranges in `view`."""
+    def complete(self, view: View, now_ms: int, *, is_guess: bool = False, began_ms: int = 0) -> None:
+        """Note that the data has all of this node's ranges in `view`. The keywords are as the fields."""
+        self.waits_for, self.is_guess, self.began_ms = (
+            "",
+            self.is_guess or is_guess,
+            began_ms or self.began_ms,
+        )
         self.syncs = max(self.syncs, self.saved_syncs) + 1
         if self.ring is None or self.ring.ring != view.ring:
             self.held_ms = now_ms
@@ -259,11 +348,21 @@ class Holdings:
         self.owner, self.ring, self._missing, self.is_emptied = self.me, view, None, False
         self.held, self.found, self.given_up = union(self.held + _slots_of(self.me, view)), (), ()
 
+    def note_saved(self, syncs: int) -> None:
+        """Note that the slots of this initial sync have reached the disk."""
+        self.saved_syncs = syncs
+
+    def release(self, slots: range) -> None:
+        """Note that these slots were handed over."""
+        self.held = without(self.held, slots[0], slots[-1])
+
     def take_back(self) -> None:
         """Note that the data has no range completely after all."""
         self.ring = self.former_ring = self._missing = None
         self.began_ms = self.first_ring = self.held_ms = 0
         self.held = ()
+
+    # What is missing
 
     def missing(self, view: View) -> list[Missing]:
         """The parts of this node's ranges in `view` that the data lacks."""

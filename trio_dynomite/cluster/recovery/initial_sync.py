@@ -39,7 +39,7 @@ def warm_up(roster: Roster, waited_s: float) -> None:
     elif not reason and (not unheard or _may_begin(roster, unheard)):
         _finish(roster)
     elif is_time and reason != roster.holdings.waits_for:
-        roster.holdings.waits_for = reason
+        roster.holdings.wait_for(reason)
         if reason:
             roster.log("data.missing", reason=reason)
     elif reason:
@@ -49,21 +49,13 @@ def warm_up(roster: Roster, waited_s: float) -> None:
 def _finish(roster: Roster) -> None:
     roster.own.has_all_data, roster.own.has_unlearned = True, False
     roster.replica.regained.clear()
-    roster.holdings.waits_for = ""
     missing, before = roster.holdings.missing(roster.own.view), roster.holdings.ring
-    if roster.holdings.ring is None or roster.holdings.is_behind:  # a backup may be older than the others
-        # Its seeds are taken to be like this node: if they are stopped, only a disk keeps their data.
-        # Seeds that have left may have had other host names. A mere kill must not wait for them.
-        may_be_backup = roster.holdings.ring is not None and not _is_often_behind(roster)
-        is_unsure = roster.members.may_lack_others or (may_be_backup and _may_lack_owners(roster))
-        is_unsure |= roster.holdings.ring is None and _may_lack_most(roster)
-        roster.holdings.is_guess |= roster.identity.is_durable and is_unsure
-    if roster.holdings.ring is None and not roster.settings.accepts_loss:
-        roster.holdings.began_ms = roster.runs.since_ms
+    is_guess = roster.identity.is_durable and _is_unsure_of_ring(roster)
+    began_ms = roster.runs.since_ms if before is None and not roster.settings.accepts_loss else 0
     roster.histories.begin_serving(missing)
     if not roster.has_served:
         roster.note_minority()
-    roster.holdings.complete(roster.own.view, roster.turn.now_ms)
+    roster.holdings.complete(roster.own.view, roster.turn.now_ms, is_guess=is_guess, began_ms=began_ms)
     check_quorums(roster)
     roster.identity.keep()
     records = roster.store.records
@@ -79,8 +71,20 @@ def _finish(roster: Roster) -> None:
         roster.report_state()
 
 
+def _is_unsure_of_ring(roster: Roster) -> bool:
+    """Whether this node is empty or may be a backup, and may lack members that know a later ring.
+
+    Its seeds are taken to be like this node: if they are stopped, only a disk keeps their data. Seeds that
+    have left may have had other host names. A mere kill must not wait for them."""
+    if roster.holdings.ring is None:
+        return roster.members.may_lack_others or _may_lack_most(roster)
+    return roster.holdings.is_behind and (
+        roster.members.may_lack_others or (not _is_often_behind(roster) and _may_lack_owners(roster))
+    )
+
+
 def _note_saved(roster: Roster, syncs: int) -> None:
-    roster.holdings.saved_syncs = syncs
+    roster.holdings.note_saved(syncs)
     roster.members.keep()
 
 
@@ -102,10 +106,10 @@ def check_quorums(roster: Roster) -> None:
     """Decide whether this node counts for quorums, and report a change to its peers."""
     own, holdings = roster.own, roster.holdings
     if holdings.is_guess and (roster.settings.accepts_loss or _is_ring_confirmed(roster)):
-        holdings.is_guess = False
+        holdings.note_ring_confirmed()
         roster.identity.keep()
     if holdings.may_predate_moves and own.has_all_data and _do_all_agree(roster):
-        holdings.may_predate_moves = False
+        holdings.note_all_agree()
         roster.identity.keep()
     reason, is_catching_up = roster.members.no_quorum, False
     if holdings.is_behind and (own.has_all_data or roster.has_served):
@@ -117,7 +121,7 @@ def check_quorums(roster: Roster) -> None:
             is_catching_up = not _may_have_lost_writes(roster, read | connected)
         else:
             groups = [names for names in roster.local_groups() if roster.node.name in names]
-            holdings.were_most_behind = any([_are_most_behind(roster, names) for names in groups])
+            holdings.catch_up(were_most_behind=any([_are_most_behind(roster, names) for names in groups]))
             roster.runs.caught_up()
             roster.identity.keep()
     if (reason, is_catching_up) != (own.no_quorum, own.is_catching_up):

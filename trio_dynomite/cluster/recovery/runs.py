@@ -81,7 +81,6 @@ class Runs:
 
     def caught_up(self) -> None:
         """Note that the data has the writes of all earlier runs, also of those that it does not know."""
-        self.holdings.is_behind, self.holdings.has_caught_up = False, True
         self._runs_ms = self._runs_ms[-1:]
 
     def history(self, caller: Node | None) -> History:
@@ -94,11 +93,9 @@ class Runs:
 
     def hear(self, name: str, history: History) -> bool:
         """Note a peer's history, and what it knows of this node. Return whether anything must be stored."""
-        holdings, before = self.holdings, self._known_of(name)
+        before = self._known_of(name)
         self._note_runs(name, history)
-        holdings.is_behind |= history.saw_later_run and not holdings.has_caught_up
-        # If this node began to serve empty, that peer would trust it.
-        holdings.is_emptied |= history.is_emptied and holdings.ring is None
+        self.holdings.note_history(saw_later_run=history.saw_later_run, is_emptied=history.is_emptied)
         return before != self._known_of(name)
 
     def _note_runs(self, name: str, history: History) -> None:

@@ -475,7 +475,7 @@ class Syncs:
         if not self.under_way and roster.turn.mono_s >= self._again_s:
             self._again_s = roster.turn.mono_s + _AGAIN_S
             for name in roster.holdings.withheld.keys() & roster.peers.keys():
-                roster.holdings.read.discard(name)
+                roster.holdings.read_again([name])
                 roster.peers[name].unsync()
 
     def copy_again(

@@ -20,7 +20,7 @@ from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.tombstones import Sweep, drop_until
-from trio_dynomite.topology.spans import common, without
+from trio_dynomite.topology.spans import common
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
@@ -172,7 +172,7 @@ class Handoff:
     def _release(self, slots: range) -> None:
         """Store that these slots are not complete here, before any of their records is removed."""
         if self._holds(slots):
-            self.roster.holdings.held = without(self.roster.holdings.held, slots[0], slots[-1])
+            self.roster.holdings.release(slots)
             self.roster.identity.keep()
 
     def _lagging(self, holders: Iterable[Peer]) -> list[str]:
