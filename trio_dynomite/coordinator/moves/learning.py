@@ -3,7 +3,7 @@
 It is in no placement, so it counts for no level and is never primary. Primaries send it their settled
 effects, without waiting for it and without hints. It syncs each slot with one owner, at a limited rate, and
 repeats that until little is left. Nothing depends on this copy: after the switch, the node syncs with the
-former and present replicas like any new owner (`routing/transition.py`), and finds its slots equal.
+former and present replicas like any new owner (`routing/joint_quorum.py`), and finds its slots equal.
 
 A node with snapshots makes one before the switch, so that it has its slots if it is killed right after it.
 """

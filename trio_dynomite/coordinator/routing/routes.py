@@ -15,8 +15,8 @@ from attrs import define, field
 from trio_dynomite.cluster.liveness.own_state import OwnState
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.replication.batch import Batch
+from trio_dynomite.coordinator.routing.joint_quorum import JointQuorum
 from trio_dynomite.coordinator.routing.levels import needed, quorum, shortfall
-from trio_dynomite.coordinator.routing.transition import Former
 from trio_dynomite.data.effect import FIELDS, Flat
 from trio_dynomite.data.stamp import NODE_BITS, HybridClock
 from trio_dynomite.model import Level, NodeState
@@ -80,7 +80,7 @@ class Route:
     """Whether this node may answer reads from its copy."""
     lacks_keys: bool = False
     """Whether it has new slots that it has read from no complete copy. A write would find its key absent."""
-    formers: tuple[Former, ...] = ()
+    formers: tuple[JointQuorum, ...] = ()
     """The replicas before the ring changed, until all have moved."""
     unsynced: frozenset[str] = frozenset()
     """The replicas that are new here and have not finished their initial sync."""

@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from attrs import define, field
 
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
+from trio_dynomite.coordinator.routing.joint_quorum import JointQuorum, unsynced
 from trio_dynomite.coordinator.routing.routes import Route
-from trio_dynomite.coordinator.routing.transition import Former, unsynced
 from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, first_of
 from trio_dynomite.model import Node
 from trio_dynomite.storage.contract import SLOTS
@@ -118,7 +118,7 @@ class Formers:
     _overlaps: dict[Placement, dict[Route, None]] = field(factory=dict)
     _went_to: dict[Route, set[Placement]] = field(factory=dict)
     """The new placements of each former route."""
-    _made: dict[Placement, Former] = field(factory=dict)
+    _made: dict[Placement, JointQuorum] = field(factory=dict)
 
     def __attrs_post_init__(self) -> None:
         former = self.before.view
@@ -137,9 +137,9 @@ class Formers:
         is_same = len(overlaps) == 1 and self._went_to[overlaps[0]] == {placement}
         return overlaps[0] if is_same and overlaps[0].placement == placement else None
 
-    def of(self, placement: Placement) -> tuple[Former, ...]:
+    def of(self, placement: Placement) -> tuple[JointQuorum, ...]:
         """Return the other former replicas of a placement, including those of changes that have not ended."""
-        found: dict[Placement, Former] = {}
+        found: dict[Placement, JointQuorum] = {}
         for route in self._overlaps[placement]:
             found.update({former.placement: former for former in route.formers})
         for route in self._overlaps[placement]:
@@ -153,9 +153,9 @@ class Formers:
         A primary that was replaced before the ring changed must stay replaced (`Route.counts`)."""
         return max([route.primary_since for route in self._overlaps[placement]])
 
-    def _former(self, placement: Placement) -> Former:
+    def _former(self, placement: Placement) -> JointQuorum:
         if placement not in self._made:
-            self._made[placement] = Former(placement, self.local, self.me, self.peers)
+            self._made[placement] = JointQuorum(placement, self.local, self.me, self.peers)
         return self._made[placement]
 
 

@@ -1,10 +1,13 @@
-"""A change of the ring: keep what was true in the former ring until all replicas have moved.
+"""Joint quorums: during a change of the ring, the former replicas of a range must agree, too.
 
 For a moment, some nodes use the former ring and others the new one. So each part of the ring whose replicas
-changed remembers the former ones (`Former`). A new primary is ready only when it knows what the former
-replicas know. Quorum levels wait until a majority of the former replicas have moved, so that no write is
-acknowledged by the former ring any more. A replica that is new to its part is *cold*: it counts for writes
-immediately, and for reads after its initial sync. When no replica is cold, the former ones are forgotten.
+changed remembers the former ones. The rules:
+
+1. A new primary is ready only when it knows what the former replicas know.
+2. Quorum levels wait until a majority of the former replicas have moved, so that the former ring acknowledges
+   no more writes.
+3. A replica that is new to its part counts for writes immediately, and for reads after its initial sync. When
+   all have synced, the former ones are forgotten.
 """
 
 from __future__ import annotations
@@ -19,8 +22,8 @@ from trio_dynomite.topology.view import Placement
 
 
 @define(eq=False)
-class Former:
-    """The replicas that a part of the ring had before. Those that left the cluster do not count."""
+class JointQuorum:
+    """What a quorum needs of the former replicas of a range. Those that left the cluster do not count."""
 
     placement: Placement
     local: str
@@ -84,6 +87,6 @@ class Former:
         return agreeing >= min(len(reachable), self.need)
 
 
-def unsynced(placement: Placement, former: tuple[Former, ...]) -> frozenset[str]:
+def unsynced(placement: Placement, former: tuple[JointQuorum, ...]) -> frozenset[str]:
     """Return the replicas that are missing in a former placement."""
     return frozenset([name for name in placement.all if any(name not in f.placement.all for f in former)])
