@@ -277,8 +277,7 @@ class NodeProcess:
         # The file of the members may have been refused or deleted.
         if store.metadata.members and not uses_files(self.settings):
             store.metadata.on_members(store.metadata.members)
-        was_whole = self._has_noted_start and store.start.is_whole
-        if (self.engine.roster.has_served or was_whole) and not store.health.has_unstored:
+        if self.raw.has_stored_all(has_opened=self._has_noted_start):
             await self._note_run(has_stopped=True)
 
     async def _start_services(self) -> None:

@@ -100,6 +100,12 @@ class RawNode:
         native = self.server.native
         return self.engine.turn.has_more or (native is not None and bool(native.core.resumed))
 
+    def has_stored_all(self, *, has_opened: bool) -> bool:
+        """Whether a stop may be noted as orderly. `has_opened`: this run has read its store."""
+        store = self.engine.store
+        is_whole = self.engine.roster.has_served or (has_opened and store.start.is_whole)
+        return is_whole and not store.health.has_unstored
+
     def _tick(self) -> None:
         self.server.tick()
         self.gossip.tick()

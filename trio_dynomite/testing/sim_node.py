@@ -269,8 +269,7 @@ class SimNode:
 
     def stop(self) -> None:
         """End the process with the note of an orderly stop. It does not drain."""
-        was_whole = self.is_open and self.engine.store.start.is_whole
-        if self.directory is not None and (self.engine.roster.has_served or was_whole):
+        if self.directory is not None and self.raw.has_stored_all(has_opened=self.is_open):
             self.directory.note_run(self._witness, has_stopped=True)
         self.crash()
 
