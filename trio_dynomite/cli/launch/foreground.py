@@ -85,10 +85,10 @@ class Stopper:
                 self.scope.cancel()
 
     async def watch_parent(self, fd: int) -> None:
-        """Stop when the other end of the pipe `fd` is closed."""
-        async with trio.lowlevel.FdStream(fd) as pipe:
-            while await pipe.receive_some(1):
-                pass
+        """Stop when the other end of the pipe `fd` is closed. Nothing is written to it.
+
+        All nodes share the pipe, so none may read it: an `FdStream` that closes makes it blocking for all."""
+        await trio.lowlevel.wait_readable(fd)
         self.begin("the supervisor is gone")
 
     def begin(self, reason: str) -> None:
