@@ -49,6 +49,18 @@ def test_a_new_name_for_the_only_replica_needs_an_accepted_loss() -> None:
     )
 
 
+@pytest.mark.parametrize("storage", ["memory", "disk"])
+def test_a_node_that_has_left_forwards_requests_also_after_the_others_restart(storage: str) -> None:
+    in_turn = "; ".join(f"restart {name}; expect-ready {name}; wait 1" for name in ("a1", "b1", "c1"))
+    story = check(
+        f"edit a1 b1 c1; {in_turn}; wait 8; {in_turn}; wait 3; end", nodes="a1 a2 b1 c1", storage=storage
+    )
+    cluster = story.stage.cluster
+
+    assert cluster.ask("a2", "SET key value") == "OK"
+    assert cluster.problems("b1") == {}
+
+
 def test_a_new_name_for_one_of_two_replicas_copies_from_the_other() -> None:
     check("wait 2; kill; edit a1 a3 b1; start; wait 5; expect-ready a3; end", nodes="a1 a2 b1")
 

@@ -310,23 +310,29 @@ class Members:
     def _use_ring(self, members: list[Member]) -> None:
         """Without seeds, take the nodes and tokens of the plan, or else of `members`.
 
-        A deleted node that has left stays a member while it runs, so that it can forward requests."""
+        A deleted node that has left stays a member until it is down, so that it can forward requests."""
         plan = self.plans.plan
         if plan is None and not any([one.tokens for one in members]):
             return
         if plan is None:
             plan = Plan.of([one.node for one in members], 0, spreads=True)
         places = renamed_places(plan.shares, self.listed.values())
-        shares, peers = {share.name: share for share in plan.shares}, self.roster.peers
+        shares = {share.name: share for share in plan.shares}
         for name, member in ({one.name: one for one in members} | self.known).items():
             if share := shares.get(name):
                 datacenter, rack = places[share.place]
                 self._put(evolve(member, datacenter=datacenter, rack=rack, tokens=share.tokens))
-            elif name in self.listed or (name in peers and peers[name].liveness is not Liveness.DOWN):
+            elif name in self.listed or self._may_forward(member):
                 self._put(evolve(member, tokens=()))
             else:
                 self.known.pop(name, None)
         self._update_ring()
+
+    def _may_forward(self, member: Member) -> bool:
+        """Whether a node that has left may still run. After a restart, this node has yet to call it."""
+        if (peer := self.roster.peers.get(member.name)) is not None:
+            return peer.liveness is not Liveness.DOWN
+        return self.plans.plan is not None and member.status is not Status.FORGOTTEN
 
     def _fits_file(self, members: list[Member]) -> bool:
         plan = Plan.of([one.node for one in members], 0, spreads=True)
