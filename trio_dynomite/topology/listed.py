@@ -57,7 +57,7 @@ def with_list(plan: Plan, nodes: Collection[Node], *, spreads: bool) -> Plan:
 
 
 def with_tokens(plan: Plan, node: Node, rack_size: int | None) -> Plan:
-    """Aim at the tokens of one node. A new rack waits for more nodes as after `changes.join`."""
+    """Aim at the tokens of one node. A new rack waits for `rack_size` nodes, or as after `changes.join`."""
     place = place_of(node)
     for other in plan.racks().get(place, []):
         if other.name != node.name and (taken := set(other.target).intersection(node.tokens)):
@@ -67,4 +67,8 @@ def with_tokens(plan: Plan, node: Node, rack_size: int | None) -> Plan:
                 " first give one node a free one"
             )
     share = replace(plan.share(node.name) or Share(node.name, place), target=node.tokens, is_leaving=False)
-    return replace(with_new_rack(plan, share, rack_size), follows_files=True)
+    changed = replace(with_new_rack(plan, share, rack_size), follows_files=True)
+    is_new = place in plan.incomplete or place not in plan.racks()
+    if is_new and len(changed.racks()[place]) < (rack_size or 0):
+        return replace(changed, incomplete=tuple(sorted({*changed.incomplete, place})))
+    return changed

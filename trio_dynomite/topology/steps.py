@@ -95,4 +95,5 @@ def _obstacle(
 def why_incomplete(place: Place) -> str:
     """Say why a new rack does not copy yet."""
     rack = "/".join(place)
-    return f"{rack} has fewer nodes than the other racks: start more, or run `trio-dynomite rebalance`"
+    lacks = f"{rack} has fewer nodes than the other racks, or than its file lists"
+    return f"{lacks}: start more, or run `trio-dynomite rebalance`"

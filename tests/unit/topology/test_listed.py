@@ -58,6 +58,14 @@ def test_the_token_of_another_node_is_refused() -> None:
         with_tokens(PLAN, *nodes("a3:dc:a:9"), None)
 
 
+def test_a_new_rack_waits_for_the_nodes_of_its_file_even_if_another_rack_is_as_small() -> None:
+    first, second = nodes("c1:dc:c:9 c2:dc:c:99")
+    plan = with_tokens(Plan.of(nodes("a1:dc:a:99"), 100, spreads=True), first, 2)
+
+    assert plan.incomplete == (("dc", "c"),)
+    assert not with_tokens(plan, second, 2).incomplete
+
+
 def test_the_digest_of_a_list_ignores_its_order_and_addresses() -> None:
     moved = [evolve(node, host="other") for node in reversed(nodes(RING))]
 
