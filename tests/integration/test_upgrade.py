@@ -165,12 +165,17 @@ def test_seeds_of_the_last_release_and_of_this_one_answer_each_other(code: Code,
         run_released(first, code(LATEST))
         run_released(third, code(LATEST))
 
-        for node, its_seed in [(first, first), (second, first), (third, second)]:
-            seeded.configure(node.name, seed(its_seed)).start()
-            node.wait_ready()
+        seeded.configure(first.name, seed(first)).start()
+        first.wait_ready()
+        seeded.configure(second.name, seed(first)).start()
+        wait_until(
+            lambda: "when all nodes are upgraded" in second.log_text(), "the new node waits for its slots"
+        )
+        seeded.configure(third.name, seed(second)).start()
+        third.wait_ready()
 
-        seeded.wait_joined()
-        assert [node.info("dynomite")["members"] for node in (first, second, third)] == ["3"] * 3
+        for node in (first, third):
+            wait_until(lambda node=node: node.info("dynomite")["members"] == "3", "all know each other")
 
 
 @pytest.mark.parametrize("engine", ENGINES)
