@@ -697,7 +697,7 @@ class Engine:
         self.keep_time()
 
     def serve(self, acceptor: Acceptor, asked: list[RunEntry]) -> None:
-        """Serve the requests of one RUN frame."""
+        """Serve the calls of one RUN frame."""
         self._catch_up()
         for entry in asked:
             answer = Answer(acceptor, entry.number)

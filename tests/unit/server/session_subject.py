@@ -51,9 +51,12 @@ class Stage:
     pipe: Pipe = field(factory=Pipe)
     session: Session = field(init=False)
     asked: list[tuple[str, int, list[bytes]]] = field(factory=list)
-    """(peer, number, arguments) of the commands that were passed on, in order."""
+    """(peer, number of the group, arguments) of the commands that were passed on, in order."""
+    calls: int = 0
+    """The calls that were sent, such as those of a command on all keys."""
     effects_frames: dict[str, int] = field(factory=dict)
     """Peer → frames of effects that it was sent."""
+    _replies: dict[int, bytes] = field(factory=dict)
     _readers: dict[str, FrameReader] = field(factory=dict)
 
     def __attrs_post_init__(self) -> None:
@@ -98,18 +101,23 @@ class Stage:
                 continue
             wire: Any = peer.link.pipe
             for kind, fields in self._readers.setdefault(name, FrameReader()).feed(b"".join(wire.sent)):
-                if kind == Kind.RUN:
-                    self.asked += [(name, number, args) for number, *_, args in fields[0]]
+                if kind == Kind.GROUPS:
+                    self.asked += [(name, group[0], list(args)) for group in fields[0] for args in group[6]]
+                elif kind == Kind.RUN:
+                    self.calls += len(fields[0])
                 elif kind == Kind.EFFECTS:
                     self.effects_frames[name] = self.effects_frames.get(name, 0) + 1
             wire.sent.clear()
 
     def answer(self, at: int, reply: bytes) -> bytes:
-        """The peer answers the command that was asked as number `at`."""
+        """The peer has the reply to `asked[at]`. It answers when it has all replies of that group."""
         name, number, _ = self.asked[at]
-        link = self.subject.peer(name).link
-        assert link is not None
-        link.received(encode(Kind.RESULTS, [[number, reply, 0]]))
+        self._replies[at] = reply
+        group = [one for one, asked in enumerate(self.asked) if asked[:2] == (name, number)]
+        if self._replies.keys() >= {*group}:
+            link = self.subject.peer(name).link
+            assert link is not None
+            link.received(encode(Kind.ANSWERS, [[number, 0, [self._replies[one] for one in group]]]))
         return self.turn()
 
     def acknowledge(self, name: str) -> bytes:

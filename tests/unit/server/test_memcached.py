@@ -267,11 +267,11 @@ class TestOrder:
     def test_a_flush_waits_for_the_writes_under_way(self, stage: MemcachedStage) -> None:
         key = stage.key_led_by("n2")
         stage.raw(b"set %b 0 0 1\r\nx\r\nflush_all\r\n" % key)
-        assert len(stage.asked) == 1
+        assert (len(stage.asked), stage.calls) == (1, 0)
         assert stage.answer(0, b"STORED\r\n") == b"STORED\r\n"
         for _ in range(64):
             stage.turn()
-        assert len(stage.asked) > 1
+        assert stage.calls
 
     def test_quit_waits_for_the_replies_before_it(self, stage: MemcachedStage) -> None:
         key = stage.key_led_by("n2")

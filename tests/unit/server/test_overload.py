@@ -19,12 +19,13 @@ def test_requests_for_another_node_wait_for_room_and_all_are_done() -> None:
     engine = stage.subject.engine
     engine.load.waiting_bytes_max = 4 * len(BIG)
     key = stage.key_led_by("n2")
-    sent = stage.say(*[("SET", key, BIG + b"%d" % number) for number in range(6)])
-    assert sent == b""
-    assert len(stage.asked) == 2, "half of the bytes"
-    assert engine.load.waiting_bytes > 2 * len(BIG)
-    for number in range(6):
-        sent += stage.answer(number, b"+OK\r\n") + answers_of(stage)
+    sent = b""
+    for first in range(0, 6, 2):
+        assert stage.say(("SET", key, BIG)) + stage.say(("SET", key, BIG)) == b""
+        assert stage.pipe.is_held, "half of the bytes"
+        assert engine.load.waiting_bytes > 2 * len(BIG)
+        for number in (first, first + 1):
+            sent += stage.answer(number, b"+OK\r\n") + answers_of(stage)
     assert sent == b"+OK\r\n" * 6
     assert engine.load.waiting_bytes == 0
 

@@ -4,7 +4,6 @@ import pytest
 
 from tests.unit.server.session_subject import Stage
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.frames import Kind, encode
 from trio_dynomite.server.paced import QUEUE_MAX
 
 PING, PONG = ("PING",), b"+PONG\r\n"
@@ -134,8 +133,6 @@ class TestTheEnd:
         stage.raw(b"SET %b v\r\nKEYS nothing*\r\nPING\r\n*x\r\n" % theirs)
         found = stage.answer(0, b"+OK\r\n")
         for _ in range(200):
-            for at in range(1, len(stage.asked)):
-                found += stage.answer(at, b"*0\r\n")
             found += stage.turn()
 
         assert found == b"+OK\r\n*0\r\n+PONG\r\n-ERR Protocol error: invalid multibulk length\r\n"
@@ -173,21 +170,12 @@ class TestTheEnd:
 class TestTooMuch:
     def test_reading_stops_when_too_many_replies_are_pending(self, stage: Stage) -> None:
         theirs = stage.key_led_by("n2")
-        total = QUEUE_MAX + 500
-        stage.say(*[("APPEND", theirs, "x")] * total)
+        for _ in range(QUEUE_MAX + 1):  # the requests of one read would be one group, with one place
+            stage.say(("APPEND", theirs, "x"))
         assert stage.pipe.is_held
-        found = b""
-        at = 0
-        while at < len(stage.asked):
-            link = stage.subject.peer("n2").link
-            assert link is not None
-            batch = stage.asked[at : at + 1000]
-            at += len(batch)
-            link.received(encode(Kind.RESULTS, [[number, b":%d\r\n" % number, 0] for _, number, _ in batch]))
-            found += stage.turn() + stage.turn()
 
-        assert len(stage.asked) == total
-        assert found == b"".join([b":%d\r\n" % number for _, number, _ in stage.asked])
+        replies = [b":%d\r\n" % at for at in range(QUEUE_MAX + 1)]
+        assert b"".join([stage.answer(at, reply) for at, reply in enumerate(replies)]) == b"".join(replies)
         assert not stage.pipe.is_held
 
     def test_large_replies_are_sent_in_order_over_several_loop_iterations(self, stage: Stage) -> None:
