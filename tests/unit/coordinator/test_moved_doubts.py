@@ -101,10 +101,11 @@ def test_write_that_only_a_missing_replica_has_acknowledged_is_not_rolled_back(
     simulation.isolate([first])
     simulation.run_for(4.0)
     change(cluster)
+    if "d" in simulation.nodes:  # one voter of three gives it no slots, so the doubt ends in the former ring
+        assert not simulation.nodes[second].engine.own.view.nodes["d"].tokens
     cluster.heal()
     simulation.run_for(4.0)
-    if third in simulation.nodes:  # no other replica is a majority with the primary in both rings
-        assert [doubt.waits_for for doubt in simulation.nodes[first].engine.doubts.open] == [[third]]
+    if third in simulation.nodes:
         simulation.restart(third)
         simulation.run_for(4.0)
     assert balances(cluster) in ([90, 60, 150], [100, 50, 150])
