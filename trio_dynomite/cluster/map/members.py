@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Any
 import xxhash
 from attrs import define, evolve, field
 
-from trio_dynomite.cluster.liveness.peer import Liveness
+from trio_dynomite.cluster.liveness.peer import NOT_YET, Liveness
 from trio_dynomite.cluster.map.known_plan import KnownPlan
 from trio_dynomite.cluster.map.last_ring import LastRing
 from trio_dynomite.cluster.map.seeds import SOURCE, Address, Seeds, address_of
@@ -331,7 +331,7 @@ class Members:
     def _may_forward(self, member: Member) -> bool:
         """Whether a node that has left may still run. After a restart, this node has yet to call it."""
         if (peer := self.roster.peers.get(member.name)) is not None:
-            return peer.liveness is not Liveness.DOWN
+            return peer.liveness is not Liveness.DOWN or peer.reason == NOT_YET
         return self.plans.plan is not None and member.status is not Status.FORGOTTEN
 
     def _fits_file(self, members: list[Member]) -> bool:
@@ -1014,11 +1014,11 @@ class Members:
 
     @property
     def _has_stopped_leaver(self) -> bool:
-        plan, peers = self.plans.plan, self.roster.peers
+        plan = self.plans.plan
         if plan is None or len(self.known) == len(self.listed):
             return False
-        unlisted = [peer for name, peer in peers.items() if name not in self.listed]
-        return any([peer.liveness is Liveness.DOWN and plan.share(peer.name) is None for peer in unlisted])
+        unlisted = [one for name, one in self.known.items() if name in self.roster.peers.keys() - self.listed]
+        return any([plan.share(one.name) is None and not self._may_forward(one) for one in unlisted])
 
     def _find_cluster(self, now: float) -> None:
         self._since_s = now if self._since_s is None else self._since_s
