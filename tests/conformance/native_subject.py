@@ -76,7 +76,7 @@ class NativeSubject:
         self.server, self.hub = raw.server, make_hub(raw, self._fail, self._read_clocks)
         self.memcached = Memcached(self.server, ITEM_MAX)
         assert (self.server.native is not None) is self.is_native
-        self.hub.turn(lambda: raw.engine.set_state(NodeState.NORMAL))
+        self.hub.turn(lambda: raw.engine.failover.set_state(NodeState.NORMAL))
         peer = raw.engine.roster.peers["n2"]
         peer.hints = self._hints = Hints(peer.hints)
 

@@ -180,7 +180,7 @@ async def freeze(node: NodeProcess) -> None:
 async def test_read_repair_ends_its_comparisons_and_reads_continue(cluster: Cluster) -> None:
     settings = cluster("ab", 'request = "60s"\n[repair]\nread_chance = 1.0')
     async with running(settings) as (a, b):
-        repair, key = a.engine.read_repair, own_key(a)
+        repair, key = a.engine.router.read_repair, own_key(a)
         assert repair is not None
         await freeze(b)
         assert await ask(a, "GET", key) is None

@@ -1,4 +1,4 @@
-"""What the connections to other nodes need from the coordinator above them."""
+"""What the connections to other nodes need from the coordinator above them, one protocol for each job."""
 
 from __future__ import annotations
 
@@ -16,10 +16,156 @@ if TYPE_CHECKING:
     from trio_dynomite.protocol.messages import Accepts, Effects, Gap, GroupEntry, Report, RunEntry, Slots
 
 
-class Coordinator(Protocol):
-    """Decides where requests run, and hears what happens to peers."""
+class Ring(Protocol):
+    """Who has which slots, and who had them (`coordinator/routing/table.py`)."""
 
-    # The ring
+    @property
+    def is_changing(self) -> bool:
+        """Whether any part of the ring is still changing."""
+
+    def slots_held_by(self, name: str) -> set[int]:
+        """Return this node's slots of which a peer is a present or a former replica."""
+
+    def needed_among(self, unread: list[Peer], read: set[str]) -> list[Peer]:
+        """Return those of these peers that this node must read after a change of the ring."""
+
+
+class Primaries(Protocol):
+    """Chooses the primaries, and decides when they are ready (`coordinator/failover.py`)."""
+
+    def routes_changed(self, peer: Peer | None = None) -> None:
+        """Update all routes; or those of a peer that connected, disconnected or changed its state."""
+
+    def set_state(self, state: NodeState) -> None:
+        """Change this node's state."""
+
+    def needs_agreement_of(self, peer: Peer) -> bool:
+        """Whether this node must read a peer that does not serve, to act as a primary or to have quorums."""
+
+    def accepts(self, peer: Peer) -> Accepts:
+        """Return where this node serves as a replica of `peer`, and since when."""
+
+    def synced(self) -> None:
+        """Check which routes are ready, after this node has learned all that a peer knows."""
+
+
+class LinkListener(Protocol):
+    """Hears of connections that open and end (`coordinator/link_events.py`)."""
+
+    def peer_back(self, peer: Peer) -> None:
+        """A link has opened."""
+
+    def peer_gone(self, peer: Peer) -> None:
+        """A link has ended."""
+
+    def caller_gone(self, acceptor: Acceptor) -> None:
+        """A peer's connection to this node has ended."""
+
+
+class GroupServer(Protocol):
+    """Serves the requests of a peer's clients (`coordinator/forwarding/serving.py`)."""
+
+    def keys_to_fetch(self, groups: list[GroupEntry]) -> list[bytes]:
+        """Return the keys whose records should be in memory before these requests are served."""
+
+    def uses_to_fetch(self, groups: list[GroupEntry]) -> Uses:
+        """The same for their elements."""
+
+    def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
+        """Serve groups of requests that a peer forwards for its clients."""
+
+
+class CallServer(Protocol):
+    """Answers a peer's own questions (`coordinator/peer_calls.py`)."""
+
+    def serve(self, acceptor: Acceptor, asked: list[RunEntry]) -> None:
+        """Serve the requests of a peer."""
+
+    def lent_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]], /) -> list[int]:
+        """Return the places of a peer's questions for digests that are about lent keys."""
+
+
+class EffectSender(Protocol):
+    """Sends a primary's effects (`coordinator/replication/sending.py`)."""
+
+    def send_all(self) -> None:
+        """Send all effects now, including those that are held back."""
+
+
+class EffectReceiver(Protocol):
+    """Judges and notes the effects that a replica gets (`coordinator/replication/receiving.py`)."""
+
+    def takes(self, size: int, /) -> bool:
+        """Whether to accept this many more bytes although storage cannot write them."""
+
+    def counts(self, token: int, effects: Flat) -> bool:
+        """Whether the acknowledgement of a frame counts: its sender was a valid primary."""
+
+    def merged(self, origin: int, effects: Flat, token: int, *, relay: bool) -> None:
+        """The effects of a frame are merged. `relay`: other racks of this datacenter need them, too."""
+
+    def accepted(self, peer: Peer, token: int, sent: Effects, *, has_gaps: bool) -> None:
+        """A guarded frame of this primary is merged. `has_gaps`: it or an earlier one is not complete yet."""
+
+    def accepted_unguarded(self, effects: Flat) -> None:
+        """Another frame of a primary is merged."""
+
+
+class RecordGate(Protocol):
+    """Lets records leave only when their writes are settled (`coordinator/replication/unsettled.py`)."""
+
+    def hold_keys(self, keys: Sequence[bytes], send: Callable[[], None], again: Callable[[], None]) -> None:
+        """Call `send` when the records just read of these keys may leave, or `again` to read them anew."""
+
+    def hold_page(self, peer: Peer, page: Slots, send: Callable[[], None], again: Callable[[], None]) -> None:
+        """Like `hold_keys`, for a page of a sync. It may remove records."""
+
+    def fill_gaps(self, link: Link, gap: Gap) -> None:
+        """Send a peer the records that it asks for."""
+
+    def dropped(self, peer: Peer, effects: Flat) -> None:
+        """A peer has rejected a guarded frame, and has not merged it."""
+
+    def spare(self, effects: Flat, acks: int) -> None:
+        """A link has ended when only so many replicas had acknowledged these writes at `DC_ONE`."""
+
+
+class Coordinator(Protocol):
+    """Has a part for each of these jobs."""
+
+    @property
+    def table(self) -> Ring:
+        """Who has which slots, and who had them."""
+
+    @property
+    def failover(self) -> Primaries:
+        """Chooses the primaries, and decides when they are ready."""
+
+    @property
+    def link_events(self) -> LinkListener:
+        """Hears of connections that open and end."""
+
+    @property
+    def serving(self) -> GroupServer:
+        """Serves the requests of a peer's clients."""
+
+    @property
+    def calls(self) -> CallServer:
+        """Answers a peer's own questions."""
+
+    @property
+    def sender(self) -> EffectSender:
+        """Sends a primary's effects."""
+
+    @property
+    def receiver(self) -> EffectReceiver:
+        """Judges and notes the effects that a replica gets."""
+
+    @property
+    def unsettled(self) -> RecordGate:
+        """Lets records leave only when their writes are settled."""
+
+    # FORWARDER: all from here to the end of the file; the end of `coordinator/engine.py` has the new calls
 
     @property
     def is_changing(self) -> bool:

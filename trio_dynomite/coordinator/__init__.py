@@ -1,6 +1,6 @@
 """The coordinator: decides where each request runs, and answers it.
 
-Read `engine.py` and `execute.py` first, then the folders in the order of a request's way:
+Read `dispatch.py` and `execute.py` first, then the folders in the order of a request's way:
 
 * `requests/`: what every request has;
 * `routing/`: which node is primary for a key, and which have copies;
@@ -10,9 +10,12 @@ Read `engine.py` and `execute.py` first, then the folders in the order of a requ
 * `limits/`: memory, disk and deadlines;
 * `remote/`: nodes whose records are on a storage server.
 
-`Engine` makes these parts. Each receives what it needs, and submits commands through `requests/router.py`;
-only the backends (`requests/backend.py`) know the engine itself. These things happen in one place only:
+`assembly.py` makes these parts, and `engine.py` runs their turns. Each receives what it needs, and submits
+commands through `requests/router.py`; only the backends (`requests/backend.py`) know the engine itself. These
+things happen in one place only:
 
+* `failover.py`: a range gets another primary.
+* `adoption.py`: the node begins to use another ring.
 * `execute.py`: a command runs in Python, also within a script or transaction.
 * `forwarding/group.py`: requests go to another node. `final_reply` decides whether a write without a reply
   may have happened.
@@ -22,6 +25,6 @@ only the backends (`requests/backend.py`) know the engine itself. These things h
   calls `hold_keys` or `hold_page`; a call between nodes sets `reads_records`.
 * `loans/spanning.py`: a request is sent to the borrower.
 * `loans/recalls.py`: a command waits for a lent key. Whatever reads or writes a key without
-  `Engine.dispatch_to` asks `are_free`.
+  `Dispatcher.dispatch_to` asks `are_free`.
 * `moves/voting.py`: the plan of the ring gets its next version.
 """

@@ -118,12 +118,14 @@ class DiskBackend(Backend):
         if row.more_keys is None:
             return is_script(row, args)
         engine = self.engine
-        return len(engine.table.of_keys(row.keys(args))) == 1 and not reads_more_keys(engine, row, args)
+        return len(engine.table.of_keys(row.keys(args))) == 1 and not reads_more_keys(
+            engine.router, row, args
+        )
 
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command to `route`, and hold it if it lacks something there."""
         if row.has_one_key:
-            return self.engine.dispatch_to(route, row, args, caller)
+            return self.router.dispatch_to(route, row, args, caller)
         if not (self.may_hold_for_more(row, args) and self._can_wait(route, row, caller)):
             return self._submit_now(route, row, args, caller)
         passed = caller.steps if isinstance(caller, Forward) and caller.args is args else 0
@@ -144,7 +146,7 @@ class DiskBackend(Backend):
     def _submit_now(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         before, self._is_sorting = self._is_sorting, row.more_keys is not None
         try:
-            return self.engine.dispatch_to(route, row, args, caller)
+            return self.router.dispatch_to(route, row, args, caller)
         finally:
             self._is_sorting = before
 
@@ -153,7 +155,7 @@ class DiskBackend(Backend):
     ) -> bytes | None:
         self.engine.keyspace.scripts.must_stop = run.must_stop
         try:
-            return self.engine.dispatch_to(route, row, args, caller)
+            return self.router.dispatch_to(route, row, args, caller)
         finally:
             self.engine.keyspace.scripts.must_stop = None
 

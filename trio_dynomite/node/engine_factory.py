@@ -19,11 +19,11 @@ from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.config import Gossip, Settings
 from trio_dynomite.config.kinds import PRIMARIES
+from trio_dynomite.coordinator.assembly import assemble_engine
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.limits.deadlines import Deadlines
 from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.replication.read_repair import ReadRepair
-from trio_dynomite.coordinator.routing.table import make_routes
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.membership.member import Member
 from trio_dynomite.membership.settings import GossipSettings
@@ -101,7 +101,7 @@ def build_engine(
     engine = _make_engine(roster, settings)
     known = {member.name: Member.of(member, 0) for member in members}
     known[name] = Member.of(node, now_ms)
-    roster.members = Members(roster, known, engine.adopt, engine.moves.follow)
+    roster.members = Members(roster, known, engine.adoption.adopt, engine.moves.follow)
     engine.common.topics[LATECOMERS] = Topic(roster.latecomers.entries, roster.latecomers.hear)
     engine.moves.learning.rate = settings.repair.move_rate
     engine.moves.proposals.weights = {one.name: one.weight for one in settings.nodes}
@@ -111,7 +111,7 @@ def build_engine(
         engine.repair.interval_s, engine.repair.rate = settings.repair.interval, settings.repair.rate
         engine.repair.tombstones.grace_s = settings.repair.tombstone_grace
     if settings.repair.read_chance and not store.capabilities.is_remote:
-        engine.read_repair = ReadRepair(engine.quorums.comparing, rng, settings.repair.read_chance)
+        engine.router.read_repair = ReadRepair(engine.quorums.comparing, rng, settings.repair.read_chance)
     engine.eviction.configure(limit=settings.limits.max_memory, policy=settings.limits.max_memory_policy)
     return engine
 
@@ -120,9 +120,8 @@ def _make_engine(roster: Roster, settings: Settings) -> Engine:
     """Make the engine, with the backend for its store. Each backend is imported only if it is needed."""
     store, able = roster.store, roster.store.capabilities
     make = partial(
-        Engine,
+        assemble_engine,
         roster,
-        make_routes(roster.own.view, roster.node, roster.peers, roster.keyspace),
         Deadlines(settings.timeouts.request, roster),
         Load(settings.limits.requests_in_flight, settings.limits.request_bytes),
     )
@@ -132,7 +131,7 @@ def _make_engine(roster: Roster, settings: Settings) -> Engine:
 
         assert isinstance(store, PassthroughStore)
         engine = make(NoRepair(roster))
-        engine.use(PlainCache(engine, store))
+        engine.router.use(PlainCache(engine.router, engine, store))
         return engine
     engine = make(AntiEntropy(roster))
     if able.is_remote:
@@ -140,11 +139,11 @@ def _make_engine(roster: Roster, settings: Settings) -> Engine:
         from trio_dynomite.storage.remote.store import RemoteStore
 
         assert isinstance(store, RemoteStore)
-        engine.use(ServerBackend(engine, store, settings.memcached.warm_up))
+        engine.router.use(ServerBackend(engine.router, engine, store, settings.memcached.warm_up))
     elif not able.is_in_memory:
         from trio_dynomite.coordinator.disk_backend import DiskBackend
 
-        engine.use(DiskBackend(engine))
+        engine.router.use(DiskBackend(engine.router, engine))
     return engine
 
 

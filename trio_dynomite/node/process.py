@@ -313,8 +313,8 @@ class NodeProcess:
             start_soon("client handshakes", self.handshakes.run)
             start_soon("peer handshakes", self.peer_handshakes.run)
         await start("hinted handoff", self._hand_off_hints)
-        if self.engine.read_repair is not None:
-            await start("read repair", partial(self._repair_reads, self.engine.read_repair))
+        if self.engine.router.read_repair is not None:
+            await start("read repair", partial(self._repair_reads, self.engine.router.read_repair))
         await start("peer listener", self.listeners.serve_peers)
         await start("gossip", self.gossip.run)
         await start("peer connections", self.supervisors.run)
@@ -323,7 +323,7 @@ class NodeProcess:
         await self.is_normal.wait()
         if self.admin.was_drained:  # not earlier: peers take a node in STANDBY to have its data
             self.admin.was_drained = False
-            self.hub.turn(lambda: self.engine.set_state(NodeState.STANDBY))
+            self.hub.turn(lambda: self.engine.failover.set_state(NodeState.STANDBY))
         while self.engine.moves.awaits_rack:
             self._has_plan = trio.Event()
             await self._has_plan.wait()
@@ -381,7 +381,7 @@ class NodeProcess:
         """Begin to join the cluster, and wake the node for its periodic work."""
         if self.storage is not None:
             self.engine.keyspace.clock.observe(self.engine.store.newest)
-        self.hub.turn(lambda: self.engine.set_state(NodeState.JOINING))
+        self.hub.turn(lambda: self.engine.failover.set_state(NodeState.JOINING))
         self.raw.ticker.begin()
         await self.alarm.run(task_status=task_status)
 

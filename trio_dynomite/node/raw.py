@@ -63,7 +63,7 @@ class RawNode:
         self.sentinel_port = SentinelPort(self.server)
         self.ticker = Ticker(self._tick, lambda: self.server.due_s, self._beat, self._beat_due_s, _ignore)
         self.ticker.on_late = self.engine.was_late
-        self.engine.on_state = self._on_state
+        self.engine.failover.on_state = self._on_state
         self.engine.roster.on_busy = self.gossip.say_busy
         self.engine.disk.on_unstored = self.server.withhold
 

@@ -148,7 +148,7 @@ def arrange(
     """Choose an end for each listing. Return None if there is none, or the transaction must be divided."""
     places = [at for at, (row, _) in enumerate(requests) if row.spread is Spread.KEYSPACE]
     is_divided = any([row.is_module or (row.write and not is_on_keys(row)) for row, _ in requests])
-    if is_divided or not (places and engine.may_borrow):
+    if is_divided or not (places and engine.router.may_borrow):
         return None
     writes = dict(_written(requests, databases, number_of))
     first, last = min(writes, default=len(requests)), max(writes, default=-1)

@@ -242,10 +242,12 @@ class NativeServer:
 
     def _repair_reads(self) -> None:
         engine = self.server.engine
-        assert engine.read_repair is not None
+        assert engine.router.read_repair is not None
         for keys in self.core.sampled:
             for route in engine.table.of_keys(keys):
-                engine.read_repair.compare(route, [key for key in keys if engine.table.of_key(key) is route])
+                engine.router.read_repair.compare(
+                    route, [key for key in keys if engine.table.of_key(key) is route]
+                )
         self.core.sampled.clear()
 
     def flushed(self) -> None:
@@ -309,7 +311,7 @@ def _prepare(
             return None
         if row.more_keys is not None:
             return None  # the core fetches, recalls and compares only the keys that a request names
-        if server.engine.backend.may_hold_for_more(row, args):
+        if server.engine.router.backend.may_hold_for_more(row, args):
             return None
         may_compare = not row.write and (session is None or session.read_level)
         if may_compare and (row is TRY_READING or script_of(server.engine.keyspace, row, args)):
@@ -328,7 +330,7 @@ def _prepare(
                 return None
             if not is_free or session.database or row.name in NAME_DATABASES or max(args) >= MARK:
                 row, args = for_nodes(session, row, args, session.database)
-                if compares_first(server.engine, row, args, session):
+                if compares_first(server.engine.router, row, args, session):
                     return None
     except CommandError:
         return None
@@ -380,8 +382,8 @@ def native_server(server: Server) -> NativeServer | None:
         placer, engine.executor, engine.sender, engine.eviction, engine.written_keys.notice, NOT_READ
     )
     core = Core(runner, Tallies(perf_counter_ns), engine.turn, partial(_log_slow, server), failure_of)
-    core.script_announces = partial(of_script, engine)
-    core.read_chance = 0.0 if engine.read_repair is None else engine.read_repair.chance
+    core.script_announces = partial(of_script, engine.router)
+    core.read_chance = 0.0 if engine.router.read_repair is None else engine.router.read_repair.chance
     native = NativeServer(core, server, Bundles(core, engine.forwarder, engine.quorums))
     core.when_here, core.when_writable, core.is_wary = native.when_here, store.when_writable, store.is_wary
     engine.serving.bundles = native.for_groups

@@ -232,7 +232,7 @@ class Session(Paced):
         engine, rows = self.server.engine, filter(None, map(find, commands))
         if self.user is self.server.users.stranger:
             return [], (), False
-        names = [name for args in commands for name in keys_here(engine, args, self.database)]
+        names = [name for args in commands for name in keys_here(engine.router, args, self.database)]
         writes = engine.store.is_congested and any([guards.writes(self, row) for row in rows])
         return names, uses_of(commands, self.database), writes
 
@@ -248,7 +248,7 @@ class Session(Paced):
         """Run commands; those from the first on that might go to another node together, if that is wanted."""
         out: list[bytes] = []
         server, engine, queue, joints = self.server, self.server.engine, self._queue, self.lanes.joints
-        row_of, locate, submit_to = QUICK.get, engine.table.locate, engine.submit_to
+        row_of, locate, submit_to = QUICK.get, engine.table.locate, engine.router.submit_to
         is_special, first_renamed = self.modes or server.modes or self._is_late, self._first_renamed
         counts: dict[str, int] = {}
         last: Row | None = None
@@ -413,12 +413,12 @@ class Session(Paced):
             if self.database or row.name in _CHANGED or max(args) >= MARK:
                 reply = self._submit_changed(row, args)
             else:
-                reply = self.server.engine.submit(row, args, self)
+                reply = self.server.engine.router.submit(row, args, self)
             self._is_apart = was_apart
             if reply is None and row.blocking is not None:
                 self.last_blocking = row, args
             if reply is None and row.write:
-                self.unanswered.add_requests(self.server.engine, [(row, args)])
+                self.unanswered.add_requests(self.server.engine.router, [(row, args)])
         self.server.statistics.tallies.ran(self, row.name, args, perf_counter() - started)
         return reply
 
@@ -436,7 +436,7 @@ class Session(Paced):
         except CommandError as refusal:
             self.server.statistics.tallies.failed(row.name, str(refusal))
             return replies.error(str(refusal))
-        return self.server.engine.submit(*request, self)
+        return self.server.engine.router.submit(*request, self)
 
     def _execute_tracked(self, row: Row, args: list[bytes]) -> bytes | None:
         table = self.server.tracking
@@ -513,9 +513,9 @@ class Session(Paced):
         if self.server.engine.spanning.are_at_borrower(self.lanes, len(self._queue)):
             return False
         if self.transaction is None:
-            return self.unanswered.hold_requests(self.server.engine, [(row, args)])
+            return self.unanswered.hold_requests(self.server.engine.router, [(row, args)])
         return row.name == "exec" and self.unanswered.hold_requests(
-            self.server.engine, self.transaction.requests
+            self.server.engine.router, self.transaction.requests
         )
 
     @property

@@ -158,12 +158,14 @@ def _submit(
     commands = [
         _for_nodes(session, *one, shares=not watched) for one in zip(requests, databases, strict=True)
     ]
-    submit = partial(atomic.submit_transaction, session.server.engine, extended(commands), watched, session)
+    submit = partial(
+        atomic.submit_transaction, session.server.engine.router, extended(commands), watched, session
+    )
     if watched and (new := [args for row, args in requests if session.server.scripts.is_new(row.name, args)]):
         submit = partial(reply_of, session, partial(_share_after, session, submit, new), stalls=True)
     reply = session.server.tracking.submit_transaction(session, requests, submit) if is_tracked else submit()
     if reply is None:
-        session.unanswered.add_requests(session.server.engine, requests)
+        session.unanswered.add_requests(session.server.engine.router, requests)
     _count(session, requests, perf_counter() - started)
     return reply
 
@@ -340,7 +342,7 @@ class Execution:
     def _needs_earlier_writes(self, step: list[int]) -> bool:
         requests = [self.requests[at] for at in step]
         calls = any([row.name in _CALLS for row, _ in requests])
-        return calls or self._writes(step) or bool(of_requests(self.session.server.engine, requests))
+        return calls or self._writes(step) or bool(of_requests(self.session.server.engine.router, requests))
 
     def _tracks(self, step: list[int]) -> bool:
         """Whether the reads of a step are remembered: all of them, if the client may cache one."""

@@ -230,7 +230,7 @@ class SimNode:
         self.is_open = True
         self._note_run()
         self.engine.keyspace.clock.observe(self.engine.store.newest)
-        self.engine.set_state(NodeState.JOINING)
+        self.engine.failover.set_state(NodeState.JOINING)
         self.raw.gossip.send = self._send_datagram
         run_number = self.run_number
         begin_ticks = partial(self.run_turn(), self.raw.ticker.begin)

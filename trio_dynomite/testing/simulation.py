@@ -109,7 +109,11 @@ class Simulation:
 
         `lanes` belong to the connection of the command; by default all such calls share one."""
         return self._submit(
-            name, level, on_reply, lambda engine, client: engine.submit(lookup(args), args, client), lanes
+            name,
+            level,
+            on_reply,
+            lambda engine, client: engine.router.submit(lookup(args), args, client),
+            lanes,
         )
 
     def transact(
@@ -127,7 +131,7 @@ class Simulation:
             name,
             level,
             on_reply,
-            lambda engine, client: submit_transaction(engine, commands, watched or [], client),
+            lambda engine, client: submit_transaction(engine.router, commands, watched or [], client),
             lanes,
         )
 
@@ -136,7 +140,7 @@ class Simulation:
     ) -> Client:
         """As `call`, for the versions of keys, as WATCH reads them."""
         return self._submit(
-            name, level, on_reply, lambda engine, client: versions(engine, keys, client), lanes
+            name, level, on_reply, lambda engine, client: versions(engine.router, keys, client), lanes
         )
 
     def _submit(

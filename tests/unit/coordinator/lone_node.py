@@ -36,7 +36,7 @@ class Lone:
         """The decoded reply to a command."""
         found: list[bytes] = []
         client = Client(Level.DC_ONE, Level.DC_ONE, found.append, resp=resp)
-        reply = self.engine.submit(lookup(list(args)), list(args), client)
+        reply = self.engine.router.submit(lookup(list(args)), list(args), client)
         for _ in range(1000):
             if reply is not None or found:
                 break
@@ -64,7 +64,7 @@ def lone_node(partitioner: str = "slots", make_store: MakeStore = memory_store) 
         lambda ring: make_store(ring.slot),
     )
     engine.begin(EPOCH_MS, 0.0)
-    engine.set_state(NodeState.NORMAL)
+    engine.failover.set_state(NodeState.NORMAL)
     lone = Lone(engine)
     lone.turn()
     return lone

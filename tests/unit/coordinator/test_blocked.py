@@ -394,7 +394,9 @@ def test_transaction_never_blocks_and_wakes_blocked_clients_only_at_its_end(clus
     client = Client(QUORUM, QUORUM, answers.append)
 
     def submit() -> None:
-        reply = submit_transaction(node.engine, [(lookup(args), args) for args in requests], [], client)
+        reply = submit_transaction(
+            node.engine.router, [(lookup(args), args) for args in requests], [], client
+        )
         if reply is not None:
             client.done(reply)
 

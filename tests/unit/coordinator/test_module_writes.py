@@ -103,14 +103,14 @@ class Node:
             ]
         )
         self.store.module_commands = frozenset([row.name for row in learn(rows)])
-        self.engine.set_state(NodeState.NORMAL)
+        self.engine.failover.set_state(NodeState.NORMAL)
         self.lone.turn()
 
     def submit(self, *args: bytes, resp: int = 2, level: Level = Level.DC_QUORUM) -> list[bytes]:
         """What the client is told, as soon as it is."""
         said: list[bytes] = []
         client = Client(level, level, said.append, resp=resp)
-        reply = self.engine.submit(lookup(list(args)), list(args), client)
+        reply = self.engine.router.submit(lookup(list(args)), list(args), client)
         return said if reply is None else [reply]
 
     def settle(self) -> None:

@@ -150,7 +150,7 @@ def test_writes_at_dc_one_are_spared_in_both_parts_of_a_divided_route() -> None:
     assert node.engine.table.of_key(A.encode()) is not node.engine.table.of_key(B.encode())
 
     lost = [part for key in (A, B) for part in (PUT, 0, key.encode(), 1, b"1", 0)]
-    node.turn(lambda: node.engine.unreplicated(lost, 0))
+    node.turn(lambda: node.engine.unsettled.spare(lost, 0))
     assert [list(doubt.keys) for doubt in node.engine.doubts.open] == [[C.encode()]]
 
 
@@ -159,7 +159,7 @@ def test_a_replaced_primary_does_not_count_again_in_a_new_ring() -> None:
     simulation, (first, second, third) = cluster.simulation, cluster.names
     token, engine = simulation.nodes[first].engine.roster.peers[third].token, simulation.nodes[third].engine
     effects = engine.replica.records_of([A.encode()])
-    assert engine.counts(token, effects)
+    assert engine.receiver.counts(token, effects)
     simulation.isolate([first])
     simulation.run_for(1.5)
     cluster.write(second, f"SET {A} 95; SET {C} 105")
@@ -168,5 +168,5 @@ def test_a_replaced_primary_does_not_count_again_in_a_new_ring() -> None:
     simulation.isolate([first])
     for _ in range(100):
         simulation.run_for(0.002)
-        assert not engine.counts(token, effects)
+        assert not engine.receiver.counts(token, effects)
     assert "d" in engine.table.view.nodes

@@ -43,7 +43,7 @@ def test_quorum_read_includes_a_write_that_arrives_in_the_same_loop_iteration(
 
     def turn() -> None:
         args = [b"GET", b"k"]
-        assert node.engine.submit(lookup(args), args, client) is None
+        assert node.engine.router.submit(lookup(args), args, client) is None
         store = node.engine.keyspace.store
         store.merge(store.slot_of(b"k"), b"k", record)
 

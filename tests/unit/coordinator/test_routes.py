@@ -41,7 +41,7 @@ class Cluster:
     def __attrs_post_init__(self) -> None:
         self.engine = build_engine(layout(*self.racks), ME, EPOCH_MS, lambda event, **facts: None, Random(1))
         self.engine.begin(EPOCH_MS, 100.0)
-        self.engine.set_state(NodeState.NORMAL)
+        self.engine.failover.set_state(NodeState.NORMAL)
         for name in self.engine.roster.peers:
             self.up(name)
         self.agree()
@@ -53,12 +53,12 @@ class Cluster:
         peer = self.peer(name)
         peer.liveness, peer.state = Liveness.UP, state
         peer.link = Link(self.engine.roster, peer, Silence(), is_open=True)
-        self.engine.routes_changed()
+        self.engine.failover.routes_changed()
 
     def away(self, name: str, liveness: Liveness) -> None:
         peer = self.peer(name)
         peer.liveness, peer.link = liveness, None
-        self.engine.routes_changed()
+        self.engine.failover.routes_changed()
 
     def agree(self, *names: str) -> None:
         """These peers' word is fresh, and they agree with all that we think."""
@@ -66,7 +66,7 @@ class Cluster:
             peer = self.peer(name)
             peer.synced, peer.grants_lease, peer.leased_s = True, True, self.engine.turn.mono_s
             peer.agreed = frozenset(range(len(self.engine.table.routes)))
-        self.engine.synced()
+        self.engine.failover.synced()
 
 
 @pytest.fixture
@@ -114,7 +114,7 @@ def test_only_normal_nodes_are_primary_or_serve(cluster: Cluster, state: NodeSta
 
 
 def test_node_in_standby_is_no_primary_and_serves_no_reads(cluster: Cluster) -> None:
-    cluster.engine.set_state(NodeState.STANDBY)
+    cluster.engine.failover.set_state(NodeState.STANDBY)
 
     assert not any(
         route.is_primary or route.serves or route.is_ready for route in cluster.engine.table.routes
@@ -127,7 +127,7 @@ def test_a_primary_is_ready_once_a_majority_agrees(cluster: Cluster) -> None:
     led = [route for route in cluster.engine.table.routes if route.is_primary]
     for peer in cluster.engine.roster.peers.values():
         peer.unsync()
-    cluster.engine.synced()
+    cluster.engine.failover.synced()
     assert not any(route.is_ready for route in led)
     cluster.agree(SECOND)
 
@@ -137,7 +137,7 @@ def test_a_primary_is_ready_once_a_majority_agrees(cluster: Cluster) -> None:
 def test_a_primary_whose_replicas_disagree_is_not_ready(cluster: Cluster) -> None:
     for peer in cluster.engine.roster.peers.values():
         peer.agreed = frozenset()
-    cluster.engine.synced()
+    cluster.engine.failover.synced()
 
     assert not any(route.is_ready for route in cluster.engine.table.routes)
 
@@ -179,14 +179,14 @@ def test_new_primary_waits_for_a_sync_only_on_the_routes_that_it_takes_over(clus
 
 def test_replica_names_the_view_since_which_it_accepts_a_primary_again(cluster: Cluster) -> None:
     engine = cluster.engine
-    ((number, _),) = engine.accepts(cluster.peer(THIRD))
-    of_second = engine.accepts(cluster.peer(SECOND))
+    ((number, _),) = engine.failover.accepts(cluster.peer(THIRD))
+    of_second = engine.failover.accepts(cluster.peer(SECOND))
     cluster.away(THIRD, Liveness.DOWN)
-    assert not engine.accepts(cluster.peer(THIRD))
+    assert not engine.failover.accepts(cluster.peer(THIRD))
     cluster.up(THIRD)
 
-    assert engine.accepts(cluster.peer(THIRD)) == ((number, engine.own.view_number),)
-    assert engine.accepts(cluster.peer(SECOND)) == of_second
+    assert engine.failover.accepts(cluster.peer(THIRD)) == ((number, engine.own.view_number),)
+    assert engine.failover.accepts(cluster.peer(SECOND)) == of_second
 
 
 def test_node_whose_peers_are_down_serves_only_dc_one(cluster: Cluster) -> None:
@@ -223,7 +223,7 @@ def test_syncing_replica_counts_for_writes_and_not_for_reads(cluster: Cluster) -
 
 def test_view_number_grows_only_with_a_change_of_primary(cluster: Cluster) -> None:
     before = cluster.engine.own.view_number
-    cluster.engine.routes_changed()
+    cluster.engine.failover.routes_changed()
     cluster.away(SECOND, Liveness.LIMBO)
     assert cluster.engine.own.view_number == before
     cluster.away(SECOND, Liveness.DOWN)

@@ -129,7 +129,7 @@ def test_in_a_transaction_sort_reads_the_weights_of_any_primary(cluster: Simulat
         commands = [(lookup(list(args)), list(args))]
         first = sorted(cluster.nodes)[0]
         return in_turn(
-            cluster, first, lambda node, client: submit_transaction(node.engine, commands, [], client)
+            cluster, first, lambda node, client: submit_transaction(node.engine.router, commands, [], client)
         )
 
     first = sorted(cluster.nodes)[0]
@@ -199,7 +199,9 @@ def test_transaction_runs_only_while_its_watched_key_is_unchanged(cluster: Simul
             return in_turn(
                 cluster,
                 name,
-                lambda node, client: submit_transaction(node.engine, commands, [(first, seen)], client),
+                lambda node, client: submit_transaction(
+                    node.engine.router, commands, [(first, seen)], client
+                ),
             )
 
         assert run(before).startswith(b"*3\r\n:1\r\n-WRONGTYPE")
@@ -209,7 +211,7 @@ def test_transaction_runs_only_while_its_watched_key_is_unchanged(cluster: Simul
 
 def version_of(cluster: Simulation, name: str, key: bytes) -> int:
     """The half of an absent key's version that does not depend on the time."""
-    reply = in_turn(cluster, name, lambda node, client: versions(node.engine, [key], client))
+    reply = in_turn(cluster, name, lambda node, client: versions(node.engine.router, [key], client))
     return int(reply.removeprefix(b"*1\r\n:")) % (1 << 32)
 
 
@@ -243,5 +245,5 @@ def test_misrouted_request_of_a_peer_is_returned_without_running() -> None:
     for args in ([b"MGET", *keys], [b"MSET", keys[0], b"v", keys[1], b"v"], [b"DEL", *keys]):
         answers: list[bytes | None] = []
         request = Request(lookup(args), args, ONE, ONE, 2, None, ReplyTo(answers.append))
-        node.turn(partial(node.engine.submit, request.row, args, request))
+        node.turn(partial(node.engine.router.submit, request.row, args, request))
         assert answers == [None], args

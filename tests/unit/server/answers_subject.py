@@ -113,14 +113,14 @@ class Subject:
             peer.liveness, peer.state, peer.synced = Liveness.UP, NodeState.NORMAL, True
             peer.agreed = everything
             peer.link = Link(self.engine.roster, peer, Wire(), is_open=True, heard_s=self.engine.turn.mono_s)
-        self.engine.routes_changed()
+        self.engine.failover.routes_changed()
 
     def down(self, *names: str) -> None:
         """These peers are found dead."""
         for name in names:
             peer = self.peer(name)
             peer.liveness, peer.link = Liveness.DOWN, None
-        self.engine.routes_changed()
+        self.engine.failover.routes_changed()
 
 
 def without_peers(users: Users) -> PeerUsers:
@@ -154,7 +154,7 @@ def make_subject(
     server.native = None  # these tests look at the queues of the Python code
     server.peer_users = without_peers(server.users)  # those of a subject never answer
     subject = Subject(server)
-    engine.set_state(NodeState.NORMAL)
+    engine.failover.set_state(NodeState.NORMAL)
     subject.up(*engine.roster.peers)
     return subject
 

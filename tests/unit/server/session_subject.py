@@ -63,7 +63,7 @@ class Stage:
         engine = self.subject.engine
         for peer in engine.roster.peers.values():
             peer.leased_s, peer.grants_lease, peer.synced = engine.turn.mono_s, True, True
-        engine.synced()
+        engine.failover.synced()
         self.session = self.pipe.session = self.subject.server.open_session(self.pipe, "10.0.0.9:1", "here:1")
 
     def key_led_by(self, name: str, number: int = 0) -> bytes:

@@ -180,7 +180,7 @@ def test_a_primary_without_a_shard_port_is_not_listed_as_a_replica(without: int)
 
 
 def set_first(cluster: Cluster, state: NodeState) -> None:
-    cluster.turn(cluster.names[0], lambda: cluster.servers[cluster.names[0]].engine.set_state(state))
+    cluster.turn(cluster.names[0], lambda: cluster.servers[cluster.names[0]].engine.failover.set_state(state))
     cluster.pass_time(1)
 
 

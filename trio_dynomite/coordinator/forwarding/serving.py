@@ -12,7 +12,7 @@ from trio_dynomite.cluster.acceptor import Answer
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import QUICK, find
 from trio_dynomite.coordinator.forwarding.parts import Here, Replies, keys_here, route_of, row_of, undone
-from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
+from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.coordinator.routing.routes import UNREACHABLE
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.forwarding.bundles import Bundles
     from trio_dynomite.coordinator.requests.router import Router
+    from trio_dynomite.data.uses import Uses
     from trio_dynomite.protocol.messages import GroupEntry
     from trio_dynomite.turn import Turn
 
@@ -84,6 +85,7 @@ class Serving:
     counters: Counters
     name: str
     """This node's."""
+    update_time: Callable[[], None]
     bundles: Callable[[], Bundles | None] = lambda: None
     """Returns what runs groups in the native core, if that may run any now."""
 
@@ -99,8 +101,13 @@ class Serving:
                 keys += [key for args in requests for key in keys_here(self.router, args)]
         return keys
 
+    def uses_to_fetch(self, groups: list[GroupEntry]) -> Uses:
+        """The same for their elements."""
+        return uses_of(args for group in groups for args in group.requests)
+
     def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
         """Serve the groups of one GROUPS frame, if this node can do so alone now."""
+        self.update_time()
         refused = acceptor.refused
         for group in groups:
             requests, lane, again, until_ms = group.requests, group.lane, group.again, group.until_ms

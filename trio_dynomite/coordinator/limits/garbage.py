@@ -165,7 +165,7 @@ class EarlyCollection:
         connected = [peer.name for peer in roster.peers.values() if peer.is_open]
         cutoff_ms = roster.clocks.slowest_ms(connected, roster.turn.now_ms, roster.turn.mono_s)
         cutoff_ms -= _EXPIRY_MS if len(store.expiry_index) else 0
-        roster.coordinator.send_batches()
+        roster.coordinator.sender.send_all()
         garbage, hidden = slots_with_garbage(store), store.hidden
         lent_ms = min([cutoff_ms, *[milliseconds(stamp) for _, stamp in hidden.records.values()]])
         self._ask_about(garbage - hidden.slots, cutoff_ms, may_leave_out=may_leave_out)
@@ -281,7 +281,7 @@ class EarlyCollection:
         slots = [slot for slot in opened if slot not in lent]
         if is_valid and slots:
             self.tombstones.adopt_all(slots, cutoff)
-            self.roster.coordinator.send_batches()
+            self.roster.coordinator.sender.send_all()
             for peer, equal in question.equal.items():
                 if peer.link is question.links[peer]:
                     call = RaiseCutoff(pack(cutoff), list(filter(equal.__contains__, slots)))

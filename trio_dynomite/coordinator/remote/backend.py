@@ -83,7 +83,7 @@ class ServerBackend(Backend):
         fetches_itself = row.blocking is not None or row.gather is not Gather.NO
         if fetches_itself and (refusal := self.store.refusal(row.keys(args))) is not None:
             return error(refusal)  # or the server would end the connection
-        return self.engine.dispatch(row, args, caller)
+        return self.router.dispatch(row, args, caller)
 
     def may_hold(self, row: Row, args: list[bytes]) -> bool:
         """As in `Backend`. A read of one key may be overtaken, except on that key."""
@@ -96,19 +96,19 @@ class ServerBackend(Backend):
         """Route a command to `route`, after fetching the records that are missing."""
         engine = self.engine
         if row.has_one_key and args[row.first] in self.store.cache.young and not self.warmup.is_on:
-            return engine.dispatch_to(route, row, args, caller)  # most of all requests
+            return self.router.dispatch_to(route, row, args, caller)  # most of all requests
         if row.waits_if is not None and row.waits_if(args):
-            return engine.long_restores.submit(route, row, args, caller)
+            return engine.router.long_restores.submit(route, row, args, caller)
         is_held = (lanes := caller.lanes) and lanes.hold_command(route, row)
         is_here = route.is_ready if row.write else route.serves
         if is_held or not is_here:
             if is_here and lanes and lanes.of(route).waits_here and not row.is_module:
                 self._fetch_ahead(route, row, args, caller)
-            return engine.elsewhere(route, row, args, caller)
+            return engine.router.elsewhere(route, row, args, caller)
         missing = [] if row.is_module else self._missing(row, args)
         if not (missing or row.is_module):
             return self._submit_cached(route, row, args, caller)
-        if engine.lent and engine.recalls.holds(route, row, args, caller):
+        if engine.router.lent and engine.recalls.holds(route, row, args, caller):
             return None  # before the server can get it
         if row.is_module:
             return modules.run(
@@ -128,7 +128,7 @@ class ServerBackend(Backend):
     def _submit_cached(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Handle a command whose records are in memory. A cold cache may have to ask other replicas."""
         if not (self.warmup.is_on and self.warmup.holds(route, row, args, caller)):
-            return self.engine.dispatch_to(route, row, args, caller)
+            return self.router.dispatch_to(route, row, args, caller)
         request = self._hold(route, row, args, caller)
         self.warmup.ask(route, request, partial(self.engine.written_keys.resume, request))
         return None
@@ -141,7 +141,7 @@ class ServerBackend(Backend):
         if (refusal := store.refusal(missing)) is not None:
             return error(refusal)
         if row.name == "set" and len(args) == _PLAIN_SET and _may_overwrite(store, args[1]):
-            reply = engine.dispatch_to(route, row, args, caller)
+            reply = self.router.dispatch_to(route, row, args, caller)
             store.overwritten(args[1])
             return reply
         if (full := over_limit(engine.load, caller)) is not None:

@@ -252,7 +252,7 @@ class ServerEviction:
         row, engine = lookup(args), self.engine
         self._asked += 1
         caller = Request(row, args, Level.DC_ONE, Level.DC_ONE, 2, Lanes(), ReplyTo(self._answered))
-        if (reply := engine.submit(row, args, caller)) is not None:
+        if (reply := engine.router.submit(row, args, caller)) is not None:
             self._answered(reply)
 
     def _answered(self, reply: bytes) -> None:

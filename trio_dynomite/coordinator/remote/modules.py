@@ -242,7 +242,7 @@ class ModuleRead(Request):
             self.done(_NO_MORE)
             return
         request = [PROBE.name.encode(), *self.keys]
-        reply = self.engine.submit_to(route, PROBE, request, self._step(self._proven))
+        reply = self.engine.router.submit_to(route, PROBE, request, self._step(self._proven))
         if reply is not None:
             self._proven(reply)
 

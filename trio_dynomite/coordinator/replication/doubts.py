@@ -122,7 +122,7 @@ class Doubts:
         for route in doubt.routes:
             route.is_in_doubt, self.has_changed = bool(self.on([route])), True
         if len(doubt.routes) > 1:  # the next doubt may not have all of them
-            self.roster.turn.soon(self.roster.coordinator.synced)
+            self.roster.turn.soon(self.roster.coordinator.failover.synced)
 
     def spare(self, doubts: list[Doubt], keys: Collection[bytes]) -> None:
         """Never withdraw these keys."""
@@ -182,7 +182,7 @@ class Doubts:
             self.fence(doubt.routes)
         if event:
             self.roster.log(event, keys=len(doubt.keys))
-        self.roster.coordinator.synced()
+        self.roster.coordinator.failover.synced()
         self._wake()
 
     @property

@@ -164,4 +164,4 @@ class UnconfirmedWrites:
         del self.open[route]
         route.has_unconfirmed = False
         if route.is_primary:
-            self.roster.coordinator.synced()
+            self.roster.coordinator.failover.synced()

@@ -243,6 +243,15 @@ class Unsettled:
         peer.agreed -= {route.number for route in self.table.by_route(effects)}
         peer.hints.append(self.roster.node.id, effects)
 
+    def primaries_changed(self) -> None:
+        """Find out what has become of the last writes of the former primaries."""
+        self.unconfirmed.ask()
+
+    def ring_changed(self) -> None:
+        """Move the writes whose outcome is open to their new routes."""
+        self.doubts.ring_changed()
+        self.unconfirmed.ring_changed()
+
     # Records
 
     def is_writing(self, route: Route) -> bool:
@@ -343,7 +352,7 @@ class Unsettled:
         peer, filling = link.peer, self.roster.replica.filling
         agrees = _agrees(peer, route)
         if agrees and self._guarded(route) and not any([one.is_retired for one in self._pending]):
-            self.roster.coordinator.send_batches()
+            self.roster.coordinator.sender.send_all()
             if not route.is_in_doubt:
                 self._send_missing(route, peer)
                 filling(link, gap)()
@@ -409,6 +418,11 @@ class Unsettled:
         if self.is_writing(route):
             clocks.append(self._first_since(route))
         return min(clocks, default=None)
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a tick may have work."""
+        return self.doubts.is_busy or bool(self.unconfirmed.open)
 
     @property
     def _has_keys(self) -> bool:

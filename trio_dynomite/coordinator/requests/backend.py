@@ -1,7 +1,7 @@
 """What a node's kind of storage adds to the way of a request.
 
-The engine gives each request to its backend first. The backend answers it, has `Forwarder.hold` keep it until
-its records are here, or dispatches it: then the engine routes and runs it as if all records were in memory.
+Each request goes to the backend first. The backend answers it, has `Forwarder.hold` keep it until its records
+are here, or dispatches it: then it is routed and run as if all records were in memory.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
 
 
-class Dispatcher(Protocol):
+class Dispatching(Protocol):
     """Routes and runs the requests that need not wait for storage."""
 
     def dispatch(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
@@ -30,19 +30,17 @@ class Dispatcher(Protocol):
 class Backend:
     """The backend for records in memory, which adds nothing. The others change what they need."""
 
-    engine: Dispatcher
+    router: Dispatching
     joint_refusal: ClassVar[bytes | None] = None
     """The error for transactions, if the storage cannot run them."""
-    relies_on_hints: ClassVar[bool] = False
-    """Whether only hints bring a replica the writes that it has missed."""
 
     def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """As in `Router`."""
-        return self.engine.dispatch(row, args, caller)
+        return self.router.dispatch(row, args, caller)
 
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """As in `Router`."""
-        return self.engine.dispatch_to(route, row, args, caller)
+        return self.router.dispatch_to(route, row, args, caller)
 
     def may_hold(self, row: Row, args: list[bytes]) -> bool:
         """Whether a request may be held here for its records, so that later ones could overtake it."""

@@ -1,4 +1,4 @@
-"""What the parts of the coordinator need of the engine to submit a command, or a part of one."""
+"""What the parts of the coordinator need of the dispatcher to submit a command, or a part of one."""
 
 from __future__ import annotations
 

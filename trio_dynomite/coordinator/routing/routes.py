@@ -167,6 +167,11 @@ class Route:
         """The names of the present and the former replicas."""
         return set(self.placement.all).union(*[former.placement.all for former in self.formers])
 
+    @property
+    def is_shared(self) -> bool:
+        """Whether this node has or learns a copy, or watches the replicas change."""
+        return self.is_replica or self.is_learned or bool(self.formers or self.unsynced)
+
     def refresh(self, me: str, own: OwnState) -> None:
         """Update the route. `me` and `own` are this node's name and state."""
         is_normal, has_all_data = own.state is NodeState.NORMAL, own.has_all_data

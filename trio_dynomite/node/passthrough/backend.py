@@ -38,6 +38,7 @@ from trio_dynomite.storage.servers.pipe import LOST
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.coordinator.dispatch import Dispatcher
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.requests.request import Caller
@@ -126,12 +127,12 @@ class Asked:
 class PlainCache(Backend):
     """Has a server that keeps only values run the requests of one node. It dispatches none to the engine."""
 
+    router: Dispatcher
     engine: Engine
     store: PassthroughStore
     load: Load = field(init=False)
     turn: Turn = field(init=False)
     joint_refusal: ClassVar[bytes | None] = _NO_TRANSACTIONS
-    relies_on_hints: ClassVar[bool] = True
 
     def __attrs_post_init__(self) -> None:
         self.load, self.turn = self.engine.load, self.engine.turn
@@ -158,7 +159,7 @@ class PlainCache(Backend):
             return _NO_KEYS
         if len(routes) == 1 or self._are_here(row, routes, caller):
             return self.submit_to(routes[0], row, args, caller)
-        return CROSS_SLOT if row.spread is Spread.KEY else scatter.submit(self.engine, row, args, caller)
+        return CROSS_SLOT if row.spread is Spread.KEY else scatter.submit(self.router, row, args, caller)
 
     def _refusal(self, row: Row, args: list[bytes]) -> bytes | None:
         if row.name.startswith(("eval", "fcall")):
@@ -171,7 +172,7 @@ class PlainCache(Backend):
         stores_sorted = row.more_keys is not None and len(row.keys(args)) > 1
         if stores_sorted and patterns(args) and len(self.engine.table.routes) > 1:
             return CROSS_SLOT  # a replica that lacks a pattern's key would store another list
-        return CROSS_SLOT if reads_more_keys(self.engine, row, args) else None
+        return CROSS_SLOT if reads_more_keys(self.router, row, args) else None
 
     def _are_here(self, row: Row, routes: list[Route], caller: Caller) -> bool:
         """Whether this node's server can answer a read whose keys have different primaries."""
@@ -192,7 +193,7 @@ class PlainCache(Backend):
             return _NO_LEVEL
         elif route.serves and not ((lanes := caller.lanes) and lanes.hold(route)):
             return self._ask(route, row, args, caller)
-        return self.engine.elsewhere(route, row, args, caller)
+        return self.router.elsewhere(route, row, args, caller)
 
     def _write_rarely(
         self, route: Route, row: Row, args: list[bytes], caller: Caller, need: int

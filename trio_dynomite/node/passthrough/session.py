@@ -241,7 +241,7 @@ class PassthroughSession(Session):
         return at
 
     def _pass_on(self, data: bytes, count: int, replicated: Sequence[Replicated]) -> None:
-        cache: PlainCache = self.server.engine.backend  # type: ignore[assignment]
+        cache: PlainCache = self.server.engine.router.backend  # type: ignore[assignment]
         store, size = cache.store, len(data)
         group = Group(self, cache, size, replicated, count)
         self._queue.append(group)

@@ -93,7 +93,7 @@ def _follow_scripts(session: Session) -> None:
     """Publish the messages of scripts first, which may have been answered earlier in this turn."""
     engine = session.server.engine
     if engine.messages.waiting:
-        engine.send_batches()
+        engine.sender.send_all()
         engine.messages.publish()
 
 

@@ -80,7 +80,7 @@ def watch(session: Session, args: list[bytes]) -> bytes | None:
 
     engine = session.server.engine
     reply = intercept(
-        session, lambda: atomic.versions(engine, keys, session), lambda reply: place.done(noted(reply))
+        session, lambda: atomic.versions(engine.router, keys, session), lambda reply: place.done(noted(reply))
     )
     if reply is not None:
         return noted(reply)

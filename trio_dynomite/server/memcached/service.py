@@ -141,7 +141,7 @@ class Memcached:
     def _flush(self, number: int) -> None:
         if number == self._flushes:
             levels = (self.server.read_level, self.server.write_level)
-            ask(self.server.engine, TABLE[b"flushdb"], [b"flushdb"], levels, ReplyTo(self._flushed))
+            ask(self.server.engine.router, TABLE[b"flushdb"], [b"flushdb"], levels, ReplyTo(self._flushed))
 
     def _flushed(self, reply: bytes) -> None:
         """Handle the result of a delayed flush, which no client waits for."""

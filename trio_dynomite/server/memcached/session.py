@@ -151,7 +151,9 @@ class MemcachedSession(Paced):
     def submit(self, row: Row, args: list[bytes]) -> bytes | None:
         """Have the coordinator run a command. Return its reply, or None if it comes later."""
         engine, name = self.server.engine, name_of(0, args[0])
-        return engine.submit_to(engine.table.locate(name), row, [NAMES[row.name], name, *args[1:]], self)
+        return engine.router.submit_to(
+            engine.table.locate(name), row, [NAMES[row.name], name, *args[1:]], self
+        )
 
     def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:
         """`reply` may be sent when `batch` has `need` acknowledgements. It may be joined with others."""

@@ -45,7 +45,7 @@ class Sentinel:
     """The names that clients have asked for, the latest last."""
 
     def __attrs_post_init__(self) -> None:
-        self.engine.on_routes = self.look
+        self.engine.failover.on_routes = self.look
 
     @property
     def listed_names(self) -> list[bytes]:

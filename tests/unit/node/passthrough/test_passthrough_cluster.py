@@ -279,7 +279,7 @@ def test_a_returning_primary_waits_for_the_hints_of_a_drained_peer() -> None:
         simulation.call(holder, Level.DC_ONE, [b"SET", key, b"1000"], lambda reply: None)
     simulation.run_for(1)
     drained = simulation.nodes[holder]
-    drained.turn(lambda: drained.engine.set_state(NodeState.STANDBY))
+    drained.turn(lambda: drained.engine.failover.set_state(NodeState.STANDBY))
     simulation.run_for(1)
     simulation.network.heal()
     replies: list[bytes] = []
@@ -308,7 +308,7 @@ def test_a_node_with_incomplete_hints_flushes_its_cache() -> None:
 def test_replicas_run_a_write_of_several_keys_while_a_peer_is_drained() -> None:
     simulation = cluster(5)
     drained = simulation.nodes[NAMES[2]]
-    drained.turn(lambda: drained.engine.set_state(NodeState.STANDBY))
+    drained.turn(lambda: drained.engine.failover.set_state(NodeState.STANDBY))
     simulation.run_for(3)
     simulation.ask(NAMES[0], Level.DC_ONE, b"SET", b"{t}1", b"v")
     assert simulation.ask(NAMES[0], Level.DC_QUORUM, b"RENAME", b"{t}1", b"{t}2") == b"+OK\r\n"

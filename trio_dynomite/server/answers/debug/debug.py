@@ -150,7 +150,7 @@ def _asked_of_keys(
     engine = session.server.engine
     reply = intercept(
         session,
-        lambda: atomic.submit_transaction(engine, [*wanted], [], session),
+        lambda: atomic.submit_transaction(engine.router, [*wanted], [], session),
         lambda reply: place.done(made(reply)),
     )
     if reply is not None:

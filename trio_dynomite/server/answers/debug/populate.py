@@ -42,7 +42,7 @@ class Population:
         for number in range(self.made, end):
             value = (_VALUE % number).ljust(self.size, b"\0")
             args = [b"SETNX", b"%b:%d" % (self.prefix, number), value]
-            ask(self.engine, row, args, (self.write_level, self.write_level), self)
+            ask(self.engine.router, row, args, (self.write_level, self.write_level), self)
         self.made = end
         self.done(OK)
 

@@ -64,7 +64,9 @@ def count_fields(server: Server) -> Fields:
         **_loan_fields(engine),
         "internal_errors": engine.counters.internal_errors,
         "read_repairs": engine.counters.read_repairs,
-        "background_read_repairs": 0 if engine.read_repair is None else engine.read_repair.compared,
+        "background_read_repairs": 0
+        if engine.router.read_repair is None
+        else engine.router.read_repair.compared,
         "gaps_filled": engine.replica.gaps_filled,
         "repair_comparisons": engine.repair.compared,
         "repair_records": engine.repair.repaired,

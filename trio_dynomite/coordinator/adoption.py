@@ -1,0 +1,146 @@
+"""Adopt a ring: replace a node's peers and routes when the cluster map has changed.
+
+The invariants:
+
+1. It takes one turn, so no request sees two rings.
+2. Effects go to the replicas of the ring in which they were written.
+3. A route whose keys and replicas stay is kept. Any other is retired, and its requests are routed again.
+4. A new route remembers its former replicas, which its quorums need, too (`routing/joint_quorum.py`).
+5. Another ring ends all agreements, so each primary takes the steps of `failover.py` again.
+
+`moves/` decides when the ring changes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from attrs import define
+
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
+from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
+from trio_dynomite.coordinator.failover import Failover
+from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
+from trio_dynomite.coordinator.replication.sending import Sender
+from trio_dynomite.coordinator.replication.unsettled import Unsettled
+from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
+from trio_dynomite.model import Node, NodeState
+from trio_dynomite.topology.plan import FORMER
+from trio_dynomite.topology.view import View
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.roster import Roster
+
+
+@define(eq=False, repr=False)
+class Adoption:
+    """Changes the ring of one node."""
+
+    roster: Roster
+    table: RouteTable
+    sender: Sender
+    failover: Failover
+    unsettled: Unsettled
+    repair: AntiEntropy
+    read_your_writes: ReadYourWrites
+    on_adopted: Callable[[set[int]], None]
+    """Called with the slots that this node had before."""
+
+    def adopt(self, nodes: list[Node]) -> None:
+        """Use these nodes as the members of the cluster; this node is one of them.
+
+        It takes one turn. A node that has not served yet takes the former ring from the plan, or else from
+        the nodes that serve."""
+        roster, me = self.roster, self.roster.node.name
+        joined = [roster.make_peer(node) for node in nodes if node.name not in (me, *roster.peers)]
+        names = {node.name for node in nodes}
+        left = [peer for name, peer in roster.peers.items() if name not in names]
+        for peer in left:
+            del roster.peers[peer.name]
+        roster.peers.update({peer.name: peer for peer in joined})
+        for node in nodes:
+            if node.name != me:
+                roster.peers[node.name].node = node
+        roster.neighbours.members_changed()
+        view = self._view(nodes, self.table.view.epoch + 1)
+        self._set_table(make_routes(view, roster.node, roster.peers, roster.keyspace, self._before(view)))
+        changes = {"joined": [peer.name for peer in joined], "left": [peer.name for peer in left]}
+        roster.log("ring.adopted", epoch=view.epoch, members=len(nodes), ring=f"{view.ring:x}", **changes)
+        for peer in joined:
+            roster.members.on_joined(peer)
+        for peer in left:
+            self._let_go(peer)
+
+    def _view(self, nodes: list[Node], epoch: int) -> View:
+        return View.of(nodes, self.table.view.partitioner, epoch, spread=self.roster.settings.spreads)
+
+    def _before(self, view: View) -> RouteTable | None:
+        """Return the route table of the former ring."""
+        roster = self.roster
+        if roster.has_served:
+            return self.table
+        members = roster.members
+        if members.plans.plan is not None:
+            serving = members.plans.nodes(members.known, FORMER)
+        elif not members.has_seeds:
+            return None
+        elif roster.holdings.ring is not None and view.ranges == self.table.view.ranges:
+            return self.table  # no key moves, as when a member announces another port
+        else:
+            nodes = view.nodes.values()
+            serving = [one for one in nodes if members.state_of(members.known[one.name]) is NodeState.NORMAL]
+            racks = {one.rack for one in serving if one.tokens and one.datacenter == roster.node.datacenter}
+            if members.had_others and racks and roster.node.rack not in racks:
+                serving.append(view.nodes[roster.node.name])  # it is upgraded, and no new replica
+        if not any(node.tokens for node in serving):
+            return None
+        return make_routes(self._view(serving, 0), roster.node, roster.peers, roster.keyspace)
+
+    def _set_table(self, table: RouteTable) -> None:
+        """Use this route table from now on.
+
+        Effects that were written before go to the former replicas. If the ring is another one, all agreements
+        between replicas are void, and whatever waits is routed again."""
+        roster = self.roster
+        self.sender.send_all()
+        held = roster.replica.own_slots()
+        is_same = table.view.ring == self.table.view.ring
+        kept = set(table.routes)
+        ending = [route for route in self.table.routes if route not in kept]
+        primaries = [route.primary for route in ending if route.primary is not None and route.is_shared]
+        for route in ending:
+            route.retire()
+        self.table.become(table)
+        roster.own.view = table.view
+        roster.replica.forget_shared()
+        if not is_same:
+            own = roster.replica.own_slots()
+            if own != held or any([route.is_replica and route.formers for route in table.routes]):
+                roster.own.has_all_data = False
+            roster.replica.regained |= own - held
+            if roster.has_served and roster.store.capabilities.is_scannable:
+                roster.own.has_unlearned |= bool(own - held - roster.replica.learned)
+            self.read_your_writes.forget()
+            self.repair.ring_changed()
+            roster.own.primaries = []
+            roster.ring_changed()
+            roster.syncs.let_finish(primaries)
+        self.failover.routes_changed()
+        self.unsettled.ring_changed()
+        self.on_adopted(held)
+
+    def _let_go(self, peer: Peer) -> None:
+        """Remove a peer that has left the cluster, and its hints."""
+        roster = self.roster
+        if peer.link is not None:
+            peer.link.close("it was forgotten")
+        for acceptor in list(roster.acceptors):
+            if acceptor.peer is peer:
+                acceptor.pipe.close("it was forgotten")
+        peer.fail_unanswered(roster.turn.mono_s, is_gone=True)
+        peer.liveness = Liveness.DOWN
+        roster.broadcasts.peer_changed(peer)
+        peer.hints.clear()
+        roster.clocks.forget(peer.name)
+        roster.members.on_left(peer)

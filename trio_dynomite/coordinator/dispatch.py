@@ -1,0 +1,197 @@
+"""Decide where a request runs, and run it if that is here.
+
+A write runs once, on the key's ready primary, which sends the effect to the other replicas. A read runs on
+this node's copy or the nearest one; at a quorum level it compares digests first. No request overtakes an
+earlier one of its lane, or uses a lent key.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.cluster.replication.batch import nothing_done
+from trio_dynomite.commands.long_replies import Pieces
+from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.coordinator.all_keys import keyspace_commands
+from trio_dynomite.coordinator.all_keys.walk import Walker
+from trio_dynomite.coordinator.blocking.blocking import Blocking
+from trio_dynomite.coordinator.execute import Executor
+from trio_dynomite.coordinator.forwarding.forward import Forwarder
+from trio_dynomite.coordinator.limits.deadlines import Deadlines
+from trio_dynomite.coordinator.limits.eviction import Eviction
+from trio_dynomite.coordinator.limits.full_disk import FullDisk
+from trio_dynomite.coordinator.limits.load import Load
+from trio_dynomite.coordinator.loans.recalls import Recalls
+from trio_dynomite.coordinator.loans.spanning import Spanning
+from trio_dynomite.coordinator.long_replies import LongReplies
+from trio_dynomite.coordinator.long_restores import LongRestores
+from trio_dynomite.coordinator.multi_key import scatter
+from trio_dynomite.coordinator.replication.quorum import Quorums
+from trio_dynomite.coordinator.replication.unsettled import Unsettled
+from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
+from trio_dynomite.coordinator.requests.backend import Backend
+from trio_dynomite.coordinator.requests.internal_commands import script_of
+from trio_dynomite.coordinator.requests.request import over_limit
+from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
+from trio_dynomite.coordinator.routing.table import RouteTable
+from trio_dynomite.protocol import replies
+from trio_dynomite.storage.keyspace import StoreKeyspace
+
+if TYPE_CHECKING:
+    from trio_dynomite.coordinator.replication.read_repair import ReadRepair
+    from trio_dynomite.coordinator.requests.request import Caller, Request
+    from trio_dynomite.storage.store import Store
+    from trio_dynomite.turn import Turn
+
+
+@define(eq=False, repr=False)
+class Dispatcher:
+    """The `Router` of one node. The parts that submit requests to it are set after it is made."""
+
+    table: RouteTable
+    keyspace: StoreKeyspace
+    turn: Turn
+    deadlines: Deadlines
+    load: Load
+    executor: Executor
+    unsettled: Unsettled
+    eviction: Eviction
+    disk: FullDisk
+    long_replies: LongReplies
+    read_repair: ReadRepair | None = None
+    """Compares some reads at DC_ONE, with `repair.read_chance`."""
+    forwarder: Forwarder = field(init=False)
+    quorums: Quorums = field(init=False)
+    blocking: Blocking = field(init=False)
+    written_keys: WrittenKeys = field(init=False)
+    long_restores: LongRestores = field(init=False)
+    walker: Walker = field(init=False)
+    recalls: Recalls = field(init=False)
+    spanning: Spanning = field(init=False)
+    store: Store = field(init=False)
+    lent: dict[bytes, int] = field(init=False)
+    """Empty unless keys are on loan."""
+    backend: Backend = field(init=False)
+    submit: Callable[[Row, list[bytes], Caller], bytes | None] = field(init=False)
+    submit_to: Callable[[Route, Row, list[bytes], Caller], bytes | None] = field(init=False)
+    """Both as in `Router`. They are the backend's; with records in memory, a request saves that call."""
+
+    def __attrs_post_init__(self) -> None:
+        self.store, self.lent = self.keyspace.store, self.keyspace.store.watched.lent
+        self.backend, self.submit, self.submit_to = Backend(self), self.dispatch, self.dispatch_to
+
+    def use(self, backend: Backend) -> None:
+        """Give all requests to this backend first. Call it before the first turn."""
+        self.backend, self.submit, self.submit_to = backend, backend.submit, backend.submit_to
+
+    def dispatch(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Route a command with the right number of arguments. Return the reply, or None if it comes later."""
+        if row.has_one_key:
+            return self.submit_to(self.table.of_key(args[row.first]), row, args, caller)
+        if row.spread is Spread.KEY:
+            if row.blocking is not None:
+                return self.blocking.submit(row, args, caller)
+            return self.spanning.submit(row, args, caller, script_of(self.keyspace, row, args))
+        if row.spread is Spread.KEYSPACE:
+            return keyspace_commands.submit(self.walker, row, args, caller)
+        return scatter.submit(self, row, args, caller)
+
+    def dispatch_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Run or forward a command whose keys all belong to `route`, and whose records are here."""
+        if row.write:
+            if row.waits_if is not None and row.waits_if(args):
+                return self.long_restores.submit(route, row, args, caller)
+            if route.is_ready and not ((lanes := caller.lanes) and lanes.hold(route)):
+                if self.lent and self.recalls.holds(route, row, args, caller):
+                    return None
+                if self.eviction.is_limited and (refusal := self.disk.refusal(row, args)) is not None:
+                    return refusal
+                need = route.acks[caller.write_level]
+                if need < 0:
+                    return self._write_rarely(route, row, args, caller, need)
+                batch = route.batch
+                first = need and len(batch.effects)
+                reply = self.executor.execute(row, args, caller.resp, route, batch)
+                if need:
+                    self.unsettled.guard(batch, first)
+                if self.store.written:
+                    self.written_keys.notice()
+                if need == 0 or not reply:
+                    return reply
+                if not batch.effects:
+                    return self.quorums.confirm(route, row, args, caller, reply)
+                caller.wait_for(batch, need, reply)
+                return None
+        elif route.serves and not ((lanes := caller.lanes) and lanes.hold_read(route)):
+            if self.lent and self.recalls.holds(route, row, args, caller):
+                return None
+            if not caller.read_level:
+                if self.read_repair is not None:
+                    self.read_repair.sample(route, row, args)
+                read = self.executor.read(row, args, caller.resp, route)
+                return read if isinstance(read, bytes) else self._finish_later(read, caller)
+            return self._quorum_read(route, row, args, caller)
+        return self.elsewhere(route, row, args, caller)
+
+    def elsewhere(
+        self, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
+    ) -> bytes | None:
+        """Forward a request, or let it wait. `blocks`: the caller sends nothing more before it has the
+        reply."""
+        return over_limit(self.load, caller) or self.forwarder.submit(route, row, args, caller, blocks=blocks)
+
+    def _write_rarely(
+        self, route: Route, row: Row, args: list[bytes], caller: Caller, need: int
+    ) -> bytes | None:
+        reason = route.write_shortfall[caller.write_level]
+        if need != VERIFIED or reason is not None:
+            if route.may_recover and not self.keyspace.may_block:
+                return self.forwarder.until_agreed(route, row, args, caller)
+            self.load.counters.refused += 1
+            return nothing_done(reason or "the level cannot be reached")
+        if (full := over_limit(self.load, caller)) is not None:
+            return full
+        return self.quorums.write(route, row, args, caller)
+
+    def _quorum_read(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        reason = route.read_shortfall[caller.read_level]
+        if reason is not None:
+            # Another node's read goes back undone: other replicas may wait for no former one.
+            is_returned = route.is_changing and caller.lanes is None
+            if (route.may_recover or is_returned) and not self.keyspace.may_block:
+                return self.forwarder.until_agreed(route, row, args, caller)
+            self.load.counters.refused += 1
+            return replies.error(f"NOREPLICAS {reason}")
+        return over_limit(self.load, caller) or self.quorums.read(route, row, args, caller)
+
+    def _finish_later(self, pieces: Pieces, caller: Caller) -> bytes | None:
+        if (full := over_limit(self.load, caller)) is not None:
+            return full
+        self.long_replies.finish(pieces, caller.stall())
+        return None
+
+    # Requests that may need keys of several primaries
+
+    def submit_joint(self, row: Row, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
+        """As in `Router`."""
+        return self.backend.joint_refusal or self.spanning.submit(row, args, caller, script)
+
+    def may_span(self, request: Request) -> bool:
+        """As in `Router`."""
+        return self.spanning.may_span(request)
+
+    def submit_alone(self, request: Request) -> bytes | None:
+        """As in `Router`."""
+        return self.spanning.submit_alone(request)
+
+    @property
+    def may_borrow(self) -> bool:
+        """As in `Router`."""
+        return self.spanning.is_possible
+
+    def are_free(self, keys: list[bytes]) -> bool:
+        """As in `Router`."""
+        return self.recalls.are_free(keys)

@@ -1,0 +1,180 @@
+"""Failover: how a range gets another primary. Nobody is elected: each node chooses by the same rule.
+
+The invariants:
+
+1. A node accepts one primary for each range. If a peer may rely on that choice, another choice gets a new
+   **view number**, which ends the agreement. Other ranges keep theirs.
+2. A primary writes only while it is **ready**: it has read a majority of the replicas (or all that it
+   reaches), each of which accepted it then, and has renewed its lease since.
+3. A replica counts a frame only if no other primary can have acted since it accepted the sender
+   (`replication/receiving.py`).
+
+Any two majorities share a replica. So a ready primary knows every acknowledged quorum write, and its
+predecessor gets no more of them acknowledged.
+
+`Failover` has the steps in their order. When `a` fails, and `b` and `c` remain:
+
+1. Both notice it (`cluster/liveness/`), and choose `b`. Requests for the range are parked.
+2. Both begin a new view, and report it.
+3. `b` syncs with `c` (`cluster/recovery/sync.py`), whose answer says that it accepts `b`.
+4. `b` is ready, and the parked requests run.
+
+A drain, a full disk and the return of `a` take the same steps. `replication/doubts.py` decides about the
+writes that `a` has left unacknowledged.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.coordinator.replication.unsettled import Unsettled
+from trio_dynomite.coordinator.routing.routes import Route
+from trio_dynomite.coordinator.routing.table import RouteTable
+from trio_dynomite.model import Node, NodeState
+from trio_dynomite.topology.spans import are_covered
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.liveness.own_state import OwnState
+    from trio_dynomite.cluster.roster import Roster
+    from trio_dynomite.protocol.messages import Accepts
+
+
+@define(eq=False, repr=False)
+class Failover:
+    """Keeps the primaries of one node's routes up to date."""
+
+    roster: Roster
+    table: RouteTable
+    unsettled: Unsettled
+    retry_waiting: Callable[[], None]
+    """Tries again whatever waits for a primary or a quorum."""
+    on_serving: Callable[[], None]
+    on_state: Callable[[NodeState], None] = lambda state: None
+    on_routes: Callable[[], None] = lambda: None
+    """Called after a peer, a lease, a primary or the ring has changed."""
+    node: Node = field(init=False)
+    own: OwnState = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self.node, self.own = self.roster.node, self.roster.own
+
+    # 1. A node fails, returns or changes its state: choose the primaries
+
+    def routes_changed(self, peer: Peer | None = None) -> None:
+        """Update all routes; or those of a peer that connected, disconnected or changed its state."""
+        table = self.table
+        for route in table.routes:
+            if peer is None or route.is_shared or peer.name in route.placement.all:
+                route.lacks_keys = self._lacks_keys(route)
+                route.refresh(self.node.name, self.own)
+        self.roster.choose_neighbours(self._sharing())
+        primaries = [self.node.name if route.is_primary else route.primary_name for route in table.routes]
+        if primaries != self.own.primaries:
+            self._primaries_changed(primaries)
+        self.retry_waiting()
+        self.on_routes()
+
+    def _sharing(self) -> Iterator[Peer]:
+        """Iterate over the peers that this node shares slots with."""
+        for route in self.table.routes:
+            if route.is_shared:
+                yield from route.everywhere()
+                yield from route.learners
+                for former in route.formers:
+                    yield from former.others
+        yield from filter(None, map(self.roster.peers.get, self.roster.replica.beside))
+
+    def set_state(self, state: NodeState) -> None:
+        """Change this node's state, and notify the peers first."""
+        self.unsettled.open()
+        if state is not self.own.state:
+            self.own.state, self.own.state_ms = state, self.roster.turn.now_ms
+            self.roster.log("node.state", state=state.name)
+            self.routes_changed()
+            self.roster.state_changed()
+            self.on_state(state)
+        if state is NodeState.NORMAL:
+            self.on_serving()
+
+    def lets_others_write(self) -> bool:
+        """Whether others should be primary while it copies. If their quorums need it, writes better wait."""
+        if not (self.own.has_unlearned and self.roster.settings.writes_quorums):
+            return self.own.has_unlearned
+        return all([route.has_quorum_of_others for route in self.table.routes if route.is_replica])
+
+    # 2. End the agreements with the former primaries
+
+    def _primaries_changed(self, primaries: list[str]) -> None:
+        is_new_view = self._ends_agreements(primaries)
+        self.own.view_number += is_new_view
+        formers, self.own.primaries = self.own.primaries, primaries
+        for route, primary in zip(self.table.routes, primaries, strict=True):
+            route.note_primary(primary, self.own.view_number)
+        self.unsettled.primaries_changed()
+        if is_new_view:
+            pairs = enumerate(zip(formers, primaries, strict=False))
+            unchanged = [number for number, (old, new) in pairs if old == new == self.node.name]
+            for peer in self.roster.awake:
+                peer.unsync(unchanged)
+            self.synced()
+            self.roster.report_state()
+        for route, former in zip(self.table.routes, formers, strict=False):
+            if route.is_primary and route.is_guarded and former in self.roster.peers:
+                self.roster.syncs.let_settle(self.roster.peers[former], route.spans)
+
+    def _ends_agreements(self, primaries: list[str]) -> bool:
+        """Whether a node may rely on a primary that this node no longer accepts, or wait for a new one.
+
+        Besides the replicas of this node's routes, that is any peer that has read the present view."""
+        own = self.own
+        if not own.primaries:
+            return True
+        informed = {peer.name for peer in self.roster.awake if peer.synced_view == own.view_number}
+        changes = zip(self.table.routes, own.primaries, primaries, strict=True)
+        return any(
+            [
+                route.is_shared or old in informed or new in informed
+                for route, old, new in changes
+                if old != new
+            ]
+        )
+
+    # 3. The new primary reads the replicas, and they accept it
+
+    def needs_agreement_of(self, peer: Peer) -> bool:
+        """Whether this node must read a peer that does not serve, to act as a primary or to have quorums."""
+        if not self.roster.store.capabilities.has_stamps:
+            return True  # even a drained peer may have hints, which come before its answer
+        is_near = not self.roster.is_far(peer)
+        return self.own.has_all_data and (
+            (is_near and self.roster.holdings.is_behind)
+            or any([peer in one.copies and one.lacks_serving for one in self.table.routes])
+        )
+
+    def accepts(self, peer: Peer) -> Accepts:
+        """Return where this node serves as a replica of `peer`, and since when."""
+        routes = self.table.routes if peer.is_neighbour and self.own.state is NodeState.NORMAL else ()
+        name = peer.name
+        return tuple([(r.number, r.primary_since) for r in routes if r.is_replica and r.last_primary == name])
+
+    # 4. It is ready, and serves what has waited
+
+    def synced(self) -> None:
+        """Check which routes are ready, after a sync with a peer or a change of its agreement."""
+        for route in self.table.routes:
+            if route.is_replica:
+                route.lacks_keys = self._lacks_keys(route)
+                route.check_ready()
+        self.retry_waiting()
+        self.on_routes()
+
+    def _lacks_keys(self, route: Route) -> bool:
+        holdings = self.roster.holdings
+        is_growing = self.roster.has_served and holdings.ring is not None and not self.own.has_all_data
+        if not (is_growing and route.is_replica and self.roster.store.capabilities.is_scannable):
+            return False
+        return not are_covered(holdings.lacking(route.spans, self.own.view), [holdings.found])

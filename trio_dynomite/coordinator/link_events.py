@@ -1,0 +1,46 @@
+"""Tell the parts of the coordinator that a connection to a peer has opened or ended."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from attrs import define
+
+from trio_dynomite.cluster.links.broadcast import Common
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.coordinator.blocking.blocking import Blocking
+from trio_dynomite.coordinator.failover import Failover
+from trio_dynomite.coordinator.replication.unsettled import Unsettled
+from trio_dynomite.coordinator.replication.wait import Acknowledgements
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.turn import Turn
+
+
+@define(eq=False, repr=False)
+class LinkEvents:
+    """The parts of one node that depend on single connections."""
+
+    turn: Turn
+    failover: Failover
+    common: Common
+    unsettled: Unsettled
+    blocking: Blocking
+    acknowledgements: Acknowledgements
+
+    def peer_back(self, peer: Peer) -> None:
+        """A link has opened: exchange what all nodes share, and call who was passed over."""
+        self.common.peer_opened(peer)
+        self.turn.soon(self.unsettled.tick)
+        self.failover.routes_changed(peer)
+        self.blocking.peer_back(peer)
+
+    def peer_gone(self, peer: Peer) -> None:
+        """A link has ended."""
+        self.blocking.peer_gone(peer)
+        self.acknowledgements.peer_gone(peer)
+
+    def caller_gone(self, acceptor: Acceptor) -> None:
+        """A peer's connection to this node has ended."""
+        self.blocking.connection_gone(acceptor)

@@ -1,0 +1,81 @@
+"""A replica's side of `sending.py`: whether a frame of effects counts, and what follows its merge.
+
+A frame has a **token**: the number of the view in which this node has accepted its sender as primary. It
+counts for a quorum only if no other primary can have acted since. That fences a replaced primary.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from attrs import define
+
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.replication.batch import unguarded_keys
+from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
+from trio_dynomite.coordinator.replication.sending import Sender
+from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
+from trio_dynomite.coordinator.routing.routes import Route
+from trio_dynomite.coordinator.routing.table import RouteTable
+from trio_dynomite.data.effect import FIELDS, last_clock, newest_clock
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.liveness.own_state import OwnState
+    from trio_dynomite.data.effect import Flat
+    from trio_dynomite.protocol.messages import Effects
+
+
+@define(eq=False, repr=False)
+class Receiver:
+    """Judges and notes the frames that one node gets."""
+
+    own: OwnState
+    table: RouteTable
+    sender: Sender
+    read_your_writes: ReadYourWrites
+    unconfirmed: UnconfirmedWrites
+    takes: Callable[[int], bool]
+    """Whether to accept this many more bytes although storage cannot write them."""
+
+    def counts(self, token: int, effects: Flat) -> bool:
+        """Whether the sender of a frame was a valid primary."""
+        if not effects or token > self.own.view_number:
+            return False
+        return all([route.counts(token) for route in self._routes_of_frame(token, effects)])
+
+    def _routes_of_frame(self, token: int, effects: Flat) -> list[Route]:
+        """A frame of an earlier view may be of a former ring, and have several routes now."""
+        if token == self.own.view_number:
+            return [self.table.of_effects(effects)]
+        return list(self.table.by_route(effects))
+
+    def merged(self, origin: int, effects: Flat, token: int, *, relay: bool) -> None:
+        """The effects of a frame are merged."""
+        if relay:
+            self.sender.relay(origin, effects)
+        if token and effects:
+            # Effects of the primary itself, in their original order.
+            number = self.table.of_effects(effects).number
+            self.read_your_writes.note((origin, number), last_clock(effects))
+
+    def accepted(self, peer: Peer, token: int, sent: Effects, *, has_gaps: bool) -> None:
+        """A guarded frame of this primary is merged."""
+        effects, guard, terms = sent.effects, sent.guard, self.unconfirmed.doubts.terms
+        routes, clock = self._routes_of_frame(token, effects), newest_clock(effects)
+        for route in routes:
+            terms.accepted(route, peer, token, clock)
+            if sent.origin == peer.node.id and not has_gaps:
+                terms.acknowledged[route, sent.origin] = clock
+            if guard is not None:
+                terms.began(route, peer.node.id, guard.began)
+                if sent.origin == peer.node.id:  # a borrower's effects are in the journal already
+                    own = effects if len(routes) == 1 else self.table.by_route(effects)[route]
+                    self.unconfirmed.accepted(
+                        route, peer, own, clock, unguarded_keys(effects, guard.stretches)
+                    )
+
+    def accepted_unguarded(self, effects: Flat) -> None:
+        """Another frame of a primary is merged."""
+        if effects and (self.unconfirmed.open or self.unconfirmed.doubts.open):
+            self.unconfirmed.spare(self.table.of_effects(effects), effects[2::FIELDS])
