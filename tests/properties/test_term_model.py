@@ -64,7 +64,11 @@ class Search:
         self.peers = [Peer(Replica()) for _ in range(racks - 1)]
         self.own: Any = SimpleNamespace(view_number=1)
         self.route: Any = SimpleNamespace(
-            number=ROUTE, term=0, copies=self.peers, others_needed=self.majority - 1, is_primary=True
+            number=ROUTE,
+            succession=SimpleNamespace(term=0),
+            copies=self.peers,
+            others_needed=self.majority - 1,
+            is_primary=True,
         )
         self.route.is_retired = self.route.is_changing = False
         self.term = Term(self.route, self.own)
@@ -117,12 +121,12 @@ class Search:
         for peer, replica in zip(self.peers, state.replicas, strict=True):
             peer.replica = replica
         self.own.view_number, route.is_ready = state.view, self.is_ready(state)
-        term._number, route.term = 0, int(state.is_new_term)
+        term._number, route.succession.term = 0, int(state.is_new_term)
         term._view, term._agreements, term._has_lapsed = state.noted
         if term.goes_on():
             assert not (route.is_ready and state.was_replaced), state
             self.outlasted += route.is_ready and state.is_new_term
-            yield state._replace(noted=self.noted(), is_new_term=route.term != term._number)
+            yield state._replace(noted=self.noted(), is_new_term=route.succession.term != term._number)
 
 
 @pytest.mark.parametrize("racks", [3, 4])

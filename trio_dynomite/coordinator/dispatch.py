@@ -35,7 +35,8 @@ from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
 from trio_dynomite.coordinator.requests.backend import Backend
 from trio_dynomite.coordinator.requests.internal_commands import script_of
 from trio_dynomite.coordinator.requests.request import over_limit
-from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
+from trio_dynomite.coordinator.routing.levels import VERIFIED
+from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.coordinator.routing.table import RouteTable
 from trio_dynomite.protocol import replies
 from trio_dynomite.storage.keyspace import StoreKeyspace

@@ -14,10 +14,11 @@ predecessor gets no more of them acknowledged.
 
 `Failover` has the steps in their order. When `a` fails, and `b` and `c` remain:
 
-1. Both notice it (`cluster/liveness/`), and choose `b`. Requests for the range are parked.
+1. Both notice it (`cluster/liveness/`), and choose `b`: the first replica of the range that can write and
+   does not lag (`Route.refresh`). Requests for the range are parked.
 2. Both begin a new view, and report it.
 3. `b` syncs with `c` (`cluster/recovery/sync.py`), whose answer says that it accepts `b`.
-4. `b` is ready, and the parked requests run.
+4. `b` is ready (`Route.check_ready`), and the parked requests run.
 
 A drain, a full disk and the return of `a` take the same steps. `replication/doubts.py` decides about the
 writes that `a` has left unacknowledged.
@@ -70,7 +71,7 @@ class Failover:
         for route in table.routes:
             if peer is None or route.is_shared or peer.name in route.placement.all:
                 route.lacks_keys = self._lacks_keys(route)
-                route.refresh(self.node.name, self.own)
+                route.refresh(self.own)
         self.roster.choose_neighbours(self._sharing())
         primaries = [self.node.name if route.is_primary else route.primary_name for route in table.routes]
         if primaries != self.own.primaries:
@@ -113,7 +114,7 @@ class Failover:
         self.own.view_number += is_new_view
         formers, self.own.primaries = self.own.primaries, primaries
         for route, primary in zip(self.table.routes, primaries, strict=True):
-            route.note_primary(primary, self.own.view_number)
+            route.succession.note_primary(primary, self.own.view_number)
         self.unsettled.primaries_changed()
         if is_new_view:
             pairs = enumerate(zip(formers, primaries, strict=False))
@@ -158,8 +159,8 @@ class Failover:
     def accepts(self, peer: Peer) -> Accepts:
         """Return where this node serves as a replica of `peer`, and since when."""
         routes = self.table.routes if peer.is_neighbour and self.own.state is NodeState.NORMAL else ()
-        name = peer.name
-        return tuple([(r.number, r.primary_since) for r in routes if r.is_replica and r.last_primary == name])
+        its_own = [one for one in routes if one.is_replica and one.succession.primary == peer.name]
+        return tuple([(route.number, route.succession.since) for route in its_own])
 
     # 4. It is ready, and serves what has waited
 

@@ -53,7 +53,7 @@ from trio_dynomite.storage.reads import NOT_READ
 
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
-    from trio_dynomite.coordinator.replication.unsettled import Unsettled
+    from trio_dynomite.coordinator.replication.sending import Sender
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.native.clients import Client, Rights
     from trio_dynomite.native.core import Core
@@ -265,7 +265,7 @@ class NativeServer:
         table = self.server.engine.table
         if table.view is not self._view:
             self._view = table.view
-            _set_ring(self.core, table, self.server.engine.unsettled)
+            _set_ring(self.core, table, self.server.engine.sender)
             self.core.is_wide = self.server.engine.spanning.is_wide
 
     def catch_up(self) -> None:
@@ -347,15 +347,16 @@ def _log_slow(server: Server, session: Session, slow: bytes | list[bytes], secon
         server.statistics.tallies.on_slow(session, name, shown, seconds / len(requests))
 
 
-def _set_ring(core: Core, table: RouteTable, unsettled: Unsettled) -> None:
+def _set_ring(core: Core, table: RouteTable, sender: Sender) -> None:
     from trio_dynomite.native.clients import Route  # compiled, or not
     from trio_dynomite.native.effects import Effects  # compiled, or not
     from trio_dynomite.native.ring import Ring  # compiled, or not
 
+    sender.native_effects = Effects
     natives = []
     for route in table.routes:
         if route.native is None:
-            route.native, route.new_effects = Route(route, unsettled), Effects
+            route.native = Route(route, sender.unsettled)
             written, route.batch.effects = route.batch.effects, Effects()
             route.batch.effects.extend(written)
             route.note()

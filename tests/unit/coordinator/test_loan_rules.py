@@ -156,7 +156,7 @@ def test_coordinator_drops_its_lock_table_when_the_term_of_the_transaction_log_e
     cluster = without_waves(started())
     engine = cluster.simulation.nodes[cluster.borrower].engine
     ledger = engine.borrower.ledger
-    engine.table.of_key(JOURNAL).term += 1
+    engine.table.of_key(JOURNAL).succession.end_term()
 
     assert cluster.client()(*BOTH) == [1, 1]
     assert engine.borrower.ledger is not ledger
@@ -170,12 +170,12 @@ def test_lock_table_survives_lapsed_leases_unless_another_coordinator_was_accept
     node = cluster.simulation.nodes[cluster.borrower]
     ledger, route = node.engine.borrower.ledger, node.engine.table.of_key(JOURNAL)
     assert cluster.client()(*BOTH) == [1, 1]
-    term = route.term
+    term = route.succession.term
     node.keep_busy(pause_s)
     cluster.simulation.run_for(pause_s + 1)
 
     assert cluster.client(level=QUORUM)(*BOTH) == [2, 2]
-    assert route.term > term
+    assert route.succession.term > term
     assert (node.engine.borrower.ledger is ledger) is is_kept
 
 

@@ -197,7 +197,7 @@ def test_write_that_has_waited_for_the_server_does_not_start_late(node: Node, is
 def test_module_write_gets_unknown_if_the_primary_changed_meanwhile(node: Node) -> None:
     node.run(b"GET", KEY)
     said = node.submit(b"X.SET", KEY, b"v")
-    node.engine.table.of_key(KEY).term += 1
+    node.engine.table.of_key(KEY).succession.end_term()
     node.settle()
     assert said[0].startswith(b"-UNKNOWN another node may have been primary")
     assert node.record()[VALUE] == b"v"

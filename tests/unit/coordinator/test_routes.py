@@ -8,7 +8,7 @@ from attrs import define, field
 from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.coordinator.routing.routes import UNREACHABLE, VERIFIED
+from trio_dynomite.coordinator.routing.levels import UNREACHABLE, VERIFIED
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.node.engine_factory import build_engine
 from trio_dynomite.protocol.messages import Accepts, Report

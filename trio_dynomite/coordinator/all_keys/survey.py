@@ -20,6 +20,7 @@ from trio_dynomite.coordinator.all_keys.scanner import Scanner
 from trio_dynomite.coordinator.requests.internal_commands import DROP
 from trio_dynomite.coordinator.requests.request import ReplyTo
 from trio_dynomite.coordinator.requests.router import ask
+from trio_dynomite.coordinator.routing.levels import needed
 from trio_dynomite.data.databases import MARK, key_of
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Level
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.loans.lender import Lender
     from trio_dynomite.coordinator.replication.quorum import Quorums
     from trio_dynomite.coordinator.requests.router import Router
+    from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
@@ -288,7 +290,7 @@ def _flush(surveyor: Surveyor, first: int, last: int, level: Level, answer: Answ
     surveyor.router.executor.collect(route, batch)
     slots = _slots(surveyor, first, last)
     surveyor.router.keyspace.flush(slots[0], slots[-1])
-    need = route.flush_acks(level)
+    need = _flush_acks(route, level)
     if need:
         batch.waiting.append((need, ReplyTo(answer), OK))
     else:
@@ -400,3 +402,10 @@ class Emptying:
             self.answer(self.slots[0])
         else:
             self.surveyor.turn.soon(self.go_on)
+
+
+def _flush_acks(route: Route, level: Level) -> int:
+    """Return how many acknowledgements a flush waits for, at a level that can be reached."""
+    if level == Level.DC_EACH_SAFE_QUORUM:
+        return sum(peer.is_open and peer.acknowledges for peer in route.everywhere())
+    return needed(level, route.racks, route.local)[route.local] - 1

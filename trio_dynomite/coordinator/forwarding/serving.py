@@ -15,7 +15,7 @@ from trio_dynomite.coordinator.forwarding.parts import Here, Replies, keys_here,
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
-from trio_dynomite.coordinator.routing.routes import UNREACHABLE
+from trio_dynomite.coordinator.routing.levels import UNREACHABLE
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error
 

@@ -85,7 +85,7 @@ class Question:
     def is_valid(self) -> bool:
         """Whether this node has been the primary since it asked, and can tell the result."""
         is_connected = all([peer.link is self.links[peer] for peer in self.needed])
-        return is_connected and self.route.is_ready and self.route.term == self.term
+        return is_connected and self.route.is_ready and self.route.succession.term == self.term
 
 
 @define(eq=False)
@@ -212,7 +212,7 @@ class EarlyCollection:
         if is_majority and route.is_guarded and len(needed) < len(replicas):
             self.terms.overrule(route)  # of a write that is kept later, new keys would count as deleted
         cutoff = partial_cutoff(cutoff_ms, self.roster.node.id, MAJORITY if is_majority else MINORITY)
-        return Question(route, route.term, slots, links, needed, cutoff)
+        return Question(route, route.succession.term, slots, links, needed, cutoff)
 
     @property
     def _must_evict_unseen_keys(self) -> bool:

@@ -96,7 +96,7 @@ class Lender:
 
         def change() -> None:
             keyspace.evict_lost(call.keys)
-            inherited_until = route.ready_clock if self._may_get_late_writes(route) else -1
+            inherited_until = route.succession.ready_clock if self._may_get_late_writes(route) else -1
             for key, kept in zip(call.keys, call.digests, strict=True):
                 slot = store.slot_of(key)
                 expire_before_loan(store, key, keyspace.now_ms)

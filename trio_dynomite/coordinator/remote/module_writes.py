@@ -16,7 +16,7 @@ from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.dump.dump import decode, put_loaded
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, run_late
-from trio_dynomite.coordinator.routing.routes import VERIFIED
+from trio_dynomite.coordinator.routing.levels import VERIFIED
 from trio_dynomite.data.record import COUNTS, is_live
 from trio_dynomite.errors import CommandError, ProtocolError
 from trio_dynomite.protocol.replies import error
@@ -69,7 +69,15 @@ class ModuleWrite(Request):
         waiter = caller.wait() if len(row.keys(args)) == 1 else caller.block()
         keys = list(dict.fromkeys(row.keys(args)))
         write = cls.of(
-            caller, row, args, waiter, engine=engine, store=store, route=route, term=route.term, keys=keys
+            caller,
+            row,
+            args,
+            waiter,
+            engine=engine,
+            store=store,
+            route=route,
+            term=route.succession.term,
+            keys=keys,
         )
         write.deadline_s = engine.deadlines.within(write.until_ms, engine.turn, write.deadline_s)
         write.begin(engine.load, engine.deadlines, engine.turn.mono_s)
@@ -146,7 +154,7 @@ class ModuleWrite(Request):
             return outcome.reply
         engine, route = self.engine, self.route
         row = evolve(self.row, handler=lambda ks, args: self._apply(ks, outcome))
-        if not self.row.write or not route.is_ready or route.term != self.term:
+        if not self.row.write or not route.is_ready or route.succession.term != self.term:
             engine.executor.execute(row, self.args, self.resp)
             return self._unknown("another node may have been primary meanwhile")
         need = route.acks[self.write_level]

@@ -21,7 +21,7 @@ from trio_dynomite.coordinator.remote.module_writes import ModuleWrite
 from trio_dynomite.coordinator.replication.quorum import nobody_to_compare_with
 from trio_dynomite.coordinator.requests.internal_commands import PROBE, only_reads
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
-from trio_dynomite.coordinator.routing.routes import VERIFIED
+from trio_dynomite.coordinator.routing.levels import VERIFIED
 from trio_dynomite.protocol.replies import error, is_error
 from trio_dynomite.storage.redis.modules import OTHER_PROTOCOL, Place, beside, replies_in, undisturbed
 from trio_dynomite.storage.remote.listed import ListedStore

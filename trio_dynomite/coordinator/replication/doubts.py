@@ -47,6 +47,7 @@ from trio_dynomite.cluster.links.link import LOST
 from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.coordinator.replication.withdrawal import Withdrawal
+from trio_dynomite.coordinator.routing.joint_quorum import lacking_for_quorum
 from trio_dynomite.data.effect import FLUSH, Flat, selected, unpack_record
 from trio_dynomite.data.record import STAMP, VALUE, tombstone
 from trio_dynomite.data.stamp import is_cutoff
@@ -113,7 +114,7 @@ class Doubts:
         self.open.append(doubt)
         for route in doubt.routes:
             route.is_in_doubt = self.has_changed = True
-            route.term += 1
+            route.succession.end_term()
             route.check_ready()
         self.roster.turn.soon(self.tick)
 
@@ -202,12 +203,8 @@ class Doubts:
 
     def _are_enough(self, doubt: Doubt, peers: Collection[Peer], *, counts_itself: bool = True) -> bool:
         """Whether this node and these peers are a majority of each group, or all that are left of it."""
-        me = self.roster.node.name
-        names, members = {me, *[peer.name for peer in peers]}, {me, *self.roster.peers}
-        counted = names if counts_itself else names - {me}
-        return all(
-            [2 * len(group & counted) > len(group) or group & members <= names for group in doubt.groups]
-        )
+        found = [peer.name for peer in peers] + ([self.roster.node.name] if counts_itself else [])
+        return not any([lacking_for_quorum(group, found, self.roster.peers) for group in doubt.groups])
 
     def tick(self) -> None:
         """Ask the other replicas about each doubt."""
@@ -469,7 +466,7 @@ class Doubts:
         own = self.roster.own
         own.view_number += 1
         for route in routes:
-            route.previous_since = route.primary_since = own.view_number
+            route.succession.fence(own.view_number)
         for acceptor in self.roster.acceptors:
             acceptor.send_report()
 

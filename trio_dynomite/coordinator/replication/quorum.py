@@ -249,7 +249,7 @@ class WriteReply(Comparison):
 
     @property
     def _is_still_primary(self) -> bool:
-        return self.route.is_ready and self.route.term == self.term
+        return self.route.is_ready and self.route.succession.term == self.term
 
     def _if_still_primary(self, reply: bytes) -> bytes:
         if self._is_still_primary:
@@ -412,7 +412,13 @@ class Quorums:
         remote = sum(map(len, route.remote.values())) if everywhere and not route.is_guarded else 0
         keys, need = self._keys_on(route, row, args), route.others_needed + remote
         write = VerifiedWrite(
-            self.comparing, route, caller.write_level, keys, term=route.term, batch=batch, need=need
+            self.comparing,
+            route,
+            caller.write_level,
+            keys,
+            term=route.succession.term,
+            batch=batch,
+            need=need,
         )
         compared = route.compared(write.level)
         if not compared:
@@ -446,7 +452,9 @@ class Quorums:
             return full
         keys = self._keys_on(route, row, args)
         keys = keys + self.found_beside(route, keys)
-        confirmation = Confirmation(self.comparing, route, caller.write_level, keys, term=route.term)
+        confirmation = Confirmation(
+            self.comparing, route, caller.write_level, keys, term=route.succession.term
+        )
         confirmation.reply = reply
         waiter = _waiter(caller, announcer)
         if (others := self.executor.listed_in_turn.get(route)) is not None:
@@ -489,7 +497,7 @@ class Quorums:
 
         def ask() -> None:
             if is_valid() and (compared := route.compared(level)):
-                confirmation = Confirmation(self.comparing, route, level, [], term=route.term)
+                confirmation = Confirmation(self.comparing, route, level, [], term=route.succession.term)
                 confirmation.begin(ReplyTo(lambda failure: then(not failure and is_valid())), compared)
             else:
                 then(is_valid())

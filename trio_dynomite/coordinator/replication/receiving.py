@@ -42,7 +42,8 @@ class Receiver:
         """Whether the sender of a frame was a valid primary."""
         if not effects or token > self.own.view_number:
             return False
-        return all([route.counts(token) for route in self._routes_of_frame(token, effects)])
+        routes = self._routes_of_frame(token, effects)
+        return all([one.succession.counts(token, one.primary, is_primary=one.is_primary) for one in routes])
 
     def _routes_of_frame(self, token: int, effects: Flat) -> list[Route]:
         """A frame of an earlier view may be of a former ring, and have several routes now."""

@@ -27,6 +27,13 @@ if TYPE_CHECKING:
     from trio_dynomite.model import Node
     from trio_dynomite.turn import Turn
 
+HELD_FOR_ALL_S = 0.001
+"""How long a batch waits for slow replicas when a faster one is ready."""
+HELD_FOR_ANY_S = 0.25
+"""How long it waits if all are slow. The deadline of its requests begins only when it is sent."""
+HELD_MAX = 500 * FIELDS
+"""A batch with more values than this is sent immediately."""
+
 
 @define(eq=False)
 class Sender:
@@ -39,6 +46,8 @@ class Sender:
     unsettled: Unsettled
     dirty: list[Route] = field(factory=list)
     """Routes with effects to send at the end of the turn."""
+    native_effects: Callable[[], Flat] = list
+    """Makes the list for a batch that the native core writes to."""
 
     def mark_dirty(self, route: Route) -> None:
         """Send the batches of `route` at the end of the turn."""
@@ -48,7 +57,7 @@ class Sender:
         """Send what was written in this turn, except what is better held back."""
         dirty, self.dirty = self.dirty, []
         for route in dirty:
-            if route.holds_back(self.turn.mono_s):
+            if _holds_back(route, self.turn.mono_s):
                 self.dirty.append(route)
             else:
                 self._send_batches(route)
@@ -81,7 +90,7 @@ class Sender:
     def _send_batches(self, route: Route) -> None:
         batch, direct = route.batch, route.direct
         if batch.effects:
-            route.batch, route.sent = Batch(route.new_effects()), batch
+            route.batch, route.sent = Batch([] if route.native is None else self.native_effects()), batch
             if route.native is not None:
                 route.native.sent()
             self._replicate(route, batch)
@@ -187,3 +196,20 @@ class Sender:
                     peer.hints.append(self.node.id, group)
 
         return done
+
+
+def _holds_back(route: Route, now_s: float) -> bool:
+    """Whether to keep the batch, because replicas have not acknowledged the one before.
+
+    A frame then has the writes of a round trip, not of a turn, which costs less for each write. The batch
+    waits for all replicas for a moment, and longer for the fastest, so a slow replica delays nobody."""
+    batch = route.batch
+    if batch.is_urgent or route.direct.effects or len(batch.effects) > HELD_MAX:
+        return False
+    links = [peer.link for peer in route.copies if peer.is_open]
+    busy = sum([link.has_unacknowledged for link in links if link is not None])
+    if not busy:
+        return False
+    if batch.held_since_s is None:
+        batch.held_since_s = now_s
+    return now_s - batch.held_since_s < (HELD_FOR_ANY_S if busy == len(links) else HELD_FOR_ALL_S)

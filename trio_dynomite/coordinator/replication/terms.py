@@ -75,7 +75,7 @@ class Terms:
 
     def writing(self, route: Route, clock: int) -> int:
         """Note a guarded write of this node. Return the clock at which it began to write in this run."""
-        self._began = min(self._began or clock, clock - 1, route.ready_clock)
+        self._began = min(self._began or clock, clock - 1, route.succession.ready_clock)
         self.began(route, self.roster.node.id, self._began)
         return self._began
 

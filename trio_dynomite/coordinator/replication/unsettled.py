@@ -156,7 +156,7 @@ class Unsettled:
         return True
 
     def _since(self, route: Route) -> int:
-        return max(route.ready_clock, self.doubts.terms.last_settled(route))
+        return max(route.succession.ready_clock, self.doubts.terms.last_settled(route))
 
     def _first_since(self, route: Route) -> int:
         """Return a clock before all unsettled writes of a route."""

@@ -8,17 +8,31 @@ changed remembers the former ones. The rules:
    no more writes.
 3. A replica that is new to its part counts for writes immediately, and for reads after its initial sync. When
    all have synced, the former ones are forgotten.
+
+`lacking_for_quorum` counts every such majority: of the present replicas, of the former ones, and of those
+that decide about a write in doubt.
 """
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping
+from collections.abc import Collection, Container, Iterable, Mapping
 
 from attrs import define, field
 
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.coordinator.routing.levels import quorum
 from trio_dynomite.topology.view import Placement
+
+
+def lacking_for_quorum(
+    replicas: Collection[str], found: Container[str], expected: Container[str]
+) -> list[str]:
+    """Return the replicas of which some must still be found; none if those that were are a majority.
+
+    Only the `expected` ones are waited for. If they are too few for a majority, all of them are enough."""
+    lacking = [name for name in replicas if name not in found]
+    is_majority = len(replicas) - len(lacking) >= quorum(len(replicas))
+    return [] if is_majority else [name for name in lacking if name in expected]
 
 
 @define(eq=False)
@@ -44,21 +58,16 @@ class JointQuorum:
         """All former replicas in this datacenter."""
         return self.placement.in_datacenter(self.local)
 
-    @property
-    def need(self) -> int:
-        """How many of the others make a majority, with this node if it was a replica."""
-        mine = self.me in self.names
-        left = len(self.others) + mine
-        return quorum(left) - mine if left else 0
-
-    def awaited(self, found: Container[str]) -> list[Peer]:
+    def awaited(self, found: Iterable[str]) -> list[Peer]:
         """Return the other replicas of which some must still be found for a majority.
 
         If too many have stopped and kept no data, all the rest are enough."""
-        others = self.others
-        lacking = [peer for peer in others if peer.name not in found]
-        is_majority = len(others) - len(lacking) >= self.need
-        return [] if is_majority else [peer for peer in lacking if not peer.is_wiped_out]
+        return self._lacking(found, [peer for peer in self.others if not peer.is_wiped_out])
+
+    def _lacking(self, found: Iterable[str], expected: list[Peer]) -> list[Peer]:
+        members = [name for name in self.names if name == self.me or name in self.peers]
+        names = lacking_for_quorum(members, {self.me, *found}, [peer.name for peer in expected])
+        return [self.peers[name] for name in names]
 
     def look(self) -> None:
         """Update which replicas have moved."""
@@ -83,8 +92,7 @@ class JointQuorum:
         """Whether enough reachable replicas accept this node as the primary of route `number` and were
         read."""
         reachable = [peer for peer in self.others if peer.is_up]
-        agreeing = sum([peer.agrees(number) for peer in reachable])
-        return agreeing >= min(len(reachable), self.need)
+        return not self._lacking([peer.name for peer in reachable if peer.agrees(number)], reachable)
 
 
 def unsynced(placement: Placement, former: tuple[JointQuorum, ...]) -> frozenset[str]:

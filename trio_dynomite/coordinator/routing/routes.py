@@ -3,11 +3,14 @@
 A route is one placement of the ring, as this node sees it now: primary, replicas, and the levels that can be
 reached. It changes only if a peer connects, disconnects or changes its state (`refresh`). Requests just read
 it.
+
+`levels.py` computes what each level needs, and `succession.py` remembers the primaries. The batches belong to
+`replication/sending.py`; the route only holds them, so that a write finds its batch without a lookup.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -15,10 +18,15 @@ from attrs import define, field
 from trio_dynomite.cluster.liveness.own_state import OwnState
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.replication.batch import Batch
-from trio_dynomite.coordinator.routing.joint_quorum import JointQuorum
-from trio_dynomite.coordinator.routing.levels import needed, quorum, shortfall
-from trio_dynomite.data.effect import FIELDS, Flat
-from trio_dynomite.data.stamp import NODE_BITS, HybridClock
+from trio_dynomite.coordinator.routing.joint_quorum import JointQuorum, lacking_for_quorum
+from trio_dynomite.coordinator.routing.levels import (
+    UNREACHABLE,
+    acknowledgements,
+    comparisons,
+    needed,
+    shortfalls,
+)
+from trio_dynomite.coordinator.routing.succession import Succession
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.topology.spans import Spans
@@ -27,18 +35,10 @@ from trio_dynomite.topology.view import Placement
 if TYPE_CHECKING:
     from trio_dynomite.native.clients import Route as Native
 
-VERIFIED = -2
-"""In `Route.acks`: the level compares digests, which `dispatch_to` leaves to `VerifiedWrite`."""
-UNREACHABLE = -1
-HELD_FOR_ALL_S = 0.001
-"""How long a batch waits for slow replicas when a faster one is ready."""
-HELD_FOR_ANY_S = 0.25
-"""How long it waits if all are slow. The deadline of its requests begins only when it is sent."""
-HELD_MAX = 500 * FIELDS
-"""A batch with more values than this is sent immediately."""
 _CANNOT_STORE = "; replicas whose storage is full or fails do not count"
 _GUARDED_FROM = 3
 """With fewer racks, there is no majority without the primary."""
+_NOT_LEFT = "needs a majority of the replicas that were before the ring changed"
 _NOT_STARTED = "this node is still opening its storage"
 
 
@@ -53,6 +53,9 @@ class Route:
     """The number of replicas in each datacenter."""
     local: str
     """This node's datacenter."""
+    succession: Succession
+    me: str
+    """This node's name."""
     order: list[Peer | None] = field(factory=list)
     """The replicas of this datacenter, in the order in which they become primary. None is this node."""
     copies: list[Peer] = field(factory=list)
@@ -90,19 +93,6 @@ class Route:
     """Whether the ring has changed: the keys have other routes now."""
     sent: Batch = field(factory=Batch)
     """The last batch that was sent."""
-    term: int = 0
-    """Counts how often this node became ready. While it is equal, no other node was primary."""
-    primary_since: int = 0
-    """The number of this node's view in which `last_primary` became primary."""
-    last_primary: str | None = None
-    """The name of the primary in that view; None before the first."""
-    previous_since: int = 0
-    """Like `primary_since`, for the primary before."""
-    has_acted: bool = False
-    """Whether this node has been ready since then."""
-    clock: HybridClock = field(factory=lambda: HybridClock(0))
-    ready_clock: int = 0
-    """The node's clock when it last became ready."""
     spans: Spans = ()
     """The positions of its keys."""
     local_names: tuple[str, ...] = ()
@@ -132,24 +122,6 @@ class Route:
     """Whether the other replicas may still lack a write that a client of this node knows of."""
     native: Native | None = None
     """The native core's copy of this route, if there is one."""
-    new_effects: Callable[[], Flat] = list
-    """Makes the list for a batch's effects."""
-
-    def holds_back(self, now_s: float) -> bool:
-        """Whether to keep the batch, because replicas have not acknowledged the one before.
-
-        A frame then has the writes of a round trip, not of a turn, which costs less for each write. The batch
-        waits for all replicas for a moment, and longer for the fastest, so a slow replica delays nobody."""
-        batch = self.batch
-        if batch.is_urgent or self.direct.effects or len(batch.effects) > HELD_MAX:
-            return False
-        links = [peer.link for peer in self.copies if peer.is_open]
-        busy = sum([link.has_unacknowledged for link in links if link is not None])
-        if not busy:
-            return False
-        if batch.held_since_s is None:
-            batch.held_since_s = now_s
-        return now_s - batch.held_since_s < (HELD_FOR_ANY_S if busy == len(links) else HELD_FOR_ALL_S)
 
     def everywhere(self) -> Iterable[Peer]:
         """Iterate over all other replicas."""
@@ -172,82 +144,48 @@ class Route:
         """Whether this node has or learns a copy, or watches the replicas change."""
         return self.is_replica or self.is_learned or bool(self.formers or self.unsynced)
 
-    def refresh(self, me: str, own: OwnState) -> None:
-        """Update the route. `me` and `own` are this node's name and state."""
+    def refresh(self, own: OwnState) -> None:
+        """Update the route. `own` is this node's state."""
         is_normal, has_all_data = own.state is NodeState.NORMAL, own.has_all_data
         self.is_catching_up = self.is_replica and own.is_catching_up
         self._choose_primary(own)
         if self.formers or self.unsynced:
-            self._look_back(me, has_all_data)
-        self.serves = self.is_replica and is_normal and (has_all_data or me not in self.unsynced)
-        others = {
-            dc: [p for p in peers if p.counts_for_quorums] for dc, peers in self._by_datacenter().items()
-        }
-        # If the primary cannot store either, its error says more.
-        is_left_out = (
-            own.handicap == Ability.NO_ACKS and self.primary is not None and self.primary.acknowledges
-        )
-        here = {self.local: int(self.is_replica and not is_left_out)}
-        self.writers = {dc: len(_writers(open_)) + here.get(dc, 0) for dc, open_ in others.items()}
-        here = {self.local: int(self.serves)}
-        readable = {dc: sum(map(self.may_know, open_)) + here.get(dc, 0) for dc, open_ in others.items()}
-        self.write_shortfall = [self._shortfall(level, self.writers, own) for level in Level]
-        if is_left_out or any([len(_writers(open_)) < len(open_) for open_ in others.values()]):
-            self.write_shortfall = [why and why + _CANNOT_STORE for why in self.write_shortfall]
-        self.read_shortfall = [self._shortfall(level, readable, own) for level in Level]
-        self.acks = [self._acks(level) for level in Level]
+            self._look_back(has_all_data)
+        self.serves = self.is_replica and is_normal and (has_all_data or self.me not in self.unsynced)
+        self._count_replicas(own)
         self.is_guarded = bool(own.abilities & Ability.GUARDS) and len(self.order) >= _GUARDED_FROM
         self.check_ready()
 
-    def note_primary(self, name: str, view_number: int) -> None:
-        """Note that `name` is the primary in this view."""
-        if self.last_primary != name:
-            self.last_primary, self.previous_since, self.primary_since = name, self.primary_since, view_number
-            self.has_acted = False
-
-    def counts(self, token: int) -> bool:
-        """Whether the node that sent effects with this token was a valid primary, although this node's view
-        has changed since.
-
-        It was if no other node has been primary since. The last writes before a takeover count, too: the new
-        primary (maybe this node) does not act before it has synced."""
-        if self.is_primary:
-            return self.previous_since <= token and not self.has_acted
-        if self.primary_since <= token:
-            return True
-        return (
-            self.previous_since <= token
-            and self.primary is not None
-            and self.primary.synced_view < self.primary_since
-        )
-
     def check_ready(self) -> None:
-        """Check whether this node may act as primary.
-
-        It may if a majority of the replicas (or all that are reachable) accept it and it has read their
-        records. Then no other node can have writes acknowledged, and no acknowledged write is unknown here.
-        After a change of the ring, the same holds for the former replicas."""
-        reachable = [peer for peer in self.copies if peer.counts_for_quorums]
-        if may_reach_quorum := len(writers := _writers(reachable)) >= self.others_needed:
-            reachable = writers  # quorum writes go only to those that agree
-        # Otherwise, it can only write at DC_ONE, and needs no doubtful keys.
-        agreeing = sum([(one.agrees if may_reach_quorum else one.accepts)(self.number) for one in reachable])
-        enough = min(len(reachable), quorum(self.racks[self.local]) - 1) if self.is_primary else 0
-        before, self.is_ready = self.is_ready, self.is_primary and agreeing >= enough and not self.lacks_keys
+        """Check whether this node may act as primary."""
+        before, self.is_ready = self.is_ready, self.is_primary and not self.lacks_keys and self._is_accepted()
         if self.is_ready and not (before or self.has_stamps):
             self.is_ready = not any(
                 [one.needs_sync or one.is_drained_and_unread or one.expected_until_s for one in self.copies]
             )
-        if self.formers and self.is_ready:
-            self.is_ready = all([former.agrees(self.number) for former in self.formers])
-        if (self.is_in_doubt or self.has_unconfirmed) and may_reach_quorum:
-            self.is_ready = False
         if self.is_ready and not before:
-            self.term, self.has_acted, self.ready_clock = self.term + 1, True, self.clock.last >> NODE_BITS
+            self.succession.begin_term()
             self.sent = Batch()  # this node may have writes that no other replica has
         elif not self.is_ready:
             self.batch.is_urgent = True  # under the agreement that it was made under
         self.note()
+
+    def _is_accepted(self) -> bool:
+        """Whether a majority of the replicas (or all that are reachable) accept this node, and were read.
+
+        Then no other node can have writes acknowledged, and no acknowledged write is unknown here. After a
+        change of the ring, the same must hold for the former replicas."""
+        reachable = [peer for peer in self.copies if peer.counts_for_quorums]
+        if len(writers := _writers(reachable)) < self.others_needed:
+            # It can only write at DC_ONE, and needs no doubtful keys.
+            agreeing = [peer.name for peer in reachable if peer.accepts(self.number)]
+        elif self.is_in_doubt or self.has_unconfirmed:
+            return False
+        else:
+            reachable = writers  # quorum writes go only to those that agree
+            agreeing = [peer.name for peer in writers if peer.agrees(self.number)]
+        lacking = lacking_for_quorum(self.local_names, {self.me, *agreeing}, [one.name for one in reachable])
+        return not lacking and all([former.agrees(self.number) for former in self.formers])
 
     @property
     def lacks_serving(self) -> bool:
@@ -255,7 +193,7 @@ class Route:
         if self.is_ready or not self.is_primary:
             return False
         serving = sum([peer.counts_for_quorums and peer.is_serving for peer in self.copies])
-        return serving < quorum(self.racks[self.local]) - 1
+        return serving < self.others_needed
 
     @property
     def has_quorum_of_others(self) -> bool:
@@ -267,10 +205,11 @@ class Route:
         primary = self.primary
         self.is_away = primary is not None and primary.is_open
         if self.native is not None:
-            acks = self.acks if self.is_ready else [UNREACHABLE] * len(Level)
+            none = [UNREACHABLE] * len(Level)
+            acks = self.acks if self.is_ready else none
             takes_all = primary is not None and primary.takes_any_groups
             has_reader = not self.is_replica and any([peer.takes_any_groups for peer in self.readers()])
-            asks = [self._asks(level) for level in Level]
+            asks = comparisons(self.racks, self.local, self.read_shortfall) if self.serves else none
             self.native.set(self.is_alone, self.is_away, takes_all, has_reader, asks, acks)
 
     @property
@@ -291,13 +230,13 @@ class Route:
         """The name of the primary; "" if it is this node, or if there is none."""
         return self.primary.name if self.primary is not None else ""
 
-    def _look_back(self, me: str, has_all_data: bool) -> None:
+    def _look_back(self, has_all_data: bool) -> None:
         """End the change of the ring once all replicas have finished it."""
         for former in self.formers:
             former.look()
         peers = [peer for peer in self.everywhere() if peer.name in self.unsynced]
         is_over = all([peer.is_open and peer.has_same_ring and peer.has_all_data for peer in peers])
-        if is_over and (has_all_data or me not in self.unsynced) and self.has_left:
+        if is_over and (has_all_data or self.me not in self.unsynced) and self.has_left:
             self.formers, self.unsynced = (), frozenset()
 
     @property
@@ -359,12 +298,26 @@ class Route:
         """Like `knows`; on a route without a copy here, also if `peer` probably will when it is called."""
         return self.knows(peer) or (not self.is_replica and peer.is_presumed and peer.may_be_primary)
 
-    def _shortfall(self, level: Level, alive: Mapping[str, int], own: OwnState) -> str | None:
-        if own.no_quorum and self.is_replica and level != Level.DC_ONE:
-            return f"{level.name} {own.no_quorum}"
-        if self.formers and level != Level.DC_ONE and not self.has_left:
-            return f"{level.name} needs a majority of the replicas that were before the ring changed"
-        return shortfall(level, self.racks, self.local, alive)
+    def _count_replicas(self, own: OwnState) -> None:
+        """Find out which levels the replicas that are up can reach."""
+        others = {
+            dc: [p for p in peers if p.counts_for_quorums]
+            for dc, peers in {self.local: self.copies, **self.remote}.items()
+        }
+        # If the primary cannot store either, its error says more.
+        is_left_out = (
+            own.handicap == Ability.NO_ACKS and self.primary is not None and self.primary.acknowledges
+        )
+        here = {self.local: int(self.is_replica and not is_left_out)}
+        self.writers = {dc: len(_writers(open_)) + here.get(dc, 0) for dc, open_ in others.items()}
+        here = {self.local: int(self.serves)}
+        readable = {dc: sum(map(self.may_know, open_)) + here.get(dc, 0) for dc, open_ in others.items()}
+        obstacle = (own.no_quorum if self.is_replica else None) or (None if self.has_left else _NOT_LEFT)
+        self.write_shortfall = shortfalls(self.racks, self.local, self.writers, obstacle)
+        if is_left_out or any([len(_writers(open_)) < len(open_) for open_ in others.values()]):
+            self.write_shortfall = [why and why + _CANNOT_STORE for why in self.write_shortfall]
+        self.read_shortfall = shortfalls(self.racks, self.local, readable, obstacle)
+        self.acks = acknowledgements(self.racks, self.local, self.write_shortfall)
 
     def retire(self) -> None:
         """End this route: the ring has changed, and its requests are routed again."""
@@ -383,16 +336,6 @@ class Route:
         self.primary = min(able, key=lambda one: (own if one is None else one).rank, default=None)
         self.is_primary = bool(able) and self.primary is None
 
-    def _by_datacenter(self) -> dict[str, list[Peer]]:
-        return {self.local: self.copies, **self.remote}
-
-    def _acks(self, level: Level) -> int:
-        if self.write_shortfall[level] is not None:
-            return UNREACHABLE
-        if level >= Level.DC_SAFE_QUORUM:
-            return VERIFIED
-        return needed(level, self.racks, self.local)[self.local] - 1
-
     def compared(self, level: Level, *, counts_itself: bool = True) -> list[Peer]:
         """Return the peers that a read at `level` compares with; fewer if not enough are up.
 
@@ -408,18 +351,6 @@ class Route:
                 known.sort(key=lambda peer: (bool(peer.link and peer.link.is_late), not peer.acknowledges))
             chosen += known[:count]
         return chosen
-
-    def _asks(self, level: Level) -> int:
-        """Return how many peers a read at `level` compares with, if this node answers it."""
-        if not self.serves or self.read_shortfall[level] is not None:
-            return UNREACHABLE
-        return sum(needed(level, self.racks, self.local).values()) - 1
-
-    def flush_acks(self, level: Level) -> int:
-        """Return how many acknowledgements a flush waits for, at a level that can be reached."""
-        if level == Level.DC_EACH_SAFE_QUORUM:
-            return sum(peer.is_open and peer.acknowledges for peer in self.everywhere())
-        return needed(level, self.racks, self.local)[self.local] - 1
 
     def readers(self) -> list[Peer]:
         """Return the peers in this datacenter that may answer reads."""

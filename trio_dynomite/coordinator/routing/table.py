@@ -10,7 +10,9 @@ from attrs import define, field
 
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.coordinator.routing.joint_quorum import JointQuorum, unsynced
+from trio_dynomite.coordinator.routing.levels import quorum
 from trio_dynomite.coordinator.routing.routes import Route
+from trio_dynomite.coordinator.routing.succession import Succession
 from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, first_of
 from trio_dynomite.model import Node
 from trio_dynomite.storage.contract import SLOTS
@@ -150,8 +152,8 @@ class Formers:
     def primary_since(self, placement: Placement) -> int:
         """Return the view since which no former route of a placement has had another primary.
 
-        A primary that was replaced before the ring changed must stay replaced (`Route.counts`)."""
-        return max([route.primary_since for route in self._overlaps[placement]])
+        A primary that was replaced before the ring changed must stay replaced (`succession.py`)."""
+        return max([route.succession.since for route in self._overlaps[placement]])
 
     def _former(self, placement: Placement) -> JointQuorum:
         if placement not in self._made:
@@ -175,11 +177,12 @@ def make_routes(
     for placement, stretches in spans.items():
         route = past.same(placement) if past is not None else None
         if route is None:
-            route = _make_route(placement, node, peers)
-            route.clock, route.spans = keyspace.clock, tuple(stretches)
+            since = 0 if past is None else past.primary_since(placement)
+            route = _make_route(placement, node, peers, Succession(keyspace.clock, since))
+            route.spans = tuple(stretches)
             route.has_stamps = keyspace.store.capabilities.has_stamps
             if past is not None:
-                route.formers, route.primary_since = past.of(placement), past.primary_since(placement)
+                route.formers = past.of(placement)
             route.unsynced = unsynced(placement, route.formers)
         route.number = len(made)
         made[placement] = route
@@ -225,12 +228,13 @@ def _locator(
     return locate if by_slot else locate_hashed
 
 
-def _make_route(placement: Placement, node: Node, peers: Mapping[str, Peer]) -> Route:
+def _make_route(placement: Placement, node: Node, peers: Mapping[str, Peer], succession: Succession) -> Route:
     replicas = dict(placement.replicas)
-    route = Route(0, placement, {dc: len(names) for dc, names in replicas.items()}, node.datacenter)
+    racks = {dc: len(names) for dc, names in replicas.items()}
+    route = Route(0, placement, racks, node.datacenter, succession, node.name)
     route.order = [None if name == node.name else peers[name] for name in replicas.get(node.datacenter, ())]
     route.local_names = placement.in_datacenter(node.datacenter)
-    route.others_needed = len(route.order) // 2
+    route.others_needed = quorum(len(route.order)) - 1
     route.copies = [peer for peer in route.order if peer is not None]
     route.remote = {
         dc: [peers[name] for name in names] for dc, names in replicas.items() if dc != node.datacenter

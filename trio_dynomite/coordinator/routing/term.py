@@ -37,7 +37,7 @@ class Term:
     @property
     def is_current(self) -> bool:
         """Whether the route is as `goes_on` has last found it ready."""
-        return self.route.is_ready and self.route.term == self._number
+        return self.route.is_ready and self.route.succession.term == self._number
 
     @property
     def is_unbroken(self) -> bool:
@@ -56,7 +56,7 @@ class Term:
 
     def _note(self) -> None:
         route = self.route
-        self._number, self._view, self._has_lapsed = route.term, self.own.view_number, False
+        self._number, self._view, self._has_lapsed = route.succession.term, self.own.view_number, False
         agreeing = [peer for peer in route.copies if peer.is_read_whole and route.number in peer.agreed]
         self._agreements = [(peer, peer.link, peer.token) for peer in agreeing]
 

@@ -24,7 +24,7 @@ from trio_dynomite.coordinator.multi_key import scatter
 from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT, reads_more_keys
 from trio_dynomite.coordinator.requests.backend import Backend
 from trio_dynomite.coordinator.requests.request import made
-from trio_dynomite.coordinator.routing.routes import VERIFIED
+from trio_dynomite.coordinator.routing.levels import VERIFIED
 from trio_dynomite.data.effect import REQUEST
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.errors import CommandError

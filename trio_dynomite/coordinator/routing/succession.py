@@ -1,0 +1,58 @@
+"""Who has been the primary of a route since when, as this node has seen it.
+
+Times are this node's view numbers, which only grow. A primary sends the number of the view in which it was
+accepted as the **token** of its frames. A token counts only while no later primary can have acted.
+"""
+
+from attrs import define
+
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.data.stamp import NODE_BITS, HybridClock
+
+
+@define(eq=False)
+class Succession:
+    """The last two primaries of one route, and this node's terms."""
+
+    _clock: HybridClock
+    since: int = 0
+    """The view in which `primary` became primary."""
+    primary: str | None = None
+    """Its name; None before the first."""
+    term: int = 0
+    """Grows when this node becomes ready. While it is equal, no other node was primary."""
+    ready_clock: int = 0
+    """The node's clock when it last became ready."""
+    _previous_since: int = 0
+    """Like `since`, for the primary before."""
+    _has_acted: bool = False
+    """Whether this node has been ready since the primary has changed."""
+
+    def note_primary(self, name: str, view_number: int) -> None:
+        """Note that `name` is the primary in this view."""
+        if self.primary != name:
+            self.primary, self._previous_since, self.since = name, self.since, view_number
+            self._has_acted = False
+
+    def begin_term(self) -> None:
+        """Note that this node has become ready."""
+        self.term, self._has_acted, self.ready_clock = self.term + 1, True, self._clock.last >> NODE_BITS
+
+    def end_term(self) -> None:
+        """Let no reply rely on the present term: its writes may be withdrawn."""
+        self.term += 1
+
+    def fence(self, view_number: int) -> None:
+        """Let no token of an earlier view count."""
+        self._previous_since = self.since = view_number
+
+    def counts(self, token: int, primary: Peer | None, *, is_primary: bool) -> bool:
+        """Whether a token of an earlier view counts, given the route's present primary.
+
+        It does if no other node has been primary since. The last writes before a takeover count, too: the new
+        primary (maybe this node) does not act before it has synced."""
+        if is_primary:
+            return self._previous_since <= token and not self._has_acted
+        if self.since <= token:
+            return True
+        return self._previous_since <= token and primary is not None and primary.synced_view < self.since
