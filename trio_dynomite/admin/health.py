@@ -26,11 +26,11 @@ _NO_CLUSTER = "if no node has kept its data, delete `joins` or `replaces` from t
 def _why_no_tokens(engine: Engine) -> str:
     from_file, learning = engine.moves.from_file, engine.moves.learning
     if from_file.is_deleted:
-        has_left = engine.roster.members.plans.has_left
+        has_left = engine.roster.members.table.plans.has_left
         return f"it was deleted from [[nodes]], and {'can be stopped' if has_left else 'hands its keys over'}"
     if names := ", ".join(from_file.with_other_list):
         return f"other nodes must restart with this node in [[nodes]] ({names})"
-    plan, node = engine.roster.members.plans.plan, engine.node
+    plan, node = engine.roster.members.table.plans.plan, engine.node
     if plan is not None and (node.datacenter, node.rack) in plan.incomplete:
         return why_incomplete((node.datacenter, node.rack))
     doing = learning.obstacle or (
@@ -56,13 +56,13 @@ def why_not_ready(engine: Engine) -> str:
     if engine.roster.holdings.waits_for:
         return engine.roster.holdings.waits_for
     members = engine.roster.members
-    if state is NodeState.JOINING and not members.is_introduced and members.seeds.refusals:
-        address, reason = min(members.seeds.refusals.items())
+    if state is NodeState.JOINING and not members.table.is_introduced and members.discovery.seeds.refusals:
+        address, reason = min(members.discovery.seeds.refusals.items())
         return f"refused by the seed {joined(*address)}: {reason}"
-    if state is NodeState.JOINING and members.begins_no_cluster:
+    if state is NodeState.JOINING and members.founding.begins_no_cluster:
         return f"joining: no seed has answered; {_NO_CLUSTER}"
     if state is NodeState.JOINING:
-        return f"joining: {members.waits_for or 'the node is waiting for its peers'}"
+        return f"joining: {members.discovery.waits_for or 'the node is waiting for its peers'}"
     if state is NodeState.STANDBY:
         return "drained or stopping: other nodes serve"
     if engine.roster.clocks.is_off:

@@ -5,7 +5,7 @@ from collections.abc import Callable
 import pytest
 
 from tests.sim.planted.planting import find
-from trio_dynomite.cluster.map.members import Members
+from trio_dynomite.cluster.map.discovery import Discovery
 from trio_dynomite.cluster.recovery import initial_sync
 from trio_dynomite.storage.metadata import Metadata
 
@@ -13,7 +13,7 @@ from trio_dynomite.storage.metadata import Metadata
 def store_no_members(patch: pytest.MonkeyPatch) -> None:
     """After a full stop, the first node takes itself for the cluster."""
     patch.setattr(Metadata, "keep_members", lambda self, members: None)
-    patch.setattr(Members, "no_quorum", None)
+    patch.setattr(Discovery, "no_quorum", None)
 
 
 def count_for_quorums_at_once(patch: pytest.MonkeyPatch) -> None:

@@ -138,9 +138,11 @@ def test_gossip_of_another_rack_takes_no_share_away():
     plan, node = plan_of(cluster), cluster._node("a1")
     members = node.engine.roster.members
     cluster.kill("c1")
-    moved = evolve(members.known["c1"], rack="other", incarnation=members.known["c1"].incarnation + 1)
+    moved = evolve(
+        members.table.known["c1"], rack="other", incarnation=members.table.known["c1"].incarnation + 1
+    )
 
-    node.turn(lambda: members.hear([moved]))
+    node.turn(lambda: members.exchanges.hear([moved]))
     cluster.wait(5)
 
     assert plan_of(cluster) == plan
@@ -149,21 +151,24 @@ def test_gossip_of_another_rack_takes_no_share_away():
 
 def test_a_stored_plan_rules_out_another_rack():
     members = planned()._node("c1").engine.roster.members
-    assert not members.last_ring.why_not_listed()
+    assert not members.stored.last_ring.why_not_listed()
 
-    members.known["c1"] = evolve(members.own, rack="other")
+    members.table.known["c1"] = evolve(members.table.own, rack="other")
 
-    assert "/other: change the file back" in members.last_ring.why_not_listed()
+    assert "/other: change the file back" in members.stored.last_ring.why_not_listed()
 
 
 def test_a_file_without_seeds_must_list_the_nodes_of_the_stored_plan():
     members = planned()._node("c1").engine.roster.members
-    members.has_seeds, members.listed = False, {name: one.node for name, one in members.known.items()}
-    assert not members.last_ring.why_not_listed()
+    members.table.has_seeds, members.table.listed = (
+        False,
+        {name: one.node for name, one in members.table.known.items()},
+    )
+    assert not members.stored.last_ring.why_not_listed()
 
-    del members.listed["a1"]
+    del members.table.listed["a1"]
 
-    assert "also has a1: put cluster.seeds back" in members.last_ring.why_not_listed()
+    assert "also has a1: put cluster.seeds back" in members.stored.last_ring.why_not_listed()
 
 
 # Primaries
@@ -174,7 +179,7 @@ def test_pipelines_keep_their_order_if_their_node_hears_of_new_primaries_only_wh
     settle(cluster)
     late, sent, held_back = cluster._node("c1"), [], []
     members = late.engine.roster.members
-    adopt, members.adopt = members.adopt, held_back.append
+    adopt, members.table.adopt = members.table.adopt, held_back.append
     change(cluster, primaries="spread")
     cluster.wait(0.2)
     assert [len(cluster._node(node).engine.table.routes) for node in ("a1", "c1")] == [3, 1]
@@ -185,7 +190,7 @@ def test_pipelines_keep_their_order_if_their_node_hears_of_new_primaries_only_wh
         joint = [[run], ["MULTI", f"INCR a{at}", incr, "EXEC"], ["MULTI", run, "EXEC"]][at % 3]
         sent.append(cluster.connect("c1").send(*[incr] * (at % 2), *joint, incr))
     cluster.wait(0.1)
-    members.adopt = adopt
+    members.table.adopt = adopt
     late.turn(partial(adopt, held_back[-1]))
     cluster.wait(1)
 
@@ -206,7 +211,7 @@ def test_successor_of_a_forgotten_node_is_no_primary_while_it_copies(nodes, monk
             cluster.after(4.0, partial(heir.turn, partial(start, sync)))
 
     monkeypatch.setattr(Sync, "start", slowly)
-    heir.turn(lambda: heir.engine.roster.members.forget("a2"))
+    heir.turn(lambda: heir.engine.roster.members.admission.forget("a2"))
     cluster.wait(0.3)
 
     for node, key in zip(cycle(["a1", "b1"]), KEYS[:20]):
@@ -222,7 +227,7 @@ def test_successor_of_a_forgotten_node_stays_primary_if_quorums_need_it():
     cluster.wait(3)
     heir = cluster._node("a1")
 
-    heir.turn(lambda: heir.engine.roster.members.forget("a2"))
+    heir.turn(lambda: heir.engine.roster.members.admission.forget("a2"))
     heir.turn(heir.engine.tick)
 
     assert (heir.engine.own.has_unlearned, heir.engine.own.is_copying) == (True, False)

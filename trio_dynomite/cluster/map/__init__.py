@@ -1,1 +1,1 @@
-"""The map: the members (`members.py`), who owns what (`known_plan.py`), and which cluster this is."""
+"""The map: the members, who owns what, and which cluster this is. `members.py` names the parts."""

@@ -52,8 +52,8 @@ class Question:
         """Send the question, with this node's own data."""
         roster = self.roster
         cluster = roster.settings.cluster, roster.settings.fingerprint
-        who = [roster.members.introduction(self.address)]
-        claim = roster.identity.claim(callee=roster.members.expected_at(self.address))
+        who = [roster.members.discovery.introduction(self.address)]
+        claim = roster.identity.claim(callee=roster.members.discovery.expected_at(self.address))
         self.pipe.write(AskMembers(PROTOCOL, *cluster, who, claim).encoded())
 
     def received(self, data: bytes) -> None:
@@ -69,19 +69,21 @@ class Question:
         roster, self.is_answered = self.roster, True
         if isinstance(answer, MemberList) and (reason := why_too_old(answer)):
             self.failure = reason
-            roster.members.seeds.refused(self.address, reason)
+            roster.members.discovery.seeds.refused(self.address, reason)
         elif isinstance(answer, MemberList):
             claim = Claim.read(answer.identity)
             self.failure = roster.identity.why_foreign(claim)
             if self.failure is None and self.certificate is not None:
-                others = roster.members.known.keys() - {answer.name}
+                others = roster.members.table.known.keys() - {answer.name}
                 self.failure = why_not(self.certificate, (answer.name, self.address[0]), others)
             if self.failure is None:
                 roster.identity.join(claim.founders)
-                self.failure = roster.members.answered(self.address, answer.name, answer.members, answer.plan)
+                self.failure = roster.members.discovery.answered(
+                    self.address, answer.name, answer.members, answer.plan
+                )
         elif isinstance(answer, Refuse | Goodbye):
             self.failure = f"it refused: {answer.reason}"
-            roster.members.seeds.refused(self.address, answer.reason)
+            roster.members.discovery.seeds.refused(self.address, answer.reason)
             if isinstance(answer, Refuse):
                 roster.identity.refused(None, answer)
 

@@ -20,7 +20,7 @@ from attrs import define, evolve, field
 from msgspec.structs import replace
 
 from trio_dynomite.cluster.liveness.peer import Liveness
-from trio_dynomite.cluster.map.members import UNANSWERED_SEEDS
+from trio_dynomite.cluster.map.discovery import UNANSWERED_SEEDS
 from trio_dynomite.coordinator.moves.last_copy import why_needed
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.topology.listed import digest_of, place_of, with_list, with_tokens
@@ -59,9 +59,9 @@ class FromFile:
     def decides(self) -> bool:
         """Whether the file says which slots this node has, and not the planner."""
         roster, members = self.roster, self.roster.members
-        if not members.has_seeds:
+        if not members.table.has_seeds:
             return True
-        if members.plans.plan is not None and not members.plans.plan.follows_files:
+        if members.table.plans.plan is not None and not members.table.plans.plan.follows_files:
             return False
         rack = [one for one in roster.own.view.nodes.values() if place_of(one) == place_of(roster.node)]
         return roster.settings.has_tokens or roster.settings.rack_size == len(rack) == 1
@@ -74,9 +74,9 @@ class FromFile:
     @property
     def is_deleted(self) -> bool:
         """Whether the lists of the other nodes have deleted this one."""
-        plans = self.roster.members.plans
+        plans = self.roster.members.table.plans
         share = plans.plan and plans.plan.share(plans.me)
-        return not self.roster.members.has_seeds and (share.is_leaving if share else plans.has_left)
+        return not self.roster.members.table.has_seeds and (share.is_leaving if share else plans.has_left)
 
     @property
     def is_busy(self) -> bool:
@@ -87,34 +87,36 @@ class FromFile:
     def node_list(self) -> int:
         """As in `Progress`."""
         members = self.roster.members
-        return 0 if members.has_seeds else digest_of(members.listed.values())
+        return 0 if members.table.has_seeds else digest_of(members.table.listed.values())
 
     def follow(self) -> None:
         """Compare the file with a new plan or ring."""
-        members, plan = self.roster.members, self.roster.members.plans.plan
-        if members.has_seeds:
-            share = plan and plan.share(members.own.name)
-            has = members.own.tokens if plan is None else share.target if share else ()
-            is_edited = self.roster.settings.has_tokens and has != members.listed[members.own.name].tokens
+        members, plan = self.roster.members, self.roster.members.table.plans.plan
+        if members.table.has_seeds:
+            share = plan and plan.share(members.table.own.name)
+            has = members.table.own.tokens if plan is None else share.target if share else ()
+            is_edited = (
+                self.roster.settings.has_tokens and has != members.table.listed[members.table.own.name].tokens
+            )
             self.is_wanted = self.decides and (is_edited or not has)
         else:
             base = self.proposals.current()
             is_edited = self._edited(base) != replace(base, follows_files=base.follows_files or not plan)
             self.is_wanted = is_edited and not self.is_deleted
-            self._deleted = [share.name for share in base.shares if share.name not in members.listed]
+            self._deleted = [share.name for share in base.shares if share.name not in members.table.listed]
         if not self.is_wanted:
             self.obstacle, self.with_other_list = "", []
         self.needed = [name for name in self.needed if name in self._deleted]
 
     def _edited(self, plan: Plan) -> Plan:
         members, settings = self.roster.members, self.roster.settings
-        if not members.has_seeds:
-            return with_list(plan, members.listed.values(), spreads=settings.spreads_in_file)
+        if not members.table.has_seeds:
+            return with_list(plan, members.table.listed.values(), spreads=settings.spreads_in_file)
         if not self.decides:
             return plan
         # A file with tokens need not list the rest of its rack, and those of the chart do not.
         rack_size = None if settings.has_tokens and settings.rack_size == 1 else settings.rack_size
-        node = evolve(self.roster.node, tokens=members.listed[members.own.name].tokens)
+        node = evolve(self.roster.node, tokens=members.table.listed[members.table.own.name].tokens)
         return with_tokens(plan, node, rack_size)
 
     def tick(self) -> None:
@@ -125,7 +127,7 @@ class FromFile:
         self._next_s = roster.turn.mono_s + _ASK_S
         if self._has_rival_ring():
             self.proposals.add(Proposal(partial(replace, follows_files=True), id, is_from_file=True))
-        elif self.is_busy and roster.has_served and roster.members.own.incarnation:
+        elif self.is_busy and roster.has_served and roster.members.table.own.incarnation:
             self._is_asking = True
             # The last answer may be the end of a link, in the middle of a change of the members.
             names = [roster.node.name, *roster.peers]
@@ -133,7 +135,11 @@ class FromFile:
 
     def _has_rival_ring(self) -> bool:
         roster = self.roster
-        if roster.members.has_seeds or roster.members.plans.plan is not None or roster.holdings.ring is None:
+        if (
+            roster.members.table.has_seeds
+            or roster.members.table.plans.plan is not None
+            or roster.holdings.ring is None
+        ):
             return False
         return any([peer.is_serving and not peer.has_same_ring for peer in roster.awake])
 
@@ -171,10 +177,10 @@ class FromFile:
             return f"the ring changes when all nodes are upgraded: upgrade {', '.join(older)}"
         if unsure := sorted([name for name, one in answers.items() if one.awaits_seeds]):
             return f"a change of the ring waits for {unsure[0]}, which {UNANSWERED_SEEDS}"
-        if members.has_seeds:
+        if members.table.has_seeds:
             return ""
-        refusing = [name for name, peer in roster.peers.items() if members.is_unknown_to(peer)]
-        self.with_other_list = sorted((members.listed.keys() & {*answers, *refusing}) - {*agreeing})
+        refusing = [name for name, peer in roster.peers.items() if members.admission.is_unknown_to(peer)]
+        self.with_other_list = sorted((members.table.listed.keys() & {*answers, *refusing}) - {*agreeing})
         lacking = [name for name in voters if name not in agreeing]
         owners = [name for name in agreeing if roster.own.view.nodes[name].tokens]
         is_confirmed = len(owners) > 1 or 2 * len(lacking) < max(len(voters), 1)
@@ -201,6 +207,6 @@ class FromFile:
         if self.needed:
             roster.log("data.given_up", reason=f"only {', '.join(self.needed)} may have had some writes")
         for name in lost:
-            roster.members.give_up(name)
-        roster.members.hear([], replace(plan, version=base.version + 1).encoded())
+            roster.members.admission.give_up(name)
+        roster.members.exchanges.hear([], replace(plan, version=base.version + 1).encoded())
         roster.neighbours.call_all()

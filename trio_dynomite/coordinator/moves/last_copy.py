@@ -50,7 +50,7 @@ def why_not_take(roster: Roster, table: RouteTable) -> str:
 
 def or_give_up(roster: Roster) -> str:
     """The end of a sentence that says how to go on without a node."""
-    if roster.members.has_seeds:
+    if roster.members.table.has_seeds:
         return "or use `remove --force`"
     return "or delete it from [[nodes]], and start one node with storage.accept_loss=true"
 
@@ -72,7 +72,7 @@ def _has_last_copy(route: Route, name: str, running: set[str]) -> bool:
 def _has_begun_alone(roster: Roster, route: Route) -> bool:
     """Whether this replica has met none of the others. It may have been wiped while they were stopped."""
     has_met = any(map(roster.identity.has_met, route.copies))
-    keeps_data = any([roster.members.keeps_data(peer.name) for peer in route.copies])
+    keeps_data = any([roster.members.stored.keeps_data(peer.name) for peer in route.copies])
     return route.is_replica and not has_met and keeps_data
 
 

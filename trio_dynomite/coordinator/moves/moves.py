@@ -90,7 +90,7 @@ class Moves:
 
         Who starts the nodes of a new cluster relies on all replicas once all nodes are ready. A node that
         `joins` promises none, and one whose rack waits for more nodes must not keep them from starting."""
-        roster, plans = self.roster, self.roster.members.plans
+        roster, plans = self.roster, self.roster.members.table.plans
         plan, node = plans.plan, roster.node
         if self.from_file.decides:
             return self.from_file.is_waiting and not self.from_file.is_deleted
@@ -104,14 +104,14 @@ class Moves:
 
     def follow(self) -> None:
         """Take up a new plan, or new members."""
-        roster, plans = self.roster, self.roster.members.plans
+        roster, plans = self.roster, self.roster.members.table.plans
         plan, me = plans.plan, roster.node.name
         self.from_file.follow()
         if plan is None:
             self._wants_share = not (self.from_file.decides or roster.own.view.nodes[me].tokens)
             self.on_plan()
             return
-        absent = plans.absent(roster.members.known)
+        absent = plans.absent(roster.members.table.known)
         self._wants_share = plan.share(me) is None and not (plans.has_left or self.from_file.decides)
         self._is_voter = me in self.voting.voters(plan)
         self.is_steering = self._is_voter and (plan.is_moving or bool(absent))
@@ -128,7 +128,7 @@ class Moves:
 
     def progress(self) -> Progress:
         """Return how far this node is."""
-        roster, own, plan = self.roster, self.roster.own, self.roster.members.plans.plan
+        roster, own, plan = self.roster, self.roster.own, self.roster.members.table.plans.plan
         share = None if plan is None else plan.share(roster.node.name)
         is_leaving = share is not None and share.is_leaving and not share.tokens
         has_all_data = own.state is NodeState.NORMAL and own.has_all_data and not own.no_quorum
@@ -190,7 +190,7 @@ class Moves:
     # A voter's part
 
     def _steer(self) -> None:
-        roster, plans = self.roster, self.roster.members.plans
+        roster, plans = self.roster, self.roster.members.table.plans
         plan = plans.plan
         assert plan is not None
         first = next(name for name in self.voting.voters(plan) if not self._is_down(name))
@@ -198,7 +198,7 @@ class Moves:
         # A proposal that stays has lost its proposer. Any attempt completes it.
         is_orphan = bool(self._accepted) and self._accepted == plans.vote.proposal
         self._accepted = plans.vote.proposal
-        if is_orphan or (self.is_steering and plans.absent(roster.members.known)):
+        if is_orphan or (self.is_steering and plans.absent(roster.members.table.known)):
             self._propose(plan, self.proposals.updated(plan))
         elif idle := self._idle(plan):
             self._propose(plan, self._forgetting(idle, self.proposals.updated(plan)))
@@ -209,14 +209,18 @@ class Moves:
     def _step(self, plan: Plan, answers: dict[str, Progress]) -> None:
         self._is_asking = False
         roster, members = self.roster, self.roster.members
-        if members.plans.plan is not plan or members.plans.absent(members.known) or self.voting.is_busy:
+        if (
+            members.table.plans.plan is not plan
+            or members.table.plans.absent(members.table.known)
+            or self.voting.is_busy
+        ):
             return
         ring = roster.own.view.ring
         current = {
             name: one for name, one in answers.items() if (one.version, one.ring) == (plan.version, ring)
         }
         for name in sorted(answers.keys() - current.keys()):
-            members.exchange(roster.peers[name])
+            members.exchanges.exchange(roster.peers[name])
         down = {share.name for share in plan.shares if self._is_down(share.name)}
         step = steps.next_step(plan, current, down)
         if (following := step.plan) is None:
@@ -246,7 +250,7 @@ class Moves:
 
     def _idle(self, plan: Plan) -> list[str]:
         """Return the members without a share that have been down for a while."""
-        if not self.roster.members.has_seeds:
+        if not self.roster.members.table.has_seeds:
             return []
         since_s = self.roster.turn.mono_s - _IDLE_DOWNS * self.roster.settings.down_after_s
         down = [peer for peer in self.roster.peers.values() if peer.liveness is Liveness.DOWN]
@@ -254,5 +258,5 @@ class Moves:
 
     def _forgetting(self, names: list[str], plan: Plan) -> Plan:
         """Forget members by the plan: an outdated node would forget one that has got slots since."""
-        known, names = self.roster.members.known, names if self.roster.members.has_seeds else []
+        known, names = self.roster.members.table.known, names if self.roster.members.table.has_seeds else []
         return replace(plan, forgotten=tuple([(name, known[name].incarnation) for name in names]))

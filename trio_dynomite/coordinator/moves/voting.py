@@ -74,7 +74,9 @@ class Voting:
         """Try once to make `plan` the version after `base`. `done` is called with whether that worked."""
         roster = self.roster
         self._round = max(self._round + 1, roster.turn.now_ms)  # also above those of earlier runs
-        call = AskVote(roster.members.plans.packed, roster.own.view.ring, (self._round, roster.node.id), b"")
+        call = AskVote(
+            roster.members.table.plans.packed, roster.own.view.ring, (self._round, roster.node.id), b""
+        )
         proposal = replace(plan, version=base.version + 1).encoded()
         until_s = roster.turn.mono_s + 2 * roster.settings.down_after_s
         self._ask(Ballot(call, proposal, self.voters(base), until_s, done))
@@ -102,7 +104,7 @@ class Voting:
             self.silent.remove(name)
             self._round = max(self._round, vote.promised[0])
             if vote.plan != call.plan and name in self.roster.peers:
-                self.roster.members.exchange(self.roster.peers[name])
+                self.roster.members.exchanges.exchange(self.roster.peers[name])
         if isinstance(vote, Vote) and (vote.plan, vote.promised) == (call.plan, call.ballot):
             ballot.granted[name] = vote
         else:
@@ -115,7 +117,7 @@ class Voting:
     def _go_on(self, ballot: Ballot) -> None:
         """Begin the second phase, or use the plan that a majority has accepted in it."""
         if ballot.call.proposal:
-            self.roster.members.hear([], ballot.call.proposal)
+            self.roster.members.exchanges.hear([], ballot.call.proposal)
             self.roster.neighbours.call_all()  # open links do not reach all nodes
             self._end(ballot, has_won=ballot.call.proposal == ballot.proposal)
             return
@@ -130,23 +132,25 @@ class Voting:
     def _may_begin_with(self, ring: int) -> bool:
         """Whether the first plan may have this ring. 0.3.0 may have switched to an edited file."""
         roster, view = self.roster, self.roster.own.view
-        if ring == view.ring or roster.members.has_seeds or not roster.has_served:
+        if ring == view.ring or roster.members.table.has_seeds or not roster.has_served:
             return ring == view.ring
         return (
             ring
-            == View.of(roster.members.listed.values(), view.partitioner, spread=roster.settings.spreads).ring
+            == View.of(
+                roster.members.table.listed.values(), view.partitioner, spread=roster.settings.spreads
+            ).ring
         )
 
     def _vote(self, call: AskVote) -> Vote | None:
         """Promise or accept, if this node has the same plan and has promised nothing higher."""
         members = self.roster.members
-        if not members.is_introduced:
+        if not members.table.is_introduced:
             return None
-        members.hear([], call.plan)
-        vote = members.plans.vote
+        members.exchanges.hear([], call.plan)
+        vote = members.table.plans.vote
         is_same = vote.plan == call.plan and (bool(call.plan) or self._may_begin_with(call.ring))
         if is_same and call.ballot >= vote.promised:
             accepted = (call.ballot, call.proposal) if call.proposal else (vote.accepted, vote.proposal)
-            members.plans.vote = Vote(vote.plan, call.ballot, *accepted)
-            members.keep()
-        return members.plans.vote
+            members.table.plans.vote = Vote(vote.plan, call.ballot, *accepted)
+            members.stored.keep()
+        return members.table.plans.vote

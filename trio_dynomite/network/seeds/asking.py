@@ -68,7 +68,10 @@ class Asking:
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Ask the seeds repeatedly, until cancelled."""
-        self.members.seeds.on_met, self.members.seeds.hanging = self.wake_up, self._hanging
+        self.members.discovery.seeds.on_met, self.members.discovery.seeds.hanging = (
+            self.wake_up,
+            self._hanging,
+        )
         task_status.started()
         async with trio.open_nursery() as questions:  # a seed that hangs delays no other
             while True:
@@ -87,7 +90,7 @@ class Asking:
         if trio.current_time() - self._read_s >= self._period_s:
             await self._read()
             for seed in set(self.seeds or ()) - self._resolving:
-                if seed in self.members.seeds.ourselves or self._behind.get(seed):
+                if seed in self.members.discovery.seeds.ourselves or self._behind.get(seed):
                     questions.start_soon(self._resolve, seed)
         to_ask, now_s = self._check(), trio.current_time()
         for address in to_ask:
@@ -99,9 +102,9 @@ class Asking:
     def _check(self) -> list[Address]:
         """Tell the members the seeds, and return the addresses to ask."""
         listed = self.seeds and [one for seed in self.seeds for one in (seed, *self._behind.get(seed, ()))]
-        if listed and self._hanging and self.members.is_finding_members:
+        if listed and self._hanging and self.members.discovery.is_finding_members:
             listed += sorted(self._hanging)  # a registry drops them, but they may have the keys
-        to_ask = self._in_turn(lambda: self.members.to_ask(listed))
+        to_ask = self._in_turn(lambda: self.members.discovery.to_ask(listed))
         self.silent.intersection_update([SOURCE, *to_ask])
         self.silent.update([address for address in to_ask if address not in self._asked_s])
         self._asked_s = {address: self._asked_s.get(address, -inf) for address in to_ask}
@@ -109,11 +112,11 @@ class Asking:
 
     @property
     def _pause_s(self) -> float:
-        if not self.members.is_introduced:
+        if not self.members.table.is_introduced:
             return EAGER_S
         # A registry drops the seeds that have stopped.
         were_all_dropped = bool(self._asked_s) and not (self.seeds or isinstance(self.source, Listed))
-        return HURRIED_S if self.members.seeds.are_all_away or were_all_dropped else PATIENT_S
+        return HURRIED_S if self.members.discovery.seeds.are_all_away or were_all_dropped else PATIENT_S
 
     @property
     def _period_s(self) -> float:
@@ -121,7 +124,7 @@ class Asking:
         if self._retry_s:
             return self._retry_s
         is_any_away = self.silent or any(map(self._logged.get, self._asked_s))
-        is_calm = self.seeds and self.members.is_introduced and not is_any_away
+        is_calm = self.seeds and self.members.table.is_introduced and not is_any_away
         return self.source.period_s if is_calm else min(self.source.period_s, max(self._pause_s, HURRIED_S))
 
     async def _read(self) -> None:
@@ -129,7 +132,7 @@ class Asking:
         try:
             seeds = await self.source.read()
             # A registry is empty after a full stop, too. A wiped node must not take itself for the cluster.
-            if not (seeds or isinstance(self.source, Listed) or self.members.needs_no_seeds):
+            if not (seeds or isinstance(self.source, Listed) or self.members.discovery.needs_no_seeds):
                 raise NoSeedsError("the list is empty, but must name at least this node")
         except NoSeedsError as why:
             self._note(SOURCE, f"{why}; it is read again later")
@@ -150,7 +153,7 @@ class Asking:
             # A stale name can lead here if this node has the former address of another.
             if seed in self._led_here and self._led_here[seed] != await addresses_of(host):
                 del self._led_here[seed]
-                self.members.seeds.ourselves.discard(seed)
+                self.members.discovery.seeds.ourselves.discard(seed)
         self._resolving.discard(seed)
         if self._behind.get(seed, []) != before:
             self._check()
@@ -167,7 +170,7 @@ class Asking:
             return
         self._logged[who] = trouble
         what = "seeds" if isinstance(who, str) else f"seed {joined(*who)}"
-        is_seed = isinstance(who, str) or who in (self.seeds or ()) or who in self.members.seeds.met
+        is_seed = isinstance(who, str) or who in (self.seeds or ()) or who in self.members.discovery.seeds.met
         if trouble:
             (log.warning if is_seed else log.info)(f"{what}: {trouble}")
         else:
@@ -176,7 +179,7 @@ class Asking:
     async def _ask(self, address: Address) -> None:
         if await self._question(address):  # a proxy in front of a stopped node closes at once
             self._hanging.discard(address)
-        if address in self.members.seeds.ourselves:
+        if address in self.members.discovery.seeds.ourselves:
             self._led_here[address] = set()  # if the name fails now, it is asked again later
             with suppress(OSError):
                 self._led_here[address] = await addresses_of(address[0])
@@ -189,7 +192,7 @@ class Asking:
         except trio.TooSlowError:
             self._hanging.discard(address)
             raise
-        if address in self.members.seeds.all:
+        if address in self.members.discovery.seeds.all:
             self._hanging.add(address)
         return sock
 
@@ -203,7 +206,7 @@ class Asking:
             self._note(address, "connecting timed out", is_silent=True)
             return False
         except UnprovenError as error:
-            self.caller.hub.turn(partial(self.members.seeds.refused, address, str(error)))
+            self.caller.hub.turn(partial(self.members.discovery.seeds.refused, address, str(error)))
             self._note(address, str(error))
             return True
         except OSError as error:
@@ -212,7 +215,11 @@ class Asking:
             return True
         ended = trio.Event()
         question = Question(
-            self.members.roster, address, line.pipe, on_closed=ended.set, certificate=line.certificate
+            self.members.roster,
+            address,
+            line.pipe,
+            on_closed=ended.set,
+            certificate=line.certificate,
         )
 
         def open_question() -> None:

@@ -147,13 +147,15 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("replicas_deleted", reason=", ".join(deleted))
     if awaited := sorted({name for doubt in engine.doubts.open for name in doubt.waits_for}):
         yield Trouble("writes_in_doubt", reason=f"it needs {', '.join(awaited)} to keep or withdraw them")
-    if roster.members.waits_for:
-        yield Trouble("seeds_silent", reason=roster.members.waits_for)
-    elif roster.has_served and roster.members.may_lack_others:
+    if roster.members.discovery.waits_for:
+        yield Trouble("seeds_silent", reason=roster.members.discovery.waits_for)
+    elif roster.has_served and roster.members.discovery.may_lack_others:
         yield Trouble("members_unknown")
-    elif roster.has_served and roster.identity.may_be_wiped and (unmet := roster.members.unmet_seeds):
+    elif (
+        roster.has_served and roster.identity.may_be_wiped and (unmet := roster.members.discovery.unmet_seeds)
+    ):
         yield Trouble("seeds_unmet", reason=", ".join([joined(*address) for address in unmet]))
-    if roster.members.is_only_seed and roster.identity.is_durable:
+    if roster.members.discovery.is_only_seed and roster.identity.is_durable:
         yield Trouble("seeds_lack_others")
     if roster.gossip_view.is_name_taken:
         yield Trouble("name_taken")
@@ -221,7 +223,7 @@ def _of_peers(engine: Engine) -> Iterator[Trouble]:
 
 
 def _of_moves(engine: Engine) -> Iterator[Trouble]:
-    moves, plan = engine.moves, engine.roster.members.plans.plan
+    moves, plan = engine.moves, engine.roster.members.table.plans.plan
     if moves.refusal:
         yield Trouble("share_refused", reason=moves.refusal)
     if reason := moves.from_file.obstacle:

@@ -47,7 +47,11 @@ def test_gossip_about_a_duplicate_name_is_refuted_at_a_limited_rate():
     members = node.engine.roster.members
 
     for _ in range(100):
-        node.turn(lambda: members.hear([evolve(members.own, incarnation=members.own.incarnation + 1)]))
+        node.turn(
+            lambda: members.exchanges.hear(
+                [evolve(members.table.own, incarnation=members.table.own.incarnation + 1)]
+            )
+        )
         cluster.wait(0.005)
 
     assert len(cluster.logged("member.contradicted")) == 3

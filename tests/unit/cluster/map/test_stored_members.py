@@ -158,11 +158,11 @@ def test_a_copy_under_another_cluster_name_is_refused_if_a_plan_divides_a_rack(i
         cluster.admin("a1", "/api/plan", remove="a2")
         cluster.wait(8)
     roster = cluster._node("a1").engine.roster
-    assert not roster.members.last_ring.why_no_copy()
+    assert not roster.members.stored.last_ring.why_no_copy()
 
     roster.settings.cluster += "-copy"
 
-    assert bool(roster.members.last_ring.why_no_copy()) == is_divided
+    assert bool(roster.members.stored.last_ring.why_no_copy()) == is_divided
 
 
 def test_a_renamed_node_replaces_its_former_name():
@@ -216,7 +216,7 @@ def test_a_wiped_node_asks_its_seeds_also_while_it_copies_from_another_wiped_one
     roster = cluster._node("b1").engine.roster
     while not roster.has_served:
         cluster.wait(0.0005)
-        assert roster.members.is_finding_members
+        assert roster.members.discovery.is_finding_members
         assert cluster.now_s < 16
     assert roster.holdings.is_guess
 
@@ -242,11 +242,11 @@ def test_refused_nodes_with_empty_snapshots_begin_no_ring():
     engines = [cluster._node(node).engine for node in ("b1", "c1")]
     for engine in engines:
         engine.store.is_restored = True
-        engine.roster.members.seeds.silent = [("a1", PEER_PORT)]
+        engine.roster.members.discovery.seeds.silent = [("a1", PEER_PORT)]
 
     cluster.wait(4)
 
-    assert not any([engine.roster.members.is_introduced for engine in engines])
+    assert not any([engine.roster.members.table.is_introduced for engine in engines])
 
 
 def test_a_node_that_has_not_asked_its_seeds_yet_begins_no_cluster(monkeypatch):
@@ -254,7 +254,9 @@ def test_a_node_that_has_not_asked_its_seeds_yet_begins_no_cluster(monkeypatch):
     cluster = SimCluster("a1", seeds="b1")
     cluster.start()
     members = cluster._node("a1").engine.roster.members
-    members.open(members.wait_s)  # again, since a simulated node begins without silent seeds
+    members.discovery.open(
+        members.discovery.wait_s
+    )  # again, since a simulated node begins without silent seeds
 
     cluster.wait(8)
 

@@ -51,13 +51,13 @@ def test_nodes_that_have_served_different_rings_vote_on_one() -> None:
     story.then("read a1; settle")
 
 
-def test_a_member_that_an_older_version_has_passed_on_counts_as_durable_until_it_says_otherwise() -> None:
+def test_a_member_that_last_ran_an_old_release_counts_as_durable_until_it_says_otherwise() -> None:
     members = node(check("end", storage="memory", seeds="a1 b1 c1"), "a1").engine.roster.members
     member = evolve(members.known["c1"], shard_port=9)
     members.known["c1"] = passed_on = evolve(member, is_durable=None, shard_port=0)
     assert members.keeps_data("c1")
 
-    members.hear([member])
+    members.hear([evolve(member, incarnation=member.incarnation + 1)])
     members.hear([passed_on])
 
     assert not members.keeps_data("c1")

@@ -50,6 +50,7 @@ class Everybody:
     is_finding_members: bool = True
     roster: Any = None
     engine: Any = None
+    table = discovery = property(lambda self: self)
 
     def to_ask(self, seeds: list[tuple[str, int]]) -> list[tuple[str, int]]:
         self.asked.append(seeds)

@@ -29,7 +29,7 @@ def meet(session: Session, args: list[bytes]) -> bytes:
     host, port = args[2].decode("utf-8", "replace"), parse_int64(args[-1]) or 0
     if len(args) > 5 or not 1 <= port <= 65535 or not host or " " in host:
         raise CommandError(f"ERR Invalid node address specified: {quoted(args[2])}:{quoted(args[-1])}")
-    members.seeds.meet((host, port))
+    members.discovery.seeds.meet((host, port))
     return OK
 
 
@@ -42,9 +42,9 @@ def forget(session: Session, args: list[bytes]) -> bytes | None:
     member = _member(members, args[2])
     if member is None:
         raise CommandError(f"ERR Unknown node {quoted(args[2])}")
-    if member.name == members.own.name:
+    if member.name == members.table.own.name:
         raise CommandError("ERR I tried hard but I can't forget myself...")
-    reason = members.why_keep(member.name)
+    reason = members.admission.why_keep(member.name)
     if reason is not None:
         raise CommandError(f"ERR {reason}")
     act = _forget if is_forced else _forget_if_spare
@@ -55,7 +55,7 @@ def _forget(engine: Engine, name: str, done: Callable[[bytes], None]) -> None:
     def forgotten(refusal: str | None) -> None:
         done(OK if refusal is None else error(f"ERR {refusal}"))
 
-    engine.turn.soon(lambda: engine.roster.members.forget(name, forgotten))
+    engine.turn.soon(lambda: engine.roster.members.admission.forget(name, forgotten))
 
 
 def _forget_if_spare(engine: Engine, name: str, done: Callable[[bytes], None]) -> None:
@@ -70,14 +70,14 @@ def _forget_if_spare(engine: Engine, name: str, done: Callable[[bytes], None]) -
 
 def _open_members(session: Session) -> Members:
     members = session.server.engine.roster.members
-    if not members.has_seeds:
+    if not members.table.has_seeds:
         raise CommandError(_FIXED)
     return members
 
 
 def _member(members: Members, name_or_id: bytes) -> Member | None:
     wanted = name_or_id.decode("utf-8", "replace")
-    for member in members.known.values():
+    for member in members.table.known.values():
         if wanted in (member.name, member.node.cluster_id, member.node.primary_id):
             return member
     return None

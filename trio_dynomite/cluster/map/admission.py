@@ -1,0 +1,163 @@
+"""Who may be a member. `identity.py` has checked before that a caller is of this cluster.
+
+1. A member has this node's protocol, cluster name and partitioner.
+2. Without seeds, no caller adds itself.
+3. No two members have the same name or id. Before the first plan, no two in a rack have the same token.
+4. A member stays in the rack of its share.
+5. Only a member that is down is forgotten, and it returns only with a higher incarnation.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
+
+from attrs import define, evolve
+
+from trio_dynomite.cluster.map.seeds import address_of
+from trio_dynomite.membership.member import Member, Status, decode_member, encode_member
+from trio_dynomite.membership.ring import why_not_beside
+from trio_dynomite.model import NodeState
+from trio_dynomite.protocol.calls import (
+    Forgetting,
+    MembersChanged,
+)
+from trio_dynomite.protocol.frames import PROTOCOL
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.map.exchanges import Exchanges
+    from trio_dynomite.cluster.map.founding import Founding
+    from trio_dynomite.cluster.map.registry import Peer, Roster
+    from trio_dynomite.cluster.map.stored import StoredMembers
+    from trio_dynomite.cluster.map.table import MemberTable
+    from trio_dynomite.cluster.recovery.holdings import Holdings
+
+
+def unknown_peer(name: str) -> str:
+    """How the refusal of a node that is no member begins. 0.3.0 uses the same words."""
+    return f"no peer {name!r} is known here"
+
+
+@define(eq=False)
+class Admission:
+    """One node's checks of its callers."""
+
+    roster: Roster
+    table: MemberTable
+    founding: Founding
+    stored: StoredMembers
+    exchanges: Exchanges
+    holdings: Holdings
+    is_down: Callable[[str], bool]
+
+    def __attrs_post_init__(self) -> None:
+        self.roster.broadcasts.listen(Forgetting, self._on_forgetting)
+
+    def why_foreign(self, protocol: int, cluster: str, fingerprint: str) -> str | None:
+        """Why a caller belongs to another cluster; None if it does not."""
+        settings = self.roster.settings
+        if protocol != PROTOCOL:
+            return f"you speak peer protocol {protocol}, this node {PROTOCOL}"
+        if cluster != settings.cluster:
+            return f"you are of cluster {cluster!r}, this node of {settings.cluster!r}"
+        is_planned = self.table.plans.plan is not None and fingerprint == settings.other_fingerprint
+        if fingerprint != settings.fingerprint and not is_planned:
+            return (
+                f"your partitioner is {fingerprint}, this node's {settings.fingerprint}: copy these settings"
+                " from the cluster's file"
+            )
+        return None
+
+    def why_refuse(self, name: str, datacenter: str, rack: str) -> str | None:
+        """Why a HELLO does not match a known peer; None if it does."""
+        peer = self.roster.peers.get(name)
+        if peer is None:
+            return unknown_peer(name)
+        node = peer.node
+        if (node.datacenter, node.rack) != (datacenter, rack):
+            return f"{name!r} is in {node.datacenter}/{node.rack} here, you say {datacenter}/{rack}"
+        return None
+
+    def introduce(self, members: Iterable[bytes], *, asks: bool = False) -> str | None:
+        """Add the members that a caller sends about itself. Returns why one cannot be a member, or None.
+
+        With `asks`, a forgotten member is accepted: the answer informs it, so that it can refute that."""
+        table = self.table
+        for packed in members:
+            member = decode_member(packed)
+            reason = self._why_not(member) or (None if asks else self._why_gone(member))
+            if reason is not None:
+                return reason
+            if table.has_seeds and member.name != table.own.name:
+                if asks and member.tokens and member.state is NodeState.NORMAL:
+                    self.founding.withhold_if_unused()
+                self.exchanges.hear([member])
+            elif not table.has_seeds and member.is_durable not in (None, table.known[member.name].is_durable):
+                table.note_durability([member])
+                self.stored.keep()
+        return None
+
+    def _why_not(self, member: Member) -> str | None:
+        table = self.table
+        if member.name == table.own.name:
+            is_us = member.incarnation == table.own.incarnation
+            return None if is_us else f"{member.name!r} is the name of this node"
+        known = table.known.get(member.name)
+        if known is None:
+            if not table.has_seeds:
+                return f"{unknown_peer(member.name)}, and cluster.seeds is not given"
+            placed = member if table.plans.plan is None else evolve(member, tokens=(), pending=())
+            return why_not_beside(placed, table.known.values(), table.ring_size)
+        peer = self.roster.peers.get(member.name)
+        if table.has_seeds and peer is not None and peer.is_open and address_of(known) != address_of(member):
+            return f"there is a {member.name!r} already, at {known.host} port {known.peer_port}"
+        return table.plans.why_not(member, table.plans.plan)
+
+    def _why_gone(self, member: Member) -> str | None:
+        known = self.table.known.get(member.name)
+        if known is None or known.status is not Status.FORGOTTEN or member.incarnation > known.incarnation:
+            return None
+        return f"{member.name!r} was forgotten"
+
+    def is_unknown_to(self, peer: Peer) -> bool:
+        """Whether a peer runs with `[[nodes]]` that lack this node."""
+        return peer.refusal.startswith(unknown_peer(self.table.own.name))
+
+    def is_displaced(self, peer: Peer) -> bool:
+        """Whether another node has the peer's last known address now."""
+        present = [self.roster.node, *[other.node for other in self.roster.awake if other.is_open]]
+        return self.table.has_seeds and address_of(peer.node) in map(address_of, present)
+
+    # Forgetting
+
+    def why_keep(self, name: str) -> str | None:
+        """Why a member cannot be forgotten now; None if it can."""
+        peer = self.roster.peers.get(name)
+        if peer is not None:
+            peer.use()  # if it sleeps, a call shows sooner than gossip whether it runs
+        is_down = peer is None or self.is_down(name)
+        return None if is_down else f"{name} is not known to be down: stop it first"
+
+    def forget(self, name: str, then: Callable[[str | None], None] = lambda refusal: None) -> None:
+        """Remove a member that is down from the ring for good.
+
+        `then` gets None when the peers that are up know that, since this node may be killed at any time."""
+        if (refusal := self.why_keep(name)) is not None:
+            then(refusal)
+            return
+        gone = evolve(self.table.known[name], status=Status.FORGOTTEN)
+        self.give_up(name)
+        self.exchanges.hear([gone])
+        self.roster.broadcasts.send_all(MembersChanged([encode_member(gone)]), lambda _: then(None))
+
+    def give_up(self, name: str) -> None:
+        """Let all running nodes do without the slots that only this member has."""
+        self._on_forgetting(call := Forgetting(name))
+        self.roster.broadcasts.tell_all(call, but=name)
+
+    def _on_forgetting(self, call: Forgetting) -> int:
+        running = [
+            peer.name for peer in self.roster.peers.values() if peer.is_up and peer.name != call.member
+        ]
+        self.holdings.give_up(call.member, [self.table.own.name, *running], self.roster.own.view)
+        return 1

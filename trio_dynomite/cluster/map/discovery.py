@@ -1,0 +1,277 @@
+"""Find the cluster by its seeds, which answer with the members that they know (`question.py`).
+
+1. A node serves only after it is **introduced**: it has the members of a running cluster, or nothing suggests
+   that there is one.
+2. A node without data does not begin a cluster alone while a seed is silent or refuses it.
+3. A node that may know too few members to count its replicas makes no quorum.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable
+from math import inf
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.cluster.map.founding import FIRST_S
+from trio_dynomite.cluster.map.seeds import SOURCE, Address, Seeds, address_of
+from trio_dynomite.membership.member import decode_member, encode_member
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.map.exchanges import Exchanges
+    from trio_dynomite.cluster.map.founding import Founding
+    from trio_dynomite.cluster.map.registry import Roster
+    from trio_dynomite.cluster.map.stored import StoredMembers
+    from trio_dynomite.cluster.map.table import MemberTable
+    from trio_dynomite.cluster.recovery.holdings import Holdings
+
+UNKNOWN_CLUSTER = (
+    "needs the other nodes, which this node's data of an older version does not name: start one of them, or"
+    " start this node once without cluster.seeds if there are none"
+)
+UNANSWERED_SEEDS = (
+    "needs the other nodes of cluster.seeds, which may have data that this new, wiped or restored node lacks:"
+    " start them, or correct cluster.seeds, where a single node names only itself"
+)
+
+
+@define(eq=False)
+class Discovery:
+    """One node's search for its cluster."""
+
+    roster: Roster
+    table: MemberTable
+    founding: Founding
+    stored: StoredMembers
+    exchanges: Exchanges
+    holdings: Holdings
+    keep_seeds: Callable[[], None]
+    """Stores who has answered at which address."""
+    seeds: Seeds = field(factory=Seeds)
+    wait_s: float = 0.0
+    """How long to wait for silent seeds."""
+    _has_answer: bool = False
+    """A seed has sent its members."""
+    _since_s: float | None = None
+    _stranger_s: float = -inf
+    """When a node of a running cluster last called that this one will take later."""
+
+    def open(self, wait_s: float) -> None:
+        """Allow nodes to join. This node asks its seeds first, and waits up to `wait_s` for an answer."""
+        self.table.allow_joins()
+        self.wait_s = wait_s
+        self.seeds.silent = [SOURCE]  # opening the ports can take longer than `wait_s`
+
+    # Questions
+
+    def to_ask(self, listed: Collection[Address] | None) -> list[Address]:
+        """The seeds and members without a connection, which should be asked for their members.
+
+        If there are none, this node is the first of its cluster."""
+        peers = self.roster.peers
+        addresses = {name: address_of(peer.node) for name, peer in peers.items()}
+        return self.seeds.check(
+            listed, address_of(self.table.own), addresses, {n for n in peers if peers[n].is_up}
+        )
+
+    def expected_at(self, address: Address) -> str | None:
+        """The member that a question to this address is meant for; "" for a seed, None after CLUSTER MEET."""
+        if address in self.seeds.met:
+            return None
+        peers = self.roster.peers
+        answered = self.seeds.answered.get(address, "")  # a seed may announce another host name
+        found = (name for name, peer in peers.items() if address_of(peer.node) == address)
+        return next(found, answered if answered in peers else "")
+
+    def introduction(self, address: Address) -> bytes:
+        """This node's entry, for a question to the seed at this address."""
+        if address in self.seeds.met:
+            self.founding.withhold_if_unused()
+        return encode_member(self.table.with_state(self.table.own))
+
+    def answered(
+        self, address: Address, name: str, members: Iterable[bytes], plan: bytes = b""
+    ) -> str | None:
+        """Merge the answer of the seed `name`. Return why this node cannot join, or None."""
+        if name == self.table.own.name:
+            self.seeds.ourselves.add(address)
+            return None
+        told = list(map(decode_member, members))
+        self.exchanges.hear(told, plan)
+        if self.seeds.answered.get(address) != name:
+            self.seeds.answered[address] = name
+            self.keep_seeds()
+        if reason := self.exchanges.find_own_place(name, told):
+            self.seeds.refused(address, reason)
+            return reason
+        self.seeds.refusals.pop(address, None)
+        # Another process of this machine knows no more than this one.
+        if not (self.table.may_be_owner and name in self.roster.settings.siblings):
+            self._has_answer = True
+            if self._knows_enough([one for one in self.seeds.silent if one != address]):
+                self._introduced("a seed sent the members")
+        return None
+
+    def give_way(self, refusal: str) -> None:
+        """Join without a token if a peer refuses the one that this node has only by default."""
+        if self.founding.give_up_token(refusal):
+            self.exchanges.publish([self.table.own])
+
+    def admit_stranger(self) -> bool:
+        """Take an unknown caller's cluster if the seeds have had their time, or else delay the start for it.
+
+        They may all have been replaced. A node that began empty would then serve a second, empty cluster."""
+        if self.roster.store.is_restored and not self.table.is_store_empty:
+            return False
+        if self._waited_s > self.wait_s:
+            return True
+        self._stranger_s = self.roster.turn.mono_s
+        return False
+
+    # Waiting
+
+    def tick(self) -> None:
+        """Stop waiting for the seeds when they have said enough, or have had their time."""
+        if not self.table.has_seeds:
+            return
+        self._since_s = self.roster.turn.mono_s if self._since_s is None else self._since_s
+        if not self.table.is_introduced:
+            self._wait_for_seeds()
+        if self.founding.confirm():
+            self.exchanges.publish([self.table.own])
+
+    def _wait_for_seeds(self) -> None:
+        if self.founding.begins_no_cluster:
+            return
+        waited_s = self._waited_s
+        # Stored members that connect before the first question are not asked.
+        is_connected = self._is_sure_of_ring and any([peer.is_open for peer in self.roster.awake])
+        has_answer = self._has_answer or (is_connected and waited_s > self.wait_s)
+        serving = next((peer for peer in self.roster.peers.values() if peer.is_serving), None)
+        if serving is not None and self.table.may_be_owner:
+            self.exchanges.exchange(serving)
+        elif serving is not None:
+            self._introduced("a serving node sent the members")
+        elif has_answer and self._knows_enough(self._awaited_seeds):
+            self._introduced("a seed sent the members")
+        elif self.seeds.are_connected and (self.stored.was_alone or waited_s > FIRST_S):
+            self._introduced("there is no other node to ask")
+        elif waited_s > self.wait_s and not self.seeds.refusals and not self._may_be_missing_others:
+            self._introduced("no seed answered in time")
+
+    def _introduced(self, how: str) -> None:
+        table = self.table
+        if self.founding.waits_for_owners:
+            return
+        if self._may_be_called and not table.does_any_serve:
+            return
+        if not table.is_introduced:
+            table.is_introduced = True
+            self.exchanges.publish(self.founding.begin_ring())
+            self.roster.log("members.introduced", how=how, members=len(table.known))
+            if self.may_lack_others:
+                self.roster.log("members.alone")
+
+    def _knows_enough(self, silent: Collection[Address | str]) -> bool:
+        """Whether the answers so far show the cluster, although these seeds have given none.
+
+        New nodes that only know each other must not begin a ring beside the one of a seed that is slower,
+        or refuses them."""
+        table = self.table
+        if table.does_any_serve:
+            return not table.may_be_owner  # one that serves decides if this node is new
+        # A node that was stopped while it was refused has a snapshot, but no range.
+        is_still_refused = self.seeds.refusals and self.holdings.ring is None
+        if self.roster.store.is_restored and not (table.may_be_owner or is_still_refused):
+            return True
+        return not self.seeds.may_know_more(silent, table.known)
+
+    @property
+    def _waited_s(self) -> float:
+        return 0.0 if self._since_s is None else self.roster.turn.mono_s - self._since_s
+
+    @property
+    def waits_for(self) -> str:
+        """The silent seeds that keep this node from serving, after they have had their time."""
+        return "" if self.table.is_introduced or self._waited_s <= self.wait_s else self.seeds.why_silent
+
+    @property
+    def _awaited_seeds(self) -> Collection[Address | str]:
+        """The silent seeds. After their time, only those that hang: they have started, and may have data."""
+        if self._waited_s <= self.wait_s:
+            return self.seeds.silent
+        hanging = () if self.roster.settings.accepts_loss else self.seeds.hanging
+        return [one for one in self.seeds.silent if one in hanging]
+
+    @property
+    def _may_be_missing_others(self) -> bool:
+        """Whether a silent seed may belong to a running cluster while this node has no data.
+
+        A refused connection and a missing list count as answers."""
+        # A node that was stopped while it waited has a snapshot, but no range and no other member.
+        is_new = self.holdings.ring is None and len(self.table.known) == 1
+        return bool(self.seeds.silent) and (is_new or not self.roster.store.is_restored)
+
+    @property
+    def _may_be_called(self) -> bool:
+        """Whether a running cluster may be about to call. If all its seeds are empty, they do not know it."""
+        roster, now_s = self.roster, self.roster.turn.mono_s
+        is_new = (
+            roster.store.capabilities.is_scannable
+            and self.holdings.ring is None
+            and not self.stored.was_alone
+        )
+        return (is_new and self._waited_s < min(FIRST_S, self.wait_s)) or now_s - self._stranger_s < FIRST_S
+
+    # What may be missing
+
+    @property
+    def may_lack_others(self) -> bool:
+        """Whether this node knows only itself, although its seeds or its data suggest other nodes."""
+        if not self.table.has_seeds or len(self.table.known) > 1:
+            return False
+        return not self.seeds.are_connected or self.table.old.had_others
+
+    @property
+    def lacks_list(self) -> bool:
+        """Whether this node has seeds, but no list of them yet."""
+        return self.table.has_seeds and self.seeds.are_unknown
+
+    @property
+    def unmet_seeds(self) -> list[Address]:
+        """The seeds that this node has never known as members."""
+        return self.seeds.unmet(self.table.known)
+
+    @property
+    def no_quorum(self) -> str | None:
+        """Why there is no quorum while this node cannot count its replicas."""
+        if self.holdings.is_guess:
+            return UNANSWERED_SEEDS
+        return UNKNOWN_CLUSTER if self.table.old.lacks_members and self.may_lack_others else None
+
+    @property
+    def _is_sure_of_ring(self) -> bool:
+        """Whether this node's data has a ring that is no guess."""
+        return self.holdings.ring is not None and not self.holdings.is_guess
+
+    @property
+    def is_finding_members(self) -> bool:
+        """Whether this node has yet to find out if it has the members of its cluster."""
+        return not (self.table.is_introduced and self._is_sure_of_ring)
+
+    @property
+    def needs_no_seeds(self) -> bool:
+        """Whether its data names the cluster. A backup, or data of an older version, may name too few."""
+        knows_others = len(self.table.known) > 1 and not self.holdings.may_predate_moves
+        return self._is_sure_of_ring and (knows_others or self.stored.was_alone)
+
+    @property
+    def is_only_seed(self) -> bool:
+        """Whether there are other machines, but neither its seeds nor its file name one.
+
+        The processes of one machine lose their data together."""
+        siblings, peers = self.roster.settings.siblings, self.roster.peers
+        if self.table.listed.keys() - {self.table.own.name, *siblings} or peers.keys() <= siblings:
+            return False
+        return self.seeds.name_only({name: address_of(peers[name].node) for name in peers.keys() & siblings})

@@ -1,0 +1,218 @@
+"""The members that one node knows, and the ring that follows from them.
+
+1. With a plan, only the plan gives tokens (`known_plan.py`). Before the first, the entries do
+   (`founding.py`).
+2. Only `update_ring` hands a ring to the coordinator.
+3. Without seeds, the members are the nodes of the file, and those of the ring that the file lacks. The ring
+   is the plan, or else the one that the node's data has, or else that of a peer with data, or else the
+   file's.
+
+The table neither stores nor sends anything.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
+
+import xxhash
+from attrs import define, evolve, field
+
+from trio_dynomite.cluster.map.known_plan import KnownPlan
+from trio_dynomite.cluster.map.legacy import OldData
+from trio_dynomite.membership.member import Member, Status, after, encode_member
+from trio_dynomite.membership.ring import as_owner, is_on_ring
+from trio_dynomite.model import Node, NodeState
+from trio_dynomite.topology.listed import digest_of, renamed_places
+from trio_dynomite.topology.plan import Plan
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.map.registry import Roster
+    from trio_dynomite.cluster.recovery.holdings import Holdings
+
+
+@define(eq=False)
+class MemberTable:
+    """All members that one node knows, including itself."""
+
+    roster: Roster
+    holdings: Holdings
+    known: dict[str, Member]
+    adopt: Callable[[list[Node]], None]
+    """Called with the new nodes when the ring must be rebuilt."""
+    on_plan: Callable[[], None]
+    """Called after that, and after any other change of the members or the plan."""
+    may_run: Callable[[str], bool]
+    """Whether a peer is up, or has yet to be called."""
+    plans: KnownPlan = field(init=False)
+    listed: dict[str, Node] = field(init=False)
+    """The nodes of its file."""
+    has_seeds: bool = False
+    """Nodes can join. Otherwise, the configuration lists all members."""
+    is_introduced: bool = True
+    """The members are known, or there is no other node, so this node can begin to serve."""
+    old: OldData = field(factory=OldData)
+    """What stands for the members in data that has none."""
+    _digest: tuple[bytes, int] | None = None
+    """The last digest, after the plan that it covers."""
+    _incarnation: int = 0
+    """The lowest with which this run announces itself."""
+
+    def __attrs_post_init__(self) -> None:
+        self.listed = {name: member.node for name, member in self.known.items()}
+        self.plans = KnownPlan(self.roster.node.name, listed=self.listed.values())
+
+    def allow_joins(self) -> None:
+        """Let seeds give the members, and not the file.
+
+        A file without tokens divides a rack evenly without seeds, and gives it to its first node with them.
+        So such a node does not know its tokens yet, and has no incarnation until it does."""
+        self.has_seeds, self.is_introduced = True, False
+        self._incarnation = self.own.incarnation
+        self.plans.listed = ()
+        if self.roster.settings.without_seeds:
+            self.put(evolve(self.own, incarnation=0))
+
+    @property
+    def own(self) -> Member:
+        """This node's own entry."""
+        return self.known[self.roster.node.name]
+
+    def put(self, member: Member) -> None:
+        """Add or replace an entry. The ring follows with `update_ring`."""
+        self.known[member.name], self._digest = member, None
+
+    def announce(self, tokens: tuple[int, ...], above: int = 0) -> None:
+        """Make a new version of this node's entry."""
+        incarnation = max(self._incarnation, after(max(self.own.incarnation, above)))
+        self.put(evolve(self.own, tokens=tokens, incarnation=incarnation))
+
+    @property
+    def may_be_owner(self) -> bool:
+        """Whether this node has yet to find out if it is new."""
+        return bool(self.own.pending) and not self.own.incarnation
+
+    def unheard(self) -> list[Member]:
+        """The members that may yet turn out to be owners, as they are then."""
+        return [as_owner(one) for one in self.known.values() if one.pending and not one.incarnation]
+
+    @property
+    def ring_size(self) -> int:
+        """The number of positions on the ring."""
+        return self.roster.own.view.partitioner.ring_size
+
+    @property
+    def is_store_empty(self) -> bool:
+        """Whether this node is known to have no records."""
+        store = self.roster.store
+        return store.capabilities.is_scannable and not any(len(records) for records in store.records)
+
+    def state_of(self, member: Member) -> NodeState:
+        """A member's state: as it reported to this node, or as others say."""
+        peer = self.roster.peers.get(member.name)
+        return member.state if peer is None or not peer.is_up else peer.state
+
+    @property
+    def does_any_serve(self) -> bool:
+        """Whether any member is known to serve."""
+        return any([self.state_of(member) is NodeState.NORMAL for member in self.known.values()])
+
+    def with_state(self, member: Member) -> Member:
+        """A member with its latest known state."""
+        if member.name == self.own.name:
+            return evolve(member, state=self.roster.own.state)
+        return evolve(member, state=self.state_of(member))
+
+    def packed(self) -> list[bytes]:
+        """All members, encoded for a frame. A file that may have been edited is no ring for others."""
+        if not self.has_seeds and self.has_only_file:
+            return []
+        return [encode_member(self.with_state(member)) for member in self.known.values()]
+
+    @property
+    def digest(self) -> int:
+        """A hash that is equal on nodes that know the same members and the same plan."""
+        if self._digest is None or self._digest[0] != self.plans.packed:
+            members = sorted([(member.name, *member.precedence) for member in self.known.values()])
+            if not self.has_seeds:  # the files differ during an edit
+                members = [("", 0 if self.plans.plan else self.roster.own.view.ring, 0)]
+            # These can become owners without a new version.
+            unsure = sorted([one.name for one in self.known.values() if one.pending and not one.incarnation])
+            text = repr(members) + "".join(unsure)
+            self._digest = self.plans.packed, int(xxhash.xxh3_64_intdigest(text.encode() + self.plans.packed))
+        return self._digest[1]
+
+    def update_ring(self) -> None:
+        """Rebuild the ring if its nodes have changed."""
+        unheard = [one for one in self.unheard() if one.name == self.own.name or not self.is_introduced]
+        known = (
+            self.known
+            if self.holdings.ring and not self.roster.has_served
+            else self.known | {one.name: one for one in unheard}
+        )
+        nodes, plan, settings = self.plans.nodes(known), self.plans.plan, self.roster.settings
+        spread, settings.spreads = settings.spreads, settings.spreads if plan is None else plan.spreads
+        if spread != settings.spreads or {node.name: node for node in nodes} != dict(
+            self.roster.own.view.nodes
+        ):
+            self.adopt(nodes)
+            self._digest = None
+        self.on_plan()
+
+    # Without seeds
+
+    def use_ring(self, members: list[Member]) -> None:
+        """Without seeds, take the nodes and tokens of the plan, or else of `members`.
+
+        A deleted node that has left stays a member until it is down, so that it can forward requests."""
+        plan = self.plans.plan
+        if plan is None and not any([one.tokens for one in members]):
+            return
+        if plan is None:
+            plan = Plan.of([one.node for one in members], 0, spreads=True)
+        places = renamed_places(plan.shares, self.listed.values())
+        shares = {share.name: share for share in plan.shares}
+        for name, member in ({one.name: one for one in members} | self.known).items():
+            if share := shares.get(name):
+                datacenter, rack = places[share.place]
+                self.put(evolve(member, datacenter=datacenter, rack=rack, tokens=share.tokens))
+            elif name in self.listed or self._may_forward(member):
+                self.put(evolve(member, tokens=()))
+            else:
+                self.known.pop(name, None)
+        self.update_ring()
+
+    def _may_forward(self, member: Member) -> bool:
+        """Whether a node that has left may still run. After a restart, this node has yet to call it."""
+        if member.name in self.roster.peers:
+            return self.may_run(member.name)
+        return self.plans.plan is not None and member.status is not Status.FORGOTTEN
+
+    @property
+    def has_stopped_leaver(self) -> bool:
+        """Whether a node that has left the plan and the file is down, and still a member."""
+        plan = self.plans.plan
+        if plan is None or len(self.known) == len(self.listed):
+            return False
+        unlisted = [one for name, one in self.known.items() if name in self.roster.peers.keys() - self.listed]
+        return any([plan.share(one.name) is None and not self._may_forward(one) for one in unlisted])
+
+    def fits_file(self, members: list[Member]) -> bool:
+        """Whether the file can be an edit of the ring of these members."""
+        plan = Plan.of([one.node for one in members], 0, spreads=True)
+        are_on_ring = all([is_on_ring(one, self.ring_size) for one in members])
+        return are_on_ring and not self.plans.why_not(self.own, plan)
+
+    @property
+    def has_only_file(self) -> bool:
+        """Whether nothing but the file tells this node of the ring."""
+        if self.plans.plan is not None or self.holdings.ring is not None:
+            return False
+        return digest_of(self.roster.own.view.nodes.values()) == digest_of(self.listed.values())
+
+    def note_durability(self, told: Iterable[Member]) -> None:
+        """Without seeds, note who keeps its data. Engines change, and this node's file may not know."""
+        for member in told:
+            known = self.known.get(member.name)
+            if known is not None and known is not self.own and member.is_durable is not None:
+                self.put(evolve(known, is_durable=member.is_durable))
