@@ -227,11 +227,11 @@ def test_replicas_of_a_redis_cluster_answer_reads_and_take_over(others: dict[str
         await db.mset({key: key for key in keys})
         near = db.at("DC_ONE")
         # A server names its replicas when they have told how far they are.
-        while {len(nodes) for _, nodes in db._core.topology.ranges} != {2}:
+        while {len(nodes) for _, nodes in db._core.directory.topology.ranges} != {2}:
             await db._io.sleep(0.01)
         await near.ping()
-        primaries = {nodes[0] for _, nodes in db._core.topology.ranges}
-        replicas = {nodes[1] for _, nodes in db._core.topology.ranges}
+        primaries = {nodes[0] for _, nodes in db._core.directory.topology.ranges}
+        replicas = {nodes[1] for _, nodes in db._core.directory.topology.ranges}
         pool = db._core.pools["DC_ONE"]
         while not all(isinstance(link, Link) and link.node.address in replicas for link in pool.reads):
             await db._io.sleep(0.01)
@@ -261,7 +261,7 @@ def test_the_client_follows_a_moving_slot_of_a_redis_cluster(others: dict[str, s
     async def program(db: Any) -> None:
         await db.set(key, 1)
         source = db.where(key)[0][1]
-        target = next(nodes[0][1] for _, nodes in db._core.topology.ranges if nodes[0][1] != source)
+        target = next(nodes[0][1] for _, nodes in db._core.directory.topology.ranges if nodes[0][1] != source)
         slot, ids = (
             str(redis_slot(key.encode())),
             {port: ask(port, "CLUSTER", "MYID") for port in (source, target)},

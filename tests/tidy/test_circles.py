@@ -8,7 +8,6 @@ Graph = Mapping[str, set[str]]
 
 TANGLES = {
     "cli._nodes": 2,
-    "client.router": 4,
     "network.hub.hub": 2,
     "cluster.roster": 14,
     "cluster.repair.anti_entropy": 4,

@@ -533,7 +533,7 @@ class Pipeline(redis.client.Pipeline):
             return self._watched
         own = self._own
         own._io.run(own._client._connected())
-        is_divided = self._is_default and own._core.is_redis_cluster
+        is_divided = self._is_default and own._core.directory.is_redis_cluster
         return own.pipeline(self.explicit_transaction or (bool(self.transaction) and not is_divided))
 
     def reset(self) -> None:  # type: ignore[override]  # redis-py's own is no better

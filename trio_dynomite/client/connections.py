@@ -7,7 +7,7 @@ from typing import Any
 
 import hiredis
 
-from trio_dynomite.client.calls import WHOLE, Call, unknown
+from trio_dynomite.client.calls import WHOLE, question
 from trio_dynomite.client.discovery import Discovery
 from trio_dynomite.client.errors import (
     TEMPORARY,
@@ -16,7 +16,7 @@ from trio_dynomite.client.errors import (
     ConnectionError,
     NoPermissionError,
 )
-from trio_dynomite.client.link import DEADLINE, Link, State
+from trio_dynomite.client.link import DEADLINE, Call, Link, State, unknown
 from trio_dynomite.client.router import Router
 from trio_dynomite.client.topology import Location
 from trio_dynomite.client.wire import as_key, pack
@@ -42,7 +42,7 @@ class Connections:
 
     def opened(self, link: Link, now: float) -> None:
         """Log in on a socket that has just connected, and configure the connection."""
-        options, level = self.router.options, link.pool.level
+        options, level = self.router.options, link.level
         link.reset()
         link.quiet_since = now
         username, password = link.login
@@ -65,7 +65,7 @@ class Connections:
         steps.append((pack(DEADLINE), ""))
         requests, purposes = zip(*steps, strict=True)
         then = partial(self._greeted, link, purposes)
-        link.put(link.question(requests, (now, now + options.connect_timeout), then))
+        link.put(question(link, requests, (now, now + options.connect_timeout), then))
 
     def remember(self, subject: str, request: bytes) -> None:
         """Send a request on every connection, now and in future."""
@@ -73,7 +73,7 @@ class Connections:
         router.options = router.options.with_setting(subject, request)
         for link in self.all():
             if link.state in (State.OPENING, State.UP):
-                link.send(link.question([request], (router.now, router.now + router.options.timeout)))
+                link.send(question(link, [request], (router.now, router.now + router.options.timeout)))
 
     def _greeted(self, link: Link, purposes: tuple[str, ...], replies: Any) -> None:
         router = self.router
@@ -120,8 +120,12 @@ class Connections:
         error = kind(f"{link.node} refuses {purpose}: {text}")
         if word not in TEMPORARY:
             waiting: list[Call] = link.early
-            if word in _LOGIN_ERRORS or router.topology is None or len(router.topology.nodes) == 1:
-                waiting = waiting + [call for call in router.parked if call.pool is link.pool]
+            if (
+                word in _LOGIN_ERRORS
+                or router.directory.topology is None
+                or len(router.directory.topology.nodes) == 1
+            ):
+                waiting = waiting + [call for call in router.parking.calls if call.level == link.level]
             for call in waiting:
                 call.fail(error)
         self.cut(link, str(error))
@@ -175,7 +179,7 @@ class Connections:
             router.retry(call, link)
 
     def _lost_private(self, link: Link, reason: str) -> None:
-        pool = link.pool
+        pool = self.router.pool(link.level)
         pool.private.discard(link)
         if pool.detours.get(link.node.address) is link:
             del pool.detours[link.node.address]
@@ -197,7 +201,7 @@ class Connections:
             callback()
         self.fail_all("the client was closed")
         router.pools.clear()
-        router.parked, router.later, router.timers = [], [], []
+        router.parking.calls, router.later, router.timers = [], [], []
         router.calls.clear()
 
     def fail_all(self, why: str) -> None:

@@ -11,9 +11,10 @@ from typing import Any
 from trio_dynomite.client.connections import Connections
 from trio_dynomite.client.discovery import Discovery
 from trio_dynomite.client.hedging import Hedging
+from trio_dynomite.client.link import Driver, T
 from trio_dynomite.client.maintenance import Maintenance
 from trio_dynomite.client.options import Options
-from trio_dynomite.client.router import Driver, Router, T
+from trio_dynomite.client.router import Router
 
 
 class Core(Router):

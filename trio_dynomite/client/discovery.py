@@ -6,6 +6,7 @@ from functools import partial
 from math import inf
 from typing import Any
 
+from trio_dynomite.client.calls import question
 from trio_dynomite.client.link import DEADLINE, Link, State
 from trio_dynomite.client.router import SOON_S, Router
 from trio_dynomite.client.topology import (
@@ -33,6 +34,7 @@ class Discovery:
 
     def __init__(self, router: Router) -> None:
         self.router = router
+        self.directory = router.directory
         self._known: Any = None
         """The answers from which the topology was built."""
         self._is_asking = False
@@ -49,13 +51,13 @@ class Discovery:
     def greeted(self, link: Link) -> None:
         """Ask for the topology on a new connection, or where its node is."""
         now = self.router.now
-        if self.router.topology is None:
+        if self.directory.topology is None:
             self._ask_for_topology(link, now)
             return
         self.router.refresh_soon(now)
-        if self.router.home and not link.node.location.datacenter:
+        if self.directory.home and not link.node.location.datacenter:
             link.send(
-                link.question([self._members_request], (now, now + _ANSWER_S), partial(self._located, link))
+                question(link, [self._members_request], (now, now + _ANSWER_S), partial(self._located, link))
             )
 
     def _located(self, link: Link, replies: Any) -> None:
@@ -66,8 +68,8 @@ class Discovery:
         """Note where a node is. That can change the order in which nodes get writes."""
         router, before = self.router, link.node.location
         if locations := list(locations_in(info).values()):
-            link.node.location, self.router.home = locations[0], self.router.home_among(locations)
-        if self.router.home and link.node.location != before:
+            link.node.location, self.directory.home = locations[0], self.directory.home_among(locations)
+        if self.directory.home and link.node.location != before:
             router.arrange()
 
     def forget(self) -> None:
@@ -78,10 +80,10 @@ class Discovery:
         """Send the requests that are due."""
         router = self.router
         up = router.links_up()
-        router.is_lost = not up and router.topology is not None
-        if router.is_lost:
+        self.directory.is_lost = not up and self.directory.topology is not None
+        if self.directory.is_lost:
             for pool in router.pools.values():
-                pool.open(router.seeds)
+                pool.open(self.directory.seeds)
         if now >= self.router.refresh_s and not self._is_asking:
             self.router.refresh_s = now + router.options.refresh
             if up and router.options.topology is None:
@@ -101,14 +103,13 @@ class Discovery:
 
     def _is_near(self, address: Address) -> bool:
         """Whether a node may be in the client's datacenter. Without one, that of a cut-off node counts."""
-        router = self.router
-        cut_off = (router.node(one).location.datacenter for one in self._second_best)
-        home = self.router.home or next(cut_off, "")
-        return not home or router.node(address).location.datacenter in ("", home)
+        cut_off = (self.directory.node(one).location.datacenter for one in self._second_best)
+        home = self.directory.home or next(cut_off, "")
+        return not home or self.directory.node(address).location.datacenter in ("", home)
 
     def _to_ask(self, nodes: list[Address]) -> Address:
         """The nearest node; if that is cut off, another one of its datacenter."""
-        ordered = self.router.nearest_first(nodes)
+        ordered = self.directory.nearest_first(nodes)
         return min(filter(self._is_near, ordered), key=self._second_best.__contains__, default=ordered[0])
 
     def _map_read(self, found: Topology | str) -> None:
@@ -118,8 +119,8 @@ class Discovery:
             self.router.map_problem, self._map_due_s = found, router.now + _AGAIN_S
             return
         self.router.map_problem, self._map_due_s = "", router.now + router.options.refresh
-        self._token_map, router.seeds = found, found.nodes
-        if router.topology is None:
+        self._token_map, self.directory.seeds = found, found.nodes
+        if self.directory.topology is None:
             router.arrange()
         elif not self._has_slots:
             self.learn(found)
@@ -134,12 +135,14 @@ class Discovery:
 
         # Unlike PING, every user may send these.
         request = pack("HELLO", self.router.options.resp) if link.until is None else pack(DEADLINE)
-        link.put(link.question([request], (now, now + _ANSWER_S), answered))
+        link.put(question(link, [request], (now, now + _ANSWER_S), answered))
 
     def _ask_for_topology(self, link: Link, now: float) -> None:
         self._is_asking = True
         requests = [pack("CLUSTER", "SLOTS"), self._members_request]
-        link.send(link.question(requests, (now, now + _ANSWER_S), partial(self._answered, link, requests[1])))
+        link.send(
+            question(link, requests, (now, now + _ANSWER_S), partial(self._answered, link, requests[1]))
+        )
 
     def _answered(self, link: Link, request: bytes, replies: Any) -> None:
         """Build the topology from a node's answers."""
@@ -154,18 +157,22 @@ class Discovery:
         if isinstance(replies[1], Exception):  # the user may get either permission later
             self._members_request = _INFO
         slots = replies[0] if isinstance(replies[0], list) else []
-        text, router, address = _text_of(replies[1]), self.router, link.node.address
+        text = _text_of(replies[1])
         self._note_location(link, text)
-        if not is_cut_off(text) and self._is_near(address):
+        if not is_cut_off(text) and self._is_near(link.node.address):
             self._second_best.clear()
             self._take(link, slots, text)
-            return
-        # It lacks the majority, or names another datacenter's primaries, so other nodes are asked first.
+        else:
+            self._seek_better(link, slots, text)
+
+    def _seek_better(self, link: Link, slots: list[Any], text: str) -> None:
+        """Ask other nodes first: this one lacks the majority, or names another datacenter's primaries."""
+        router, address, topology = self.router, link.node.address, self.directory.topology
         named = of_slots(slots, address, text).locations
         for other, location in named.items():
-            router.node(other).location = location
+            self.directory.node(other).location = location
         was_asked, self._second_best[address] = address in self._second_best, None
-        known = [*router.seeds, *named, *(() if router.topology is None else router.topology.nodes)]
+        known = [*self.directory.seeds, *named, *(() if topology is None else topology.nodes)]
         better = [other for other in known if self._is_near(other) and other not in self._second_best]
         has_near = any([self._is_near(one.node.address) for one in router.links_up()])
         if (was_asked or not better) and (self._is_near(address) or not has_near):
@@ -173,7 +180,7 @@ class Discovery:
             self.router.refresh_s = min(self.router.refresh_s, router.now + _AGAIN_S)
         else:
             self.router.refresh_s = router.now + SOON_S
-        link.pool.open(better)
+        self.router.pool(link.level).open(better)
 
     def _take(self, link: Link, slots: list[Any], text: str) -> None:
         places = [line.split(",hints", 1)[0] for line in text.splitlines() if line.startswith(_PLACES)]
@@ -186,19 +193,19 @@ class Discovery:
         elif self._token_map is not None:
             self.learn(self._token_map)
         else:
-            seeds = sorted(self.router.seeds, key=self.router.remoteness)
+            seeds = sorted(self.directory.seeds, key=self.directory.remoteness)
             self.learn(interchangeable(seeds) if places else single(link.node.address))
 
     def learn(self, topology: Topology) -> None:
         """Replace the topology."""
         router = self.router
-        if topology == router.topology:
+        if topology == self.directory.topology:
             return
         router.events["topologies"] += 1
-        router.topology = topology
-        router.is_redis_cluster = not topology.forwards and len(topology.nodes) > 1
+        self.directory.topology = topology
+        self.directory.is_redis_cluster = not topology.forwards and len(topology.nodes) > 1
         for address, location in topology.locations.items():
-            router.node(address).location = location
+            self.directory.node(address).location = location
         for pool in router.pools.values():
             for address in [address for address in pool.links if address not in topology.nodes]:
                 self._close_unused(pool.links[address])
@@ -208,7 +215,7 @@ class Discovery:
         """Close the connection to a node that has left the topology, once nothing is in flight."""
         link.retry_at = -inf
         if not link.waiting and link.state is State.UP:
-            del link.pool.links[link.node.address]
+            del self.router.pool(link.level).links[link.node.address]
             link.state, link.is_up = State.DOWN, False
             self.router.driver.close(link)
             if self.router.cache is not None:

@@ -8,13 +8,10 @@ from contextlib import AbstractContextManager, nullcontext
 from typing import Any, Self
 from weakref import WeakSet, finalize
 
-from trio_dynomite.client.calls import Call
 from trio_dynomite.client.commands import Command
 from trio_dynomite.client.core import Core
-from trio_dynomite.client.link import Link, State
+from trio_dynomite.client.link import Call, Driver, Link, Owner, State, T
 from trio_dynomite.client.options import Options
-from trio_dynomite.client.pool import Pool
-from trio_dynomite.client.router import Driver, T
 from trio_dynomite.client.transport import Transport
 
 _all: WeakSet[IO] = WeakSet()
@@ -44,7 +41,14 @@ class IO(Driver):
         return self.core.change(act, *arguments)
 
     def new_call(
-        self, pool: Pool, command: Command, place: int, request: bytes, started: float, deadline: float
+        self,
+        owner: Owner,
+        level: str,
+        command: Command,
+        place: int,
+        request: bytes,
+        started: float,
+        deadline: float,
     ) -> Call:
         """A call for the running task or thread."""
         raise NotImplementedError

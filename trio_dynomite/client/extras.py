@@ -124,7 +124,7 @@ class Extras:
 
     def where(self, io: IO, key: Any) -> tuple[Address, ...]:
         """The nodes that have a caller's key, the primary first."""
-        topology = io.core.topology
+        topology = io.core.directory.topology
         return () if topology is None else topology.nodes_of(as_key(self.encoder.word(key)))
 
     def _span(self, io: IO, name: str, key: Any, size: int = 1) -> Any:

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections import deque
 from math import inf
 
-from trio_dynomite.client.calls import Call
-from trio_dynomite.client.link import Link
+from trio_dynomite.client.link import Call, Link
 from trio_dynomite.client.router import Router
 
 SHARE = 0.05
@@ -35,7 +34,8 @@ class Hedging:
 
     def add(self, call: Call) -> None:
         """Register a read that was just sent."""
-        link = call.pool.reads[call.place if call.place < len(call.pool.reads) else 0]
+        reads = self.router.pool(call.level).reads
+        link = reads[call.place if call.place < len(reads) else 0]
         if isinstance(link, Link):
             self._saved = min(self._saved + SHARE, _SAVED_MAX)
             self._waiting.append((call, link, link.receives))
@@ -59,7 +59,7 @@ class Hedging:
         if not is_silent and (age < self.late_s or self._saved < 1):
             return False
         call.tried = (*call.tried, link.node)
-        other = call.pool.other(call)
+        other = self.router.pool(call.level).other(call)
         if other is not None:
             if not is_silent:
                 self._saved -= 1

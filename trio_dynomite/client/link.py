@@ -6,17 +6,21 @@ import enum
 from collections import deque
 from collections.abc import Callable, Sequence
 from math import inf
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol, TypeVar
 
 import hiredis
 
-from trio_dynomite.client.calls import INTERNAL, Call, Exchange, Way, ignore, unknown
-from trio_dynomite.client.errors import ConnectionError
+from trio_dynomite.client.cache import Cache
+from trio_dynomite.client.commands import Command
+from trio_dynomite.client.directory import Directory, Node
+from trio_dynomite.client.errors import ConnectionError, OutcomeUnknown
+from trio_dynomite.client.options import Options
+from trio_dynomite.client.refusals import is_refusal
 from trio_dynomite.client.wire import pack
 
-if TYPE_CHECKING:
-    from trio_dynomite.client.pool import Node, Pool
-
+T = TypeVar("T")
+INTERNAL = Command("question", key=0, is_read=True)
+"""The client's own requests."""
 MORE: Any = object()
 """The result of the reader while no reply is complete."""
 DEADLINE = "DYNO_CONFIG:CONN_DEADLINE"
@@ -26,6 +30,177 @@ _EARLY, _EARLIEST = 0.01, 0.1
 sent. Later writes use it until the second is reached, so that most writes need no request for it."""
 _DRIFT = 0.001
 """Two clocks move apart by at most this many seconds in a second."""
+
+
+class Driver(Protocol):
+    """The methods of a driver that the core and its parts call. They return without waiting."""
+
+    def open(self, link: Link) -> None:
+        """Start to connect. The driver reports the result to `Core.opened` or `Core.lost`."""
+
+    def close(self, link: Link) -> None:
+        """Close the connection's socket."""
+
+    def flush_soon(self, link: Link) -> None:
+        """Write the connection's output before this turn ends."""
+
+    def wake(self) -> None:
+        """Bring the next tick forward."""
+
+    def in_thread(self, work: Callable[[], T], then: Callable[[T], None]) -> None:
+        """Run `work` in a thread, and pass its result to `then`. `work` may take long and raises nothing."""
+
+
+class Owner(Protocol):
+    """What links, calls and pools use of the client to which they belong. `Router` describes the fields."""
+
+    options: Options
+    driver: Driver
+    directory: Directory
+    cache: Cache | None
+    now: float
+    is_ended: bool
+    calls: dict[Call, None]
+    counts: dict[Command, list[int]]
+    abandoned: deque[Link]
+
+    def submit(self, call: Call) -> None:
+        """Send a command to the node for its place."""
+
+    def retry(self, call: Call, link: Link) -> None:
+        """Send a call to another node: this connection has ended or is silent."""
+
+    def again(self, call: Call, link: Link, refusal: str) -> bool:
+        """Send a call again that a node has refused. Returns False if the caller must get the error."""
+
+    def drop(self, link: Link) -> None:
+        """Close a private connection."""
+
+
+class Way(enum.Enum):
+    """Which connections a call may use."""
+
+    SHARED = "one that all callers share"
+    ALONE = "a reserved one, to any node"
+    PINNED = "only the one that it was given, because it depends on that connection's state"
+
+
+class Call:
+    """One command, from its caller to its reply. Each driver has a subclass that wakes the caller.
+
+    The router knows every call from its creation, and ends it at its deadline, wherever it is. A call that is
+    over keeps its place in the connection: its reply is read and dropped."""
+
+    __slots__ = (
+        "command",
+        "deadline",
+        "is_over",
+        "level",
+        "link",
+        "owner",
+        "place",
+        "refusal",
+        "request",
+        "started",
+        "tried",
+    )
+
+    count = 1
+    """The number of replies that the call gets."""
+    way = Way.SHARED
+    blocks_s = 0.0
+    """How long a node may hold the call beyond its deadline."""
+
+    def __init__(
+        self,
+        owner: Owner,
+        level: str,
+        command: Command,
+        place: int,
+        request: bytes,
+        started: float,
+        deadline: float,
+    ) -> None:
+        self.owner = owner
+        self.level = level
+        """The consistency level, which names its pool."""
+        self.command = command
+        self.place = place
+        self.request = request
+        self.started = started
+        self.deadline = deadline
+        self.link: Link | None = None
+        """The connection on which the call was last sent; None while it is certain that it has not run."""
+        self.tried: tuple[Node, ...] = ()
+        """The nodes on which earlier attempts failed."""
+        self.refusal = ""
+        """The error with which a node last refused it."""
+        self.is_over = False
+        owner.calls[self] = None
+
+    def done(self, reply: Any) -> None:
+        """Accept a reply. Ignore it if the call is over: hedged reads may get two."""
+        raise NotImplementedError
+
+    def fail(self, error: Exception) -> None:
+        """Fail: no reply will arrive."""
+        raise NotImplementedError
+
+    def conclude(self, outcome: Any) -> None:
+        """Accept the outcome of an `Exchange`."""
+        if isinstance(outcome, Exception):
+            self.fail(outcome)
+        else:
+            self.done(outcome)
+
+    def nudge(self) -> None:
+        """Note that one of the calls for which this one waits has ended."""
+
+    def refused(self, link: Link, error: Exception) -> None:
+        """Accept an error reply, or have the call sent again."""
+        if not self._is_sent_again(link, str(error)):
+            self.done(error)
+
+    def _is_sent_again(self, link: Link, text: str) -> bool:
+        owner = self.owner
+        return is_refusal(self.command, self.place, text, owner.directory.topology) and owner.again(
+            self, link, text
+        )
+
+    def lost(self, *, is_sent: bool) -> Sequence[Call]:
+        """Stop waiting for a connection. Returns the calls to send elsewhere; what may have run fails."""
+        if self.is_over:
+            return ()
+        if is_sent and not self.command.is_repeatable:
+            self.fail(unknown(self.command))
+        elif self.way is Way.PINNED:
+            self.fail(ConnectionError("the connection ended"))
+        else:
+            return (self,)
+        return ()
+
+
+def unknown(command: Command, why: str = "the connection ended before the answer came") -> OutcomeUnknown:
+    """The error for a write that may or may not have been executed."""
+    return OutcomeUnknown(
+        f"{command.title} was sent and may have been carried out: {why}. "
+        "It was not sent again; read before you repeat it"
+    )
+
+
+class _Deadline(Call):
+    """A request with `DEADLINE`, whose reply is the node's time."""
+
+    __slots__ = ()
+    way = Way.PINNED
+
+    def done(self, reply: Any) -> None:
+        if not self.is_over and self.link is not None:
+            self.link.read_clock([reply])
+        self.is_over = True
+
+    def fail(self, error: Exception) -> None:
+        self.is_over = True
 
 
 class State(enum.Enum):
@@ -52,6 +227,7 @@ class Link:
         "is_up",
         "is_watching",
         "last_count",
+        "level",
         "login",
         "node",
         "on_closed",
@@ -59,7 +235,7 @@ class Link:
         "on_push",
         "opening_s",
         "out",
-        "pool",
+        "owner",
         "quiet_since",
         "reader",
         "receives",
@@ -73,8 +249,10 @@ class Link:
         "waiting",
     )
 
-    def __init__(self, pool: Pool, node: Node, *, is_private: bool = False) -> None:
-        self.pool = pool
+    def __init__(self, owner: Owner, level: str, node: Node, *, is_private: bool = False) -> None:
+        self.owner = owner
+        self.level = level
+        """The consistency level, which names its pool."""
         self.node = node
         self.is_private = is_private
         self.state = State.NEW
@@ -91,7 +269,7 @@ class Link:
         self.on_push: Callable[[Any], None] | None = None
         self.on_open: Callable[[], None] | None = None
         self.on_closed: Callable[[str], None] | None = None
-        options = pool.router.options
+        options = owner.options
         self.login = options.username, options.password
         self.is_watching = False
         """The server may watch keys for this connection."""
@@ -107,14 +285,14 @@ class Link:
 
     def open(self) -> None:
         """Start to connect."""
-        router = self.pool.router
-        self.state, self.opening_s = State.DOWN if router.is_ended else State.OPENING, inf
-        if not router.is_ended:
-            router.driver.open(self)
+        owner = self.owner
+        self.state, self.opening_s = State.DOWN if owner.is_ended else State.OPENING, inf
+        if not owner.is_ended:
+            owner.driver.open(self)
 
     def reset(self) -> None:
         """Begin a new connection."""
-        encoding = "utf-8" if self.pool.router.options.reads_text else None
+        encoding = "utf-8" if self.owner.options.reads_text else None
         self.reader = hiredis.Reader(notEnoughData=MORE, encoding=encoding, errors="surrogateescape")
         self.waiting.clear()
         self.out.clear()
@@ -133,23 +311,17 @@ class Link:
         self._ahead_s, self._measured_s = -inf, 0.0
         """The node's clock is at least this far ahead of ours; when that was measured."""
 
-    def question(
-        self, requests: Sequence[bytes], times: tuple[float, float], then: Callable[[Any], None] = ignore
-    ) -> Call:
-        """A call of the client itself about this connection."""
-        return Exchange(self.pool, INTERNAL, 0, requests, times, then, Way.PINNED)
-
     def send(self, call: Call) -> None:
         """Send a command at the end of this turn, or once the connection is up."""
         if self.is_up:
             self.put(call)
         elif self.state is State.DOWN:
             for again in call.lost(is_sent=False):
-                self.pool.router.retry(again, self)
+                self.owner.retry(again, self)
         else:
             self.early.append(call)
             call.link = self
-            self.pool.router.driver.wake()
+            self.owner.driver.wake()
 
     def put(self, call: Call) -> None:
         """As `send`, in any state: greetings are sent before the connection is up."""
@@ -168,12 +340,14 @@ class Link:
         self.unsent += count
         out.append(call.request)
         if is_first:
-            self.pool.router.driver.flush_soon(self)
+            self.owner.driver.flush_soon(self)
 
     def _put_deadline(self, call: Call) -> None:
         self.until = call.deadline - (call.deadline - call.started) * _EARLY
         request = pack(DEADLINE, max(int((self.until + self._ahead_s) * 1000), 1))
-        self.waiting.append(self.question([request], (call.started, call.deadline), self.read_clock))
+        asked = _Deadline(self.owner, self.level, INTERNAL, 0, request, call.started, call.deadline)
+        asked.link = self
+        self.waiting.append(asked)
         self.unsent += 1
         self.out.append(request)
 
@@ -182,7 +356,7 @@ class Link:
 
         The reply is older than its arrival, so a deadline in the node's time is never too late."""
         if isinstance(replies, list) and isinstance(replies[-1], int):
-            now = self.pool.router.now
+            now = self.owner.now
             known_s = self._ahead_s - (now - self._measured_s) * _DRIFT
             self._ahead_s, self._measured_s = max(replies[-1] / 1000 - now, known_s), now
             if self.until is None:
@@ -192,7 +366,7 @@ class Link:
         """Send a request without a direct reply: servers push the replies to subscriptions."""
         self.out.append(request)
         if len(self.out) == 1:
-            self.pool.router.driver.flush_soon(self)
+            self.owner.driver.flush_soon(self)
 
     def take(self) -> bytes:
         """Take all requests that wait to be written."""
@@ -209,9 +383,9 @@ class Link:
     def received(self, buffer: bytearray, size: int, now: float) -> None:
         """Pass every complete reply to its call. Raises ConnectionError if the bytes are no replies."""
         self.receives += 1
-        self.pool.router.now = now
+        self.owner.now = now
         self.reader.feed(buffer, 0, size)  # type: ignore[arg-type]  # its stub knows no bytearray
-        gets, waiting, counts = self.reader.gets, self.waiting, self.pool.router.counts
+        gets, waiting, counts = self.reader.gets, self.waiting, self.owner.counts
         answered, last = 0, None
         try:
             while (reply := gets()) is not MORE:
@@ -250,8 +424,8 @@ class Link:
     def _pushed(self, push: Any) -> None:
         if self.on_push is not None:
             self.on_push(push)
-        elif self.pool.router.cache is not None:
-            self.pool.router.cache.pushed(push)
+        elif self.owner.cache is not None:
+            self.owner.cache.pushed(push)
 
     def end(self) -> list[Call]:
         """End every call. Returns those that may be sent elsewhere; the others fail."""

@@ -237,7 +237,7 @@ class AsyncLock:
 
     def _words(self, script: str, owner: str, ttl: float) -> tuple[Any, ...]:
         key = self._client.get_encoder().encode(self.name)
-        counter = token_key(key, needs_slot=self._client._core.is_redis_cluster)
+        counter = token_key(key, needs_slot=self._client._core.directory.is_redis_cluster)
         return ("EVAL", script, 2, key, counter, owner, ceil(ttl * 1000))
 
     async def _call(self, script: str, owner: str, ttl: float = 0.0) -> Any:
@@ -269,6 +269,6 @@ class AsyncLock:
                 self.token = 0
 
         words = self._words(_RENEW, self._owner, ttl)
-        place = 0 if core.topology is None else core.topology.place_of(words[3])
-        pool, times = core.pool(self._client._level), (began, began + ttl / _RENEWALS)
-        core.submit(Exchange(pool, COMMANDS["eval"], place, [packed(words)], times, renewed))
+        place = 0 if core.directory.topology is None else core.directory.topology.place_of(words[3])
+        level, times = self._client._level, (began, began + ttl / _RENEWALS)
+        core.submit(Exchange(core, level, COMMANDS["eval"], place, [packed(words)], times, renewed))

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from math import inf
 
-from trio_dynomite.client.calls import Call, Way
 from trio_dynomite.client.connections import Connections
 from trio_dynomite.client.hedging import Hedging
-from trio_dynomite.client.link import Link, State
+from trio_dynomite.client.link import Call, Link, State, Way
 from trio_dynomite.client.pool import Pool
 from trio_dynomite.client.router import Router
 
@@ -37,11 +36,11 @@ class Maintenance:
         router = self.router
         is_late = now - self._ticked_s > 4 * TICK_S
         self._ticked_s = router.now = now
-        is_busy = bool(router.parked or router.later)
+        is_busy = bool(router.parking.calls or router.later)
         next_s = self._expire(now)
         while router.abandoned:
             link = router.abandoned.popleft()
-            link.pool.release(link)
+            router.release(link)
         for link in self.connections.all():
             is_busy |= link.receives != link.receives_at_tick
             is_busy |= self._check(link, now, is_late=is_late)
@@ -75,11 +74,13 @@ class Maintenance:
         """Check silence and reconnection of one connection. Returns whether it has work in flight."""
         if link.state is State.DOWN and not link.is_private and now >= link.retry_at:
             router = self.router
-            nodes = () if router.topology is None else router.topology.nodes
-            if link.node.address in (nodes if nodes and not router.is_lost else (*nodes, *router.seeds)):
+            nodes = () if router.directory.topology is None else router.directory.topology.nodes
+            if link.node.address in (
+                nodes if nodes and not router.directory.is_lost else (*nodes, *router.directory.seeds)
+            ):
                 link.open()
             else:
-                link.pool.links.pop(link.node.address, None)
+                self.router.pool(link.level).links.pop(link.node.address, None)
             return True
         if link.state is State.OPENING and not (link.has_failed or link.is_private):
             link.opening_s = now if is_late else min(link.opening_s, now)
@@ -148,7 +149,7 @@ class Maintenance:
 
     def _has_other(self, call: Call) -> bool:
         """Whether a node that is not silent can be asked."""
-        other = call.pool.other(call)
+        other = self.router.pool(call.level).other(call)
         return other is not None and other.node.silent is None
 
     def _give_up(self, link: Link, now: float) -> None:
@@ -163,7 +164,7 @@ class Maintenance:
     def _run_due(self, now: float) -> None:
         """Send calls that are due, and run due timers."""
         router = self.router
-        router.parked = [call for call in router.parked if not call.is_over]
+        router.parking.calls = [call for call in router.parking.calls if not call.is_over]
         due = [call for at, call in router.later if at <= now]
         router.later = [(at, call) for at, call in router.later if at > now]
         for call in due:

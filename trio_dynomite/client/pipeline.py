@@ -10,7 +10,8 @@ import hiredis
 
 from trio_dynomite.client import redis_cluster
 from trio_dynomite.client.api import PipelineCommands
-from trio_dynomite.client.calls import TRANSACTION, Request, Way, first_error
+from trio_dynomite.client.batches import Request
+from trio_dynomite.client.calls import TRANSACTION, first_error
 from trio_dynomite.client.commands import SETTINGS, WATCH, Command, lookup, split
 from trio_dynomite.client.errors import (
     ClientError,
@@ -24,7 +25,7 @@ from trio_dynomite.client.errors import (
     of_reply,
 )
 from trio_dynomite.client.extras import Item
-from trio_dynomite.client.link import Link
+from trio_dynomite.client.link import Link, Way
 from trio_dynomite.client.sending import Sender
 from trio_dynomite.client.spec import S
 from trio_dynomite.client.wire import as_key, pack, packed
@@ -85,7 +86,7 @@ class AsyncPipeline(PipelineCommands[S]):
 
     def __del__(self) -> None:
         if self._link is not None:
-            self._link.pool.router.abandoned.append(self._link)
+            self._link.owner.abandoned.append(self._link)
 
     def _run(self, command: Command, words: Any, key: Any, convert: Any) -> Any:
         if self._link is not None and not self._is_multi:
@@ -146,13 +147,13 @@ class AsyncPipeline(PipelineCommands[S]):
 
     def _runs_alone(self, item: Item) -> bool:
         command, words, _, _ = item
-        is_scan = command.spread == "scan" and self._client._core.is_redis_cluster
+        is_scan = command.spread == "scan" and self._client._core.directory.is_redis_cluster
         return is_scan or command.name in SETTINGS or (command.blocks and bool(command.blocks_s(words)))
 
     async def _send_together(self, items: Sequence[Item]) -> list[Any]:
         client, started = self._client, self._client._now()
         topology = await client._connected(started)
-        place_of, is_divided = topology.place_of, client._core.is_redis_cluster
+        place_of, is_divided = topology.place_of, client._core.directory.is_redis_cluster
         requests: list[Request] = []
         divided: dict[int, tuple[Command, int, redis_cluster.Combine]] = {}
         spans_nodes = False
@@ -186,7 +187,7 @@ class AsyncPipeline(PipelineCommands[S]):
         else:
             place_of = (await client._connected(started)).place_of
             places = [place_of(as_key(key)) for _, _, key, _ in items if key is not None] or [0]
-            if client._core.is_redis_cluster and len(set(places)) > 1:
+            if client._core.directory.is_redis_cluster and len(set(places)) > 1:
                 raise ResponseError(_CROSSSLOT)
             replies = (await client._exchange(TRANSACTION, places[0], requests, started)).replies
         if isinstance(replies[0], Exception) and not all(isinstance(one, Exception) for one in replies):
@@ -276,11 +277,12 @@ class AsyncPipeline(PipelineCommands[S]):
         """Drop the queued commands, and stop watching."""
         link, self._link = self._link, None
         self._items, self._is_multi, self._is_lost, self._is_discarded = [], False, False, False
-        if link is not None and not (router := link.pool.router).is_ended:
-            if (io := self._client._io.begin()).core is router:
-                io.change(link.pool.release, link)
+        if link is not None and not link.owner.is_ended:
+            io = self._client._io.begin()
+            if (core := io.core) is link.owner:
+                io.change(core.release, link)
             else:
-                router.abandoned.append(link)
+                link.owner.abandoned.append(link)
 
     async def aclose(self) -> None:
         """As `reset`."""

@@ -1,63 +1,45 @@
-"""Pools and nodes. A pool has the connections of one consistency level, one to each node."""
+"""A pool has the connections of one consistency level, one to each node."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from functools import partial
-from math import inf
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.client.calls import Call, first_error
+from trio_dynomite.client.calls import first_error, question
+from trio_dynomite.client.directory import Directory
 from trio_dynomite.client.errors import ConnectionError
-from trio_dynomite.client.link import Link, State
-from trio_dynomite.client.topology import NOWHERE, Address, Location
+from trio_dynomite.client.link import Call, Link, Owner, State
+from trio_dynomite.client.topology import Address
 from trio_dynomite.client.wire import pack
 from trio_dynomite.model import Level
-
-if TYPE_CHECKING:
-    from trio_dynomite.client.router import Router
-
-
-@define(eq=False)
-class Node:
-    """A server, and how well it can be reached."""
-
-    address: Address
-    location: Location = NOWHERE
-    silent: Link | None = None
-    """The connection on which replies are overdue: the node hangs, or is unreachable."""
-    rtt_s: float = inf
-    """The shortest recent round trip."""
-    problem: str = "not tried yet"
-    """Why the last attempt to reach the node failed."""
-
-    def __str__(self) -> str:
-        host, port = self.address
-        return f"{host}:{port}" if port else host
 
 
 class Parking:
     """Replaces a connection in the routing tables while none is up. Calls that are sent here wait for one."""
 
-    def __init__(self, router: Router) -> None:
-        self.router = router
+    def __init__(self, owner: Owner) -> None:
+        self.owner = owner
+        self.calls: list[Call] = []
 
     def send(self, call: Call) -> None:
         """Park a call until a connection is up, or until its deadline."""
-        if self.router.is_ended:
+        if self.owner.is_ended:
             call.fail(ConnectionError("the client was closed"))
             return
-        self.router.parked.append(call)
-        self.router.driver.wake()
+        self.calls.append(call)
+        self.owner.driver.wake()
 
 
 @define(eq=False)
 class Pool:
     """The connections of one consistency level; an empty level means the servers' default."""
 
-    router: Router
+    owner: Owner
+    directory: Directory
+    parking: Parking
     level: str
     links: dict[Address, Link] = field(factory=dict)
     idle: dict[Address, list[tuple[float, Link]]] = field(factory=dict)
@@ -75,7 +57,7 @@ class Pool:
         """The shared connection to a node, created at the first use."""
         found = self.links.get(address)
         if found is None:
-            found = self.links[address] = Link(self, self.router.node(address))
+            found = self.links[address] = Link(self.owner, self.level, self.directory.node(address))
         return found
 
     # Private connections
@@ -87,20 +69,20 @@ class Pool:
             link = idle.pop()[1]
             if link.state is State.UP:
                 return link
-        link = Link(self, self.router.node(address), is_private=True)
+        link = Link(self.owner, self.level, self.directory.node(address), is_private=True)
         self.private.add(link)
         link.open()
         return link
 
     def release(self, link: Link) -> None:
         """Release a private connection. It is closed if requests are still in flight."""
-        now = self.router.now
+        now = self.owner.now
         if link.state is not State.UP or link.waiting:
             self.drop(link)
         elif link.is_watching:
             link.is_watching = False
-            times = now, now + self.router.options.timeout
-            link.send(link.question([pack("UNWATCH")], times, partial(self._unwatched, link)))
+            times = now, now + self.owner.options.timeout
+            link.send(question(link, [pack("UNWATCH")], times, partial(self._unwatched, link)))
         else:
             link.is_asked = False
             self.idle.setdefault(link.node.address, []).append((now, link))
@@ -114,20 +96,20 @@ class Pool:
     def drop(self, link: Link) -> None:
         """Close a private connection."""
         link.state, link.is_up = State.DOWN, False
-        self.router.driver.close(link)
+        self.owner.driver.close(link)
         self.private.discard(link)
 
     # Routing tables
 
     def arrange(self) -> None:
         """Rebuild the routing tables: a connection or the topology has changed."""
-        router = self.router
-        topology, reads, writes = router.topology, [], []
+        directory = self.directory
+        topology, reads, writes = directory.topology, [], []
         if topology is None:
-            self.open(router.seeds)
-            self.reads = self.writes = [router.parking]
+            self.open(directory.seeds)
+            self.reads = self.writes = [self.parking]
             return
-        if self.reads_replicas and router.is_redis_cluster:
+        if self.reads_replicas and directory.is_redis_cluster:
             self.open(topology.nodes)  # replicas are compared by their latency
         for count, nodes in topology.ranges:
             writes += [self._primary(nodes)] * count
@@ -137,13 +119,13 @@ class Pool:
     @property
     def reads_replicas(self) -> bool:
         """Whether replicas may answer reads. Those of a Redis Cluster may lag behind their primary."""
-        return self.level == Level.DC_ONE.name or not self.router.is_redis_cluster
+        return self.level == Level.DC_ONE.name or not self.directory.is_redis_cluster
 
     def for_reads(self, nodes: Sequence[Address]) -> Sequence[Address]:
         """Nodes that have a key, in the order in which reads prefer them."""
-        if not self.router.is_redis_cluster:
-            return self.router.nearest_first(nodes)
-        return self.router.replicas_first(nodes) if self.reads_replicas else nodes
+        if not self.directory.is_redis_cluster:
+            return self.directory.nearest_first(nodes)
+        return self.directory.replicas_first(nodes) if self.reads_replicas else nodes
 
     def open(self, addresses: Iterable[Address]) -> None:
         """Connect to these nodes, unless that was attempted before."""
@@ -154,22 +136,24 @@ class Pool:
 
     def _primary(self, nodes: Sequence[Address]) -> Link | Parking:
         """The connection for writes to these nodes. The first may be the primary of another datacenter."""
-        nodes = sorted(nodes, key=self.router.remoteness)
+        nodes = sorted(nodes, key=self.directory.remoteness)
         chosen = self._choose(nodes)
         if isinstance(chosen, Parking) or self._awaits_nearer(chosen):
-            return self.router.parking
+            return self.parking
         if chosen.node.address == nodes[0]:
             return chosen
         detour = self.detours.get(chosen.node.address)
         if detour is None or detour.state in (State.NEW, State.DOWN):
-            detour = self.detours[chosen.node.address] = Link(self, chosen.node, is_private=True)
+            detour = self.detours[chosen.node.address] = Link(
+                self.owner, self.level, chosen.node, is_private=True
+            )
             self.private.add(detour)
             detour.open()
         return detour
 
     def _awaits_nearer(self, link: Link) -> bool:
         """Whether a link may lead to another datacenter, while a nearer node may yet connect."""
-        remoteness, topology = self.router.remoteness, self.router.topology
+        remoteness, topology = self.directory.remoteness, self.directory.topology
         if topology is None or not (far := remoteness(link.node.address)):
             return False
         nearer = [self.link(address) for address in topology.nodes if remoteness(address) < far]
@@ -184,25 +168,25 @@ class Pool:
                 return link
             if link.state is State.NEW:
                 link.open()
-        topology = self.router.topology
+        topology = self.directory.topology
         others = self.links.values() if topology is not None and topology.forwards else []
         up = [link for link in [*map(self.link, nodes), *others] if link.is_up and not link.is_draining]
-        return min(up, key=self._rank, default=self.router.parking)
+        return min(up, key=self._rank, default=self.parking)
 
     def _rank(self, link: Link) -> tuple[bool, int]:
         """Another datacenter comes late, since writes there are concurrent with those here."""
-        return link.node.silent is not None, self.router.remoteness(link.node.address)
+        return link.node.silent is not None, self.directory.remoteness(link.node.address)
 
     def other(self, call: Call) -> Link | None:
         """The connection for the next attempt: one that is up and was not tried."""
-        router = self.router
-        if router.topology is None:
+        directory = self.directory
+        if directory.topology is None:
             return None
-        nodes: Sequence[Address] = router.nodes_at(call.place)
+        nodes: Sequence[Address] = directory.nodes_at(call.place)
         if call.command.is_read:
             nodes = self.for_reads(nodes)
         links = [self.links[address] for address in nodes if address in self.links]
-        if router.topology.forwards:
+        if directory.topology.forwards:
             links += [link for link in self.links.values() if link not in links]
         usable = [link for link in links if link.is_up and not (link.is_draining or link.node in call.tried)]
         found = min(usable, key=self._rank, default=None)

@@ -9,9 +9,9 @@ from typing import Any, Generic, Self
 
 from attrs import frozen
 
-from trio_dynomite.client.calls import ALARM, Call
+from trio_dynomite.client.calls import ALARM
 from trio_dynomite.client.errors import TEMPORARY, ClientError, ConnectionError, TimeoutError, of_reply
-from trio_dynomite.client.link import Link, State
+from trio_dynomite.client.link import Call, Link, State
 from trio_dynomite.client.sending import Sender
 from trio_dynomite.client.spec import S
 from trio_dynomite.client.wire import as_key, packed
@@ -189,7 +189,7 @@ class AsyncSubscription(Generic[S]):
                 self._wake()
 
         while not is_over() and (now := monotonic()) < until:
-            call = io.new_call(self._client._pool(io.begin()), ALARM, 0, b"", now, until)
+            call = io.new_call(io.begin().core, self._client._level, ALARM, 0, b"", now, until)
             try:
                 io.change(enlist, call)
                 await io.reply(call)
@@ -207,7 +207,7 @@ class AsyncSubscription(Generic[S]):
         link, self._link = self._link, None
         if link is not None:
             link.on_closed = None
-            link.pool.drop(link)
+            link.owner.drop(link)
         self._wake()
 
     def _wake(self) -> None:

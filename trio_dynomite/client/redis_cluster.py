@@ -6,9 +6,10 @@ from binascii import crc_hqx
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from trio_dynomite.client.calls import Exchange, first_error, unknown
+from trio_dynomite.client.calls import Exchange, first_error
 from trio_dynomite.client.commands import COMMANDS, Command
 from trio_dynomite.client.errors import ConnectionError, OutcomeUnknown
+from trio_dynomite.client.link import unknown
 from trio_dynomite.client.wire import as_key, packed
 
 _SHARDS = 1 << 14

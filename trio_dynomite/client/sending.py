@@ -11,16 +11,17 @@ import hiredis
 
 from trio_dynomite.client import redis_cluster
 from trio_dynomite.client.api import AsyncCommands
-from trio_dynomite.client.calls import WHOLE, Batch, Call, Exchange, Request, Way
+from trio_dynomite.client.batches import Batch, Request
+from trio_dynomite.client.calls import WHOLE, Exchange
 from trio_dynomite.client.commands import COMMANDS, SETTINGS, WAITS, Command, lookup, newest_streams, split
 from trio_dynomite.client.converters import raw
 from trio_dynomite.client.core import Core
 from trio_dynomite.client.driver import IO
 from trio_dynomite.client.errors import DataError, ResponseError, of_reply
 from trio_dynomite.client.extras import Extras
-from trio_dynomite.client.link import Link
+from trio_dynomite.client.link import Call, Link, Way
 from trio_dynomite.client.options import Options
-from trio_dynomite.client.pool import Pool
+from trio_dynomite.client.router import Router
 from trio_dynomite.client.spec import S
 from trio_dynomite.client.topology import Address, Topology
 from trio_dynomite.client.wire import Encoder, as_key, pack, packed
@@ -86,7 +87,7 @@ class Sender(AsyncCommands[S]):
         """Send a command to a node that has the key. Raises an error reply."""
         io, started = self._io.begin(), monotonic()
         core = io.core
-        topology = core.topology or await self._connected(started)
+        topology = core.directory.topology or await self._connected(started)
         if (command.is_special or key is None) and self._is_unusual(command, words):
             reply = await self._send_unusual(command, words, key, started)
         else:
@@ -94,16 +95,17 @@ class Sender(AsyncCommands[S]):
                 place = 0 if command.spread == "scan" else core.anywhere()
             else:
                 place = topology.place_of(key if key.__class__ is bytes else as_key(key))
-            pool = core.pools.get(self._level) or self._pool(io)
-            call = io.new_call(pool, command, place, packed(words), started, started + self._timeout)
+            call = io.new_call(
+                core, self._level, command, place, packed(words), started, started + self._timeout
+            )
             try:
-                io.change(pool.router.submit, call)
+                io.change(core.submit, call)
                 if self._hedge and command.is_read:
-                    io.change(io.core.hedging.add, call)
+                    io.change(core.hedging.add, call)
                 reply = await io.reply(call)
             finally:
                 call.is_over = True
-                pool.router.calls.pop(call, None)
+                core.calls.pop(call, None)
         if isinstance(reply, Exception):
             raise of_reply(str(reply)) if reply.__class__ is hiredis.ReplyError else reply
         return reply if convert is None else convert(reply)
@@ -112,7 +114,9 @@ class Sender(AsyncCommands[S]):
         """Whether a request needs more than one shared connection."""
         if command.blocks:
             return bool(command.blocks_s(words))
-        return self._io.begin().core.is_redis_cluster if command.spread else command.name in SETTINGS
+        return (
+            self._io.begin().core.directory.is_redis_cluster if command.spread else command.name in SETTINGS
+        )
 
     async def _send_unusual(self, command: Command, words: Any, key: Any, started: float) -> Any:
         topology, blocks_s = await self._connected(started), command.blocks_s(words)
@@ -155,13 +159,14 @@ class Sender(AsyncCommands[S]):
     async def _send_together(self, requests: Sequence[Request], started: float) -> list[Any]:
         """Send commands to their places, in one piece for each node. Errors stand among the replies."""
         io = self._io.begin()
-        final = io.new_call(self._pool(io), WHOLE, 0, b"", min(started, monotonic()), started + self._timeout)
+        core, deadline = io.core, started + self._timeout
+        final = io.new_call(core, self._level, WHOLE, 0, b"", min(started, monotonic()), deadline)
         batch = Batch(final, requests)
         try:
-            io.change(batch.send)
+            io.change(batch.send, core)
             replies: list[Any] = await io.reply(final, batch.parts)
         finally:
-            io.change(_retire, final, batch.parts)
+            io.change(_retire, core, final, batch.parts)
         return replies
 
     async def _exchange(
@@ -176,17 +181,17 @@ class Sender(AsyncCommands[S]):
     ) -> Exchange:
         """Send requests in one piece, to a place or on a reserved connection. Returns with all replies."""
         io, deadline = self._io.begin(), started + self._timeout
-        pool, kind = self._pool(io), way if isinstance(way, Way) else Way.PINNED
-        final = io.new_call(pool, WHOLE, place, b"", started, deadline + blocks_s)
+        core, kind = io.core, way if isinstance(way, Way) else Way.PINNED
+        final = io.new_call(core, self._level, WHOLE, place, b"", started, deadline + blocks_s)
         exchange = Exchange(
-            pool, command, place, requests, (started, deadline), final.conclude, kind, blocks_s
+            core, self._level, command, place, requests, (started, deadline), final.conclude, kind, blocks_s
         )
         exchange.reword = reword
         try:
             if isinstance(way, Way):
-                io.change(pool.router.submit, exchange)
-            elif way.pool is pool:
-                io.change(pool.router.send, exchange, way)
+                io.change(core.submit, exchange)
+            elif way.owner is core and way.level == self._level:
+                io.change(core.send, exchange, way)
             else:  # the client was closed, or the process has forked
                 io.change(lambda: exchange.lost(is_sent=False))
             await io.reply(final, [exchange])
@@ -194,23 +199,20 @@ class Sender(AsyncCommands[S]):
             exchange.is_over, exchange.way = True, kind  # no caller takes over the connection of a WATCH
             raise
         finally:
-            io.change(_retire, final, [exchange])
+            io.change(_retire, core, final, [exchange])
         return exchange
-
-    def _pool(self, io: IO) -> Pool:
-        return io.core.pools.get(self._level) or io.change(io.core.pool, self._level)
 
     def _now(self) -> float:
         return monotonic()
 
     async def _connected(self, started: float | None = None) -> Topology:
         """Wait until the topology is known."""
-        while (topology := self._io.begin().core.topology) is None:
+        while (topology := self._io.begin().core.directory.topology) is None:
             await self._exchange(_PING, 0, [pack("PING")], started or monotonic())
         return topology
 
 
-def _retire(final: Call, parts: Any) -> None:
+def _retire(router: Router, final: Call, parts: Any) -> None:
     """Forget the calls of a caller that waits no more."""
     for call in [*parts, final]:
-        final.pool.router.retire(call)
+        router.retire(call)

@@ -84,7 +84,9 @@ class Shadow:
             except RuntimeError:  # the other client is closed
                 self.failed += len(group)
             else:
-                io.change(self._send, self.client._pool(io), group, now, is_atomic)
+                level = self.client._level
+                pool = io.core.pools.get(level) or io.change(io.core.pool, level)
+                io.change(self._send, pool, group, now, is_atomic)
 
     def _send(self, pool: Pool, writes: Sequence[Write], now: float, is_atomic: bool) -> None:
         command, words = writes[0]
@@ -104,7 +106,9 @@ class Shadow:
                 self.failed += len(writes)
             self._advance(pool, slots)
 
-        call = Exchange(pool, command, 0, requests, (now, now + self.client._timeout), count)
+        call = Exchange(
+            pool.owner, pool.level, command, 0, requests, (now, now + self.client._timeout), count
+        )
         copy = _Copy(call, key, slots)
         for slot in slots:
             self._lines.setdefault((pool, slot), _Line()).held.append(copy)
@@ -118,14 +122,14 @@ class Shadow:
             line = self._lines.get((pool, slot))
             if line is None:
                 continue
-            if pool.router.is_ended or not (line.held or line.is_busy()):
+            if pool.owner.is_ended or not (line.held or line.is_busy()):
                 del self._lines[pool, slot]
             elif line.held and self._release(pool, copy := line.held[0]):
                 due |= copy.slots
 
     def _release(self, pool: Pool, copy: _Copy) -> bool:
         """Send a copy if all its lines allow it. Returns whether they do."""
-        call, topology = copy.call, pool.router.topology
+        call, topology = copy.call, pool.directory.topology
         call.place = 0 if topology is None else topology.place_of(copy.key)
         route = pool.writes[call.place if call.place < len(pool.writes) else 0]
         lines = [self._lines[pool, slot] for slot in copy.slots]
@@ -135,7 +139,7 @@ class Shadow:
             line.held.popleft()
             if not call.is_over:
                 line.sent.append(call)
-        pool.router.submit(call)
+        pool.owner.submit(call)
         return True
 
 

@@ -34,7 +34,7 @@ def statistics(core: Core) -> dict[str, Any]:
     return {
         "commands": commands,
         "events": {name: core.events.get(name, 0) for name in EVENTS},
-        "nodes": {str(node): _node(core, node) for node in list(core.nodes.values())},
+        "nodes": {str(node): _node(core, node) for node in list(core.directory.nodes.values())},
     }
 
 

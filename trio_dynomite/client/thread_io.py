@@ -22,13 +22,10 @@ from threading import get_ident
 from time import monotonic, sleep
 from typing import Any, Self
 
-from trio_dynomite.client.calls import Call
 from trio_dynomite.client.commands import Command
 from trio_dynomite.client.driver import IO
-from trio_dynomite.client.link import Link, State
+from trio_dynomite.client.link import Call, Link, Owner, State, T
 from trio_dynomite.client.options import Options
-from trio_dynomite.client.pool import Pool
-from trio_dynomite.client.router import T
 from trio_dynomite.client.transport import BUFFER, WAIT, Transport, connect, failure, reason
 
 _LOOK_S = 0.02
@@ -279,12 +276,19 @@ class ThreadIO(IO):
                 taken = self.core.change(self._take)
 
     def new_call(
-        self, pool: Pool, command: Command, place: int, request: bytes, started: float, deadline: float
+        self,
+        owner: Owner,
+        level: str,
+        command: Command,
+        place: int,
+        request: bytes,
+        started: float,
+        deadline: float,
     ) -> Waiting:
         """A call for the running thread."""
         call = Waiting.__new__(Waiting)
         call.wakeup = call.error = None  # first: another thread can end the call as soon as the core knows it
-        Call.__init__(call, pool, command, place, request, started, deadline)
+        Call.__init__(call, owner, level, command, place, request, started, deadline)
         return call
 
     async def reply(self, call: Waiting, parts: Iterable[Call] = ()) -> Any:
@@ -339,7 +343,7 @@ class ThreadIO(IO):
 
     def _connect(self, link: Link) -> None:
         try:
-            sock = connect(link, link.pool.router.options)
+            sock = connect(link, link.owner.options)
             transport = (TlsTransport if isinstance(sock, ssl.SSLSocket) else ThreadTransport)(link, sock)
         except OSError as error:
             self.change(self._not_connected, link, reason(error), monotonic())

@@ -23,14 +23,11 @@ from trio.lowlevel import (
     wait_writable,
 )
 
-from trio_dynomite.client.calls import Call
 from trio_dynomite.client.commands import Command
 from trio_dynomite.client.driver import IO
-from trio_dynomite.client.link import Link
+from trio_dynomite.client.link import Call, Link, Owner, T
 from trio_dynomite.client.maintenance import TICK_S
 from trio_dynomite.client.options import Options
-from trio_dynomite.client.pool import Pool
-from trio_dynomite.client.router import T
 from trio_dynomite.client.transport import BUFFER, Opening, Transport, reason
 
 
@@ -191,12 +188,19 @@ class TrioIO(IO):
         return self
 
     def new_call(
-        self, pool: Pool, command: Command, place: int, request: bytes, started: float, deadline: float
+        self,
+        owner: Owner,
+        level: str,
+        command: Command,
+        place: int,
+        request: bytes,
+        started: float,
+        deadline: float,
     ) -> Waiting:
         """A call for the running task."""
         call = Waiting.__new__(Waiting)
         call.task = call.reading = call.error = None
-        Call.__init__(call, pool, command, place, request, started, deadline)
+        Call.__init__(call, owner, level, command, place, request, started, deadline)
         return call
 
     def reply(self, call: Waiting, parts: Iterable[Call] = ()) -> Awaitable[Any]:

@@ -13,14 +13,14 @@ import pytest
 from attrs import evolve
 
 from trio_dynomite.client import simulated
-from trio_dynomite.client.calls import WHOLE, Batch, Call, Exchange, Part, Way
+from trio_dynomite.client.batches import Batch, Part
+from trio_dynomite.client.calls import WHOLE, Exchange
 from trio_dynomite.client.commands import lookup
 from trio_dynomite.client.core import Core
 from trio_dynomite.client.errors import ClientError, OutcomeUnknown, of_reply
 from trio_dynomite.client.extras import Extras
-from trio_dynomite.client.link import Link
+from trio_dynomite.client.link import Call, Link, Way
 from trio_dynomite.client.options import Options
-from trio_dynomite.client.pool import Pool
 from trio_dynomite.client.shadow import Shadow
 from trio_dynomite.client.simulated import SimulatedCluster, SimulatedConnection
 from trio_dynomite.client.wire import packed
@@ -47,7 +47,7 @@ class Asked(Call):
         if not self.is_over:
             is_error = isinstance(reply, hiredis.ReplyError)
             self.is_over, self.outcome = True, of_reply(str(reply)) if is_error else reply
-            self.took_s = self.pool.router.now - self.started
+            self.took_s = self.owner.now - self.started
 
     def fail(self, error: Exception) -> None:
         self.done(error)
@@ -111,11 +111,10 @@ class Virtual:
     def ask(self, *words: Any, level: str = "", timeout: float = 3.0, hedge: bool = False) -> Asked:
         """Send a command; its outcome comes with time."""
         command, now = lookup(words), self.timeline.now_s
-        topology = self.core.topology
+        topology = self.core.directory.topology
         assert topology is not None
-        pool: Pool = self.core.pool(level)
         place = topology.place_of(words[1].encode())
-        call = Asked(pool, command, place, packed(words), now, now + timeout)
+        call = Asked(self.core, level, command, place, packed(words), now, now + timeout)
         self.core.submit(call)
         if hedge:
             self.core.hedging.add(call)
@@ -132,10 +131,10 @@ class Virtual:
 
 def keys_of(client: Virtual, name: str, count: int = 20) -> list[str]:
     """Keys whose primary is a node."""
-    assert client.core.topology is not None
+    assert client.core.directory.topology is not None
     address = ADDRESSES[NAMES.index(name)]
     keys = (f"key{number}" for number in range(10_000))
-    found = (key for key in keys if client.core.topology.nodes_of(key.encode())[0] == address)
+    found = (key for key in keys if client.core.directory.topology.nodes_of(key.encode())[0] == address)
     return [next(found) for _ in range(count)]
 
 
@@ -199,7 +198,7 @@ def test_hung_node_is_skipped() -> None:
     cluster.resume("node2")
     cluster.run_for(2.0)
     client.until_over(*[client.ask("GET", key) for key in keys])
-    assert client.core.node(ADDRESSES[1]).silent is None
+    assert client.core.directory.node(ADDRESSES[1]).silent is None
 
 
 def test_at_most_five_percent_of_reads_are_hedged() -> None:
@@ -231,7 +230,7 @@ def test_a_cancelled_call_disturbs_no_other() -> None:
 
 def test_requests_succeed_despite_a_wrong_topology() -> None:
     cluster = SimulatedCluster(ADDRESSES)
-    honest = Virtual(cluster).core.topology
+    honest = Virtual(cluster).core.directory.topology
     assert honest is not None
     turned = tuple((count, (*nodes[1:], nodes[0])) for count, nodes in honest.ranges)
     client = Virtual(cluster, topology=evolve(honest, ranges=turned))
@@ -242,7 +241,7 @@ def test_requests_succeed_despite_a_wrong_topology() -> None:
 def test_refused_command_of_a_pipeline_does_not_overtake_a_later_one() -> None:
     client = Virtual(SimulatedCluster(ADDRESSES))
     pool, now = client.core.pool(""), client.timeline.now_s
-    final = Asked(pool, WHOLE, 0, b"", now, now + 3)
+    final = Asked(client.core, pool.level, WHOLE, 0, b"", now, now + 3)
     words = [("SET", "a", 1), ("SET", "b", 1), ("SET", "a", 2)]
     batch = Batch(final, [(lookup(one), ord(one[1]), packed(one)) for one in words])
     part = Part(batch, range(3))
@@ -262,7 +261,7 @@ def test_skipped_lpush_of_a_pipeline_is_retried_unless_the_write_before_it_stays
 ) -> None:
     client = Virtual(SimulatedCluster(ADDRESSES))
     pool, now = client.core.pool(""), client.timeline.now_s
-    final = Asked(pool, WHOLE, 0, b"", now, now + 3)
+    final = Asked(client.core, pool.level, WHOLE, 0, b"", now, now + 3)
     words = [("SET", "a", 1), ("LPUSH", "b", "a")]
     part = Part(Batch(final, [(lookup(one), ord(one[1]), packed(one)) for one in words]), range(2))
     part.link = link = next(iter(pool.links.values()))
@@ -282,15 +281,21 @@ def test_command_that_blocks_forever_ends_when_its_node_hangs(nodes: int, hangs_
     cluster = SimulatedCluster(ADDRESSES[:nodes])
     client = Virtual(cluster)
     (key,), now = keys_of(client, "node1", 1), client.timeline.now_s
-    assert client.core.topology is not None
-    words, place, outcomes = ("BLPOP", key, 0), client.core.topology.place_of(key.encode()), list[Any]()
+    assert client.core.directory.topology is not None
+    words, place, outcomes = (
+        ("BLPOP", key, 0),
+        client.core.directory.topology.place_of(key.encode()),
+        list[Any](),
+    )
     request, pool = (lookup(words), place, [packed(words)]), client.core.pool("")
     if hangs_first:  # between two calls of a worker, which uses its connection again
         link = pool.reserve(ADDRESSES[0])
         cluster.run_for(0.1)
         pool.release(link)
         cluster.pause("node1")
-    client.core.submit(Exchange(pool, *request, (now, now + 1), outcomes.append, Way.ALONE, inf))
+    client.core.submit(
+        Exchange(client.core, pool.level, *request, (now, now + 1), outcomes.append, Way.ALONE, inf)
+    )
     cluster.run_for(3)
     assert not outcomes
     if not hangs_first:
@@ -330,9 +335,19 @@ def test_blocking_read_retries_with_its_remaining_timeout() -> None:
     client, outcomes = Virtual(cluster), list[Any]()
     words, now = ("XREAD", "BLOCK", 8000, "STREAMS", "s", 0), client.timeline.now_s
     command, pool = lookup(words), client.core.pool("")
-    assert client.core.topology is not None
-    place = client.core.topology.place_of(b"s")
-    call = Exchange(pool, command, place, [packed(words)], (now, now + 2), outcomes.append, Way.ALONE, 8)
+    assert client.core.directory.topology is not None
+    place = client.core.directory.topology.place_of(b"s")
+    call = Exchange(
+        client.core,
+        pool.level,
+        command,
+        place,
+        [packed(words)],
+        (now, now + 2),
+        outcomes.append,
+        Way.ALONE,
+        8,
+    )
     call.reword = lambda seconds: packed(command.with_limit(words, seconds))
     client.core.submit(call)
     cluster.run_for(4)
@@ -405,4 +420,4 @@ def test_a_user_who_may_not_send_info_writes_in_the_own_datacenter(second) -> No
     client.cluster.simulation.isolate(["node1"])
 
     assert not client.writes_far()
-    assert not client.core.is_redis_cluster
+    assert not client.core.directory.is_redis_cluster

@@ -329,7 +329,7 @@ def test_when_all_nodes_have_moved_the_seeds_are_asked_again(cluster: FakeCluste
         core, nobody = db._core, ("127.0.0.1", 1)
         with db._io.guard:
             core.discovery._known = None
-            core.discovery.learn(evolve(core.topology, ranges=((16384, (nobody,)),)))
+            core.discovery.learn(evolve(core.directory.topology, ranges=((16384, (nobody,)),)))
         assert await db.get("k") == b"1"
         while nobody in db.where("k"):
             await db._io.sleep(0.01)

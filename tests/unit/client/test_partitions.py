@@ -29,7 +29,9 @@ def test_client_leaves_its_nearest_node_when_that_is_cut_off(
             db.ping()
 
             others = {cluster.addresses["node2"], cluster.addresses["node3"]}
-            wait_until(lambda: set(db._core.topology.nodes) == others, "the client follows the majority")
+            wait_until(
+                lambda: set(db._core.directory.topology.nodes) == others, "the client follows the majority"
+            )
             assert all([db.set(f"k{number}", "v") for number in range(10)])
 
 
@@ -44,7 +46,7 @@ def test_client_writes_only_to_the_primaries_of_its_datacenter(datacenter: str, 
         with Dynomite.from_url(cluster.url, timeout=60, **options) as db:
 
             def primaries() -> set[str]:
-                addresses = {replicas[0] for _, replicas in db._core.topology.ranges}
+                addresses = {replicas[0] for _, replicas in db._core.directory.topology.ranges}
                 return {name for name in nodes if cluster.addresses[name] in addresses}
 
             db.set("k", "v")

@@ -92,8 +92,8 @@ def test_reads_go_to_the_own_rack_then_the_own_datacenter_then_the_fastest() -> 
     def order(**settings: str) -> list[int]:
         core = Core(make_options("127.0.0.1", 7000, {**settings, "topology": topology}), Nowhere())
         for port, rtt_s in ((7000, 0.02), (7001, 0.005), (7002, 0.0001), (7003, 0.0002)):
-            core.node(("127.0.0.1", port)).rtt_s = rtt_s
-        return [port - 7000 for _, port in core.nearest_first(topology.nodes)]
+            core.directory.node(("127.0.0.1", port)).rtt_s = rtt_s
+        return [port - 7000 for _, port in core.directory.nearest_first(topology.nodes)]
 
     assert order(datacenter="dc1", rack="a") == [0, 3, 1, 2]
     assert order(datacenter="dc1", rack="b") == [1, 3, 0, 2]
