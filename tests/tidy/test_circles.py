@@ -13,7 +13,6 @@ TANGLES = {
     "cluster.repair.anti_entropy": 4,
     "server.memcached.session": 5,
     "server.session": 23,
-    "storage.keyspace": 3,
     "testing.simulation": 3,
     "testing.storms.workload": 12,
 }

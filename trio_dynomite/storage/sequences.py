@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import islice
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from trio_dynomite.commands.keyspace import Pages, in_pages
 from trio_dynomite.data.effect import PATCH, WHOLE
@@ -17,14 +17,12 @@ from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, VALUE, with_body
 from trio_dynomite.data.sequence import ListBody
 from trio_dynomite.data.stamp import NODE_BITS, TICK, pack
 from trio_dynomite.data.stream import StreamBody
-
-if TYPE_CHECKING:
-    from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.storage.writer import Writer
 
 _EMPTY = ListBody()
 
 
-def _make(ks: StoreKeyspace, slot: int, key: bytes, body: Any) -> Any:
+def _make(ks: Writer, slot: int, key: bytes, body: Any) -> Any:
     """Make a record with `body`. Return the body as the store keeps it."""
     stamp = ks.clock.next()
     packed = pack_body(body)
@@ -33,7 +31,7 @@ def _make(ks: StoreKeyspace, slot: int, key: bytes, body: Any) -> Any:
     return ks.store.records[slot][key][COUNTS]
 
 
-def _patch(ks: StoreKeyspace, slot: int, key: bytes, body: Any, operation: Sequence[Any]) -> Any:
+def _patch(ks: Writer, slot: int, key: bytes, body: Any, operation: Sequence[Any]) -> Any:
     """Run `operation` on the body of the record at `key`. Return its result."""
     record = ks.store.records[slot][key]
     if ks.replaced is not None:
@@ -59,7 +57,7 @@ class ListView:
 
     __slots__ = ("_body", "_key", "_ks", "_slot")
 
-    def __init__(self, ks: StoreKeyspace, slot: int, key: bytes, body: ListBody | None) -> None:
+    def __init__(self, ks: Writer, slot: int, key: bytes, body: ListBody | None) -> None:
         self._ks, self._slot, self._key = ks, slot, key
         self._body = _EMPTY if body is None else body
 
@@ -148,7 +146,7 @@ class StreamView:
 
     __slots__ = ("_key", "_ks", "_slot", "body")
 
-    def __init__(self, ks: StoreKeyspace, slot: int, key: bytes, body: StreamBody | None) -> None:
+    def __init__(self, ks: Writer, slot: int, key: bytes, body: StreamBody | None) -> None:
         self._ks, self._slot, self._key = ks, slot, key
         self.body = body
         """The stream's content, for reading."""

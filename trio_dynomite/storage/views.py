@@ -10,7 +10,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from math import inf, isfinite, isnan, nextafter
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from trio_dynomite.commands.keyspace import PAGE, Pages, Pair, Scored, in_pages
 from trio_dynomite.commands.numeric import INT64_MAX, INT64_MIN, parse_int64
@@ -33,9 +33,7 @@ from trio_dynomite.data.stamp import NODE_BITS, TICK, pack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import bulk_mapping
 from trio_dynomite.storage.expiry import FIELDS_A_SLICE, strip
-
-if TYPE_CHECKING:
-    from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.storage.writer import Writer
 
 _EMPTY = ShelvedCells("")
 _EXACT = 1 << 53
@@ -51,7 +49,7 @@ class CellsView:
     __slots__ = ("_body", "_key", "_ks", "_slot")
     kind = ""
 
-    def __init__(self, ks: StoreKeyspace, slot: int, key: bytes, body: Cells | None) -> None:
+    def __init__(self, ks: Writer, slot: int, key: bytes, body: Cells | None) -> None:
         self._ks, self._slot, self._key = ks, slot, key
         self._body = _EMPTY if body is None else body
 
