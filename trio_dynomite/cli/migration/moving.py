@@ -307,6 +307,6 @@ def _status(feed: Replication | Watcher) -> FollowStatus:
         behind_seconds=behind_s,
         refused=len(shared.target.refused),
         overwritten=len(shared.replacer.overwritten),
-        conflicts=ReportedKey.all_of(shared.replacer.conflicts),
+        conflicts=shared.replacer.conflicting_keys,
         silent=feed.silent,
     )

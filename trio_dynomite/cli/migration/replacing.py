@@ -13,10 +13,11 @@ keeps the cluster's value and is named, until the user chooses a side (`choices.
 
 from __future__ import annotations
 
+import enum
 import hashlib
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
-from typing import Any
+from typing import Any, NamedTuple
 
 from attrs import define, field
 
@@ -57,15 +58,34 @@ _SWAPPED_BYTES = 1 << 20
 CONFLICTS_SHOWN = 10
 """How many conflicts are named at once. They can be many, and must not bury the keys that lose a write."""
 _WRITTEN = "{} although another client had written it in the cluster"
-_CONFLICTS = {
-    UNKNOWN: "both sides have changed it, so it lacks the source's {}",
-    TWICE: "both sides have changed it to the same value, so it may count two writes as one",
-    AFTER_LOSS: "an application has written it in the cluster, or the cluster has lost the source's {}",
-}
-"""The reasons, by what the record has for such a key."""
-_OLDER = "the source has changed it, or has lost its last writes in a restart or a failover"
-"""The reason of a conflict that ends when the source writes the key again. The record keeps its last copy."""
 _UNREADABLE = "{} although the cluster does not show whether another client had written it"
+
+
+class Cause(enum.Enum):
+    """Why a key has kept the cluster's value."""
+
+    BOTH_CHANGED = "both sides have changed it, so it lacks the source's {}"
+    SAME_CHANGE = "both sides have changed it to the same value, so it may count two writes as one"
+    MAY_BE_LOST = "an application has written it in the cluster, or the cluster has lost the source's {}"
+    MAY_BE_OLDER = "the source has changed it, or has lost its last writes in a restart or a failover"
+
+
+class Conflict(NamedTuple):
+    """A change of the source that the cluster lacks."""
+
+    cause: Cause
+    is_deletion: bool = False
+
+    @property
+    def reason(self) -> str:
+        """The text for the user."""
+        return self.cause.value.format("deletion" if self.is_deletion else "changes")
+
+
+_CAUSES = {UNKNOWN: Cause.BOTH_CHANGED, TWICE: Cause.SAME_CHANGE, AFTER_LOSS: Cause.MAY_BE_LOST}
+"""By what the record has for such a key."""
+_DOUBT = Conflict(Cause.MAY_BE_OLDER)
+"""It ends when the source writes the key again. The record keeps its last copy."""
 
 
 @define(eq=False)
@@ -94,8 +114,8 @@ class Replacer:
     """Whether the source was copied before, so that a key without a last copy is new on both sides."""
     has_commands: bool = True
     """Whether the source sends its commands. Otherwise, each of its changes is found by a comparison."""
-    conflicts: dict[tuple[int, bytes], str] = field(factory=dict)
-    """The keys that have kept the cluster's value although the source's has changed, with the reason."""
+    conflicts: dict[tuple[int, bytes], Conflict] = field(factory=dict)
+    """The keys that have kept the cluster's value although the source's has changed."""
 
     def begin_comparison(self, *, may_be_older: bool) -> None:
         """Prepare to be given all keys of a source."""
@@ -110,14 +130,19 @@ class Replacer:
         return choices
 
     @property
-    def doubted(self) -> dict[tuple[int, bytes], str]:
-        """The `conflicts` of keys whose value at the source may be older than their last copy."""
-        return {place: why for place, why in self.conflicts.items() if why == _OLDER}
+    def conflicting_keys(self) -> list[ReportedKey]:
+        """The `conflicts`, for the user."""
+        return [ReportedKey.of(*place, conflict.reason) for place, conflict in self.conflicts.items()]
+
+    @property
+    def doubted(self) -> list[tuple[int, bytes]]:
+        """The keys in `conflicts` whose value at the source may be older than their last copy."""
+        return [place for place, conflict in self.conflicts.items() if conflict == _DOUBT]
 
     def end_doubts(self, names: Iterable[bytes]) -> None:
         """Let keys follow the source again, as when it has written them: its values are then in use."""
         for place in map(split, names) if self.conflicts else ():
-            if self.conflicts.get(place) == _OLDER:
+            if self.conflicts.get(place) == _DOUBT:
                 del self.conflicts[place]
 
     async def note_present_keys(self) -> None:
@@ -279,13 +304,14 @@ class Replacer:
         if self.is_resuming:
             self.kept.add(name)
         if side is None and mark is None:
-            self.conflicts.setdefault(place, _OLDER)
+            self.conflicts.setdefault(place, _DOUBT)
             self.present[name] = None  # the ledger lacks the source's value, so it cannot run its commands
             return True
         self.end_doubts([name])
         if side is None and mark is not None:
-            why = _CONFLICTS[mark].format("changes" if new else "deletion")
-            self._name(self.conflicts, database, key, why, CONFLICTS_SHOWN)
+            if place not in self.conflicts:
+                conflict = self.conflicts[place] = Conflict(_CAUSES[mark], is_deletion=new is None)
+                self._name(ReportedKey.of(*place, conflict.reason), len(self.conflicts), CONFLICTS_SHOWN)
             self.ledger.diverged[name] = mark
         self._note(database, key, new)
         return True
@@ -305,7 +331,7 @@ class Replacer:
         return AFTER_LOSS if earlier in (LOST, AFTER_LOSS) else UNKNOWN
 
     def _is_doubted(self, name: bytes) -> bool:
-        return (self.is_resuming and self.may_be_older) or self.conflicts.get(split(name)) == _OLDER
+        return (self.is_resuming and self.may_be_older) or self.conflicts.get(split(name)) == _DOUBT
 
     def _may_go_back(self, name: bytes, held: Entry | ClientError | None, new: Entry | None) -> bool:
         """Whether the source may have an older state than the cluster, on which moved applications build.
@@ -394,18 +420,16 @@ class Replacer:
 
     def report(self, database: int, key: bytes, why: str) -> None:
         """Record a key that has lost a write."""
-        self._name(self.overwritten, database, key, why, SHOWN)
+        if (database, key) not in self.overwritten:
+            self.overwritten[database, key] = why
+            self._name(ReportedKey.of(database, key, why), len(self.overwritten), SHOWN)
 
-    def _name(
-        self, reasons: dict[tuple[int, bytes], str], database: int, key: bytes, why: str, most: int
-    ) -> None:
-        """Add a key to a report. The first are named at once, however the import ends."""
-        if (database, key) not in reasons:
-            reasons[database, key] = why
-            if len(reasons) <= most:
-                self.warn(named([ReportedKey.of(database, key, why)])[0].strip())
-            elif len(reasons) == most + 1:
-                self.warn("More such keys are counted in the status line, and listed at the end")
+    def _name(self, key: ReportedKey, number: int, most: int) -> None:
+        """Name the first keys of a report at once, however the import ends."""
+        if number <= most:
+            self.warn(named([key])[0].strip())
+        elif number == most + 1:
+            self.warn("More such keys are counted in the status line, and listed at the end")
 
     def _note(self, database: int, key: bytes, entry: Entry | None) -> None:
         self.end_doubts([name_of(database, key)])
