@@ -4,9 +4,10 @@ Each merges some cells under one timestamp and claims the record's type with it 
 of another type is replaced. A newer one stays, and its reset rises to the timestamp.
 """
 
+from collections.abc import Iterable
 from typing import Any
 
-from trio_dynomite.data.cells import SET, SORTED_SET, Cells, ShelvedCells
+from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells
 from trio_dynomite.data.merge import merge, refresh_value
 from trio_dynomite.data.record import (
     COUNTS,
@@ -108,8 +109,15 @@ def _merge_elements(body: Cells, ground: int, kind: int, stamp: int, payload: An
         if body.kind == SET:
             _put(body, payload[1:], written(stamp, b"", expires_ms))
         else:
-            for at in range(1, len(payload), 2):
-                _put(body, payload[at : at + 1], written(stamp, payload[at + 1], expires_ms))
+            # A cell takes numbers, too, but no read of a hash does. No part of a damaged effect is merged.
+            for value in payload[2::2] if body.kind == HASH else ():
+                if type(value) is not bytes:
+                    raise TypeError("a field of a hash has a value that is no string")
+            expiry = stamp if expires_ms else 0  # as in `written`, without a call for each cell
+            at = 1
+            while at < len(payload):  # most have one pair, for which a range costs more
+                _put(body, (payload[at],), (stamp, payload[at + 1], expiry, expires_ms, None))
+                at += 2
     elif kind == GONE:
         _put(body, payload[1:], tombstone(stamp))
     elif kind == DATES:
@@ -122,7 +130,7 @@ def _merge_elements(body: Cells, ground: int, kind: int, stamp: int, payload: An
     return True
 
 
-def _put(body: Cells, elements: list[bytes], new: Record) -> None:
+def _put(body: Cells, elements: Iterable[bytes], new: Record) -> None:
     """Merge the cell `new` with that of each element."""
     stamp = new[STAMP]
     for element in elements:
