@@ -59,7 +59,7 @@ class BatchedStore(BatchedReader):
         """Send the changes in one transaction, so that a crash leaves no part of a command.
 
         A key can be sent only after the reply to its last change. Until then, the other keys wait, too."""
-        if self.unwritten.why is not None:
+        if self.unwritten.is_refusing:
             self._keep_back(self._take_notes([*self._notes]))
             return
         # Slots are wiped without waiting, and a crash must not leave a part of a flush.
@@ -77,7 +77,7 @@ class BatchedStore(BatchedReader):
         if self.cache.dirty:
             self._pack(self._take_dirty())
         # The records may take several parcels, of which a full server takes only some.
-        if self._bound_notes and not self.unwritten.last_why:
+        if self._bound_notes and not self.health.has_unstored:
             self._add_bound_notes([*self._bound_notes])
         self._send_parcel()
         self.cache.end_turn()
@@ -153,7 +153,7 @@ class BatchedStore(BatchedReader):
         """Return a parcel that has room."""
         if self._parcel is None or not self._parcel.bundle.room:
             self._send_parcel()
-            self._parcel = Parcel(self.driver.bundle(self.unwritten.last_why))
+            self._parcel = Parcel(self.driver.bundle(self.unwritten.why))
         return self._parcel
 
     def _send_parcel(self) -> None:
@@ -275,7 +275,7 @@ class BatchedStore(BatchedReader):
         if unwritten.is_news and (dirty or notes or self._delayed or UNSETTLED in self._bound_notes):
             commit, self._delayed = self._delayed or self._new_commit(1), None
             # The replies of this turn reach the gate after this call, so they are refused in a later one.
-            self._try(lambda _: self._not_taken([], [commit], unwritten.last_why), commit)
+            self._try(lambda _: self._not_taken([], [commit], unwritten.why), commit)
         unwritten.is_news = False
         self.cache.end_turn()
 
@@ -285,7 +285,7 @@ class BatchedStore(BatchedReader):
 
     def try_writing(self) -> None:
         """Find out whether the server refuses all writes, as it has one that this store did not send."""
-        if self.unwritten.why is None:
+        if not self.unwritten.is_refusing:
             self._try(lambda _: None)
 
     def _try(self, then: Callable[[None], None], *commits: Commit) -> None:
@@ -315,12 +315,12 @@ class BatchedStore(BatchedReader):
         super()._confirm_commits()
         if (
             self.health.has_unstored
-            and self.unwritten.why is None
+            and not self.unwritten.is_refusing
             and self.gate.safe >= self.unwritten.commit
         ):
-            self.health.has_unstored, self.unwritten.last_why = False, ""
+            self.health.has_unstored, self.unwritten.why = False, ""
 
     def _judge(self) -> None:
         super()._judge()
-        if self.unwritten.why is not None:
+        if self.unwritten.is_refusing:
             self.health.failure = f"its storage server says: {self.unwritten.why}"

@@ -155,7 +155,7 @@ class NativeListedStore(BodiesInCore, ListedStore):
     def commit(self) -> None:
         """As in `ListedStore`. Also free a part of the large bodies that were deleted."""
         cache = self.cache
-        kept = [] if self.unwritten.why is None else cache.in_core.unsent()
+        kept = cache.in_core.unsent() if self.unwritten.is_refusing else []
         for key in cache.in_core.take_outgrown() + kept:
             cache.find(key)
         if kept:  # they are entries now, so this only empties the list, which each turn would walk again

@@ -25,10 +25,10 @@ _DELETIONS = 2 * BUNDLE_KEYS
 class Unwritten:
     """The writes that the server does not have, and when to try again."""
 
-    why: str | None = None
-    """The server's last error; None: it accepts writes, as far as is known."""
-    last_why: str = ""
-    """The same, until the server has all writes."""
+    is_refusing: bool = False
+    """Whether the server refuses writes, as far as is known."""
+    why: str = ""
+    """The server's last error, until it has all writes."""
     entries: dict[bytes, Entry] = field(factory=dict)
     notes: dict[bytes, None] = field(factory=dict)
     is_trying: bool = False
@@ -56,17 +56,17 @@ class Unwritten:
     def refused(self, changed: Iterable[tuple[bytes, Entry]], why: str) -> None:
         """Add writes that the server has refused."""
         self.entries.update(changed)
-        if self.why is None:
+        if not self.is_refusing:
             self.is_news = True
             if self._now_s > self._taken_s + _CALM_S:
                 self._pause_s = _PAUSE_FIRST_S
-        self.why, self.last_why, self.is_trying = why, why, False
+        self.why, self.is_refusing, self.is_trying = why, True, False
         self._next_s = self._now_s + self._pause_s
 
     def begin_trial(self, now_s: float) -> bool:
         """Return whether it is time for a trial."""
         self._now_s = now_s
-        if self.why is None or self.is_trying or now_s < self._next_s:
+        if not self.is_refusing or self.is_trying or now_s < self._next_s:
             return False
         self._pause_s, self.is_trying = min(self._pause_s * 2, _PAUSE_MAX_S), True
         return True
@@ -75,6 +75,6 @@ class Unwritten:
         """Return all writes: the server accepts them again."""
         entries, self.entries = self.entries, {}
         notes, self.notes = self.notes, {}
-        self.why, self.is_trying = None, False
+        self.is_refusing = self.is_trying = False
         self._taken_s = self._now_s
         return entries, notes
