@@ -304,7 +304,7 @@ def test_rocksdb_store_detects_writes_lost_from_its_write_ahead_log(
         first.set(SLOTS.slot(b"key"), b"key", (number + 1, b"x" * 1000, 0, 0, None))
         first.commit()
         if number == (0 if fault == "flipped bit" else 90):
-            first.synced(first.unsynced(), 0.0, None)
+            first.synced(first.begin_sync(), 0.0, None)
             note_run(settings("running"), NODE, has_stopped=False, witness=first.witness)
     (log,) = shutil.copytree(tmp_path / "running", tmp_path / "killed").glob("*/*.log")
     first.close()

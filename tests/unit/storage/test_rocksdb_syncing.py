@@ -78,7 +78,7 @@ async def test_with_durability_always_a_write_waits_for_a_later_sync(path: str) 
     async with running(path, "always") as (store, slow):
         assert store.gate is not None
         slow.go.set()
-        await until(lambda: store.unsynced() is None)
+        await until(lambda: store.begin_sync() is None)
         slow.go = trio.Event()
         before, first = slow.syncs, write(store, b"a")
         await until(lambda: slow.syncs == before + 1)
@@ -124,7 +124,7 @@ async def test_failed_fsync_is_reported_as_a_disk_failure_and_recovered_from(pat
     async with running(path, "always") as (store, slow):
         assert store.gate is not None
         slow.go.set()
-        await until(lambda: store.unsynced() is None)
+        await until(lambda: store.begin_sync() is None)
         slow.failure = "Input/output error"
         number = write(store, b"a")
         await until(lambda: store.health.failure is not None)
@@ -164,7 +164,7 @@ async def test_with_durability_everysec_no_write_waits(path: str, monkeypatch: p
         slow.waits = False
         keyspace(store).put(b"a", b"v")
         store.commit()
-        await until(lambda: store.unsynced() is None)
+        await until(lambda: store.begin_sync() is None)
         count = slow.syncs
         await trio.sleep(0.05)
         assert slow.syncs == count, "nothing was written since"

@@ -142,7 +142,7 @@ class DiskCells:
         at = head + _PLACE_BYTES
         found: list[tuple[bytes, Record]] = []
         before = b""
-        for key, data in self._area.walk(self._prefix + cursor.to_bytes(_PLACE_BYTES), first=limit + 2):
+        for key, data in self._area.walk(self._edge(cursor), first=limit + 2):
             if len(found) >= limit and key[head:at] != before:
                 return int.from_bytes(key[head:at]), found
             before = key[head:at]

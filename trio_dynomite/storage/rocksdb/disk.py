@@ -458,14 +458,20 @@ class Area:
         found = [(key, value) for key, value in merged.items() if value is not None and lower <= key < upper]
         return sorted(found, reverse=reverse)
 
+    def _drop_each(self, lower: bytes, upper: bytes) -> bool:
+        """Delete a range key by key. Return False if it is damaged, so that it must go without being read."""
+        try:
+            for key, _ in self.walk(lower, upper):
+                self.put(key, None)
+        except UnreadableError:
+            return False
+        return True
+
     def drop(self, size: int, lower: bytes = b"", upper: bytes | None = None) -> None:
         """Delete a range with about `size` keys. The caller must not use them before the next commit."""
         lower, upper = max(lower, self.prefix), self.upper if upper is None else upper
-        if size < _RANGE_FROM:
-            with suppress(UnreadableError):  # a range can be deleted without reading it
-                for key, _ in self.walk(lower, upper) if size else ():
-                    self.put(key, None)
-                return
+        if not size or (size < _RANGE_FROM and self._drop_each(lower, upper)):
+            return
         self.disk.doomed.append((lower, upper))
         if size >= _HOLLOW_FROM:
             self.disk.hollow.append((lower, upper))

@@ -373,10 +373,12 @@ class RocksStore(Store):
         """As in `Store`. Open connections cannot get a gate, so each turn waits for its sync."""
         self._syncs_in_turn = is_on
 
-    def unsynced(self) -> int | None:
+    def begin_sync(self) -> int | None:
         """Begin a sync. Return the newest commit, or None if that needs none."""
         commits, self._syncing_sequence = self.disk.commits, self.disk.sequence
         return None if commits == self.syncs.number or self.disk.error is not None else commits
+
+    unsynced = begin_sync  # FORWARDER: RocksStore.unsynced -> RocksStore.begin_sync
 
     def synced(self, number: int, took_s: float, failure: str | None) -> None:
         """Handle the end of a sync of all commits up to this one. `failure` is the disk's error, if any."""

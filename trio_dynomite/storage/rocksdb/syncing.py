@@ -71,7 +71,7 @@ class Syncing:
 
     def _sync_in_turn(self) -> None:
         store = self.store
-        if (number := store.unsynced()) is None:
+        if (number := store.begin_sync()) is None:
             return
         began_s, failure = time.monotonic(), None
         try:
@@ -83,7 +83,7 @@ class Syncing:
     async def _sync(self) -> None:
         """Sync all commits so far."""
         store = self.store
-        number = store.unsynced()
+        number = store.begin_sync()
         if number is None:
             return
         began_s, failure = time.monotonic(), None
