@@ -56,9 +56,14 @@ def _values(ks: Keyspace, key: bytes, options: SortOptions) -> list[bytes | None
     return [find(element) for element in elements for find in finders]
 
 
+def _is_page(kind: str | None, options: SortOptions) -> bool:
+    """Whether the elements are a slice of the key, and so known without any other key."""
+    return options.keeps_order and kind != "set"
+
+
 def _chosen(ks: Keyspace, key: bytes, options: SortOptions) -> list[bytes]:
     kind = ks.kind(key)
-    if options.keeps_order and kind != "set":
+    if _is_page(kind, options):
         return _slice(ks, key, kind, options)
     elements = _elements(ks, key, kind)
     if not options.keeps_order:
@@ -125,7 +130,7 @@ def weight_keys(ks: Keyspace, args: list[bytes]) -> list[bytes]:
     if not found or (kind := ks.kind(args[1])) not in ("list", "set", "zset"):
         return []
     options, parts = sort_options(args, may_store=True), [_parts(args[1], pattern) for _, pattern in found]
-    is_page = options.keeps_order and kind != "set"  # known without any other key
+    is_page = _is_page(kind, options)
     elements = _slice(ks, args[1], kind, options) if is_page else _elements(ks, args[1], kind)
     return [name_for(element) for name_for, _ in parts for element in elements]
 
