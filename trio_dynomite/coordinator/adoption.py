@@ -23,7 +23,6 @@ from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
 from trio_dynomite.coordinator.failover import Failover
 from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
 from trio_dynomite.coordinator.replication.sending import Sender
-from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.topology.plan import FORMER
@@ -31,6 +30,7 @@ from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
+    from trio_dynomite.coordinator.replication.gate import WriteGate
 
 
 @define(eq=False, repr=False)
@@ -41,7 +41,7 @@ class Adoption:
     table: RouteTable
     sender: Sender
     failover: Failover
-    unsettled: Unsettled
+    unsettled: WriteGate
     repair: AntiEntropy
     read_your_writes: ReadYourWrites
     on_adopted: Callable[[set[int]], None]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from trio_dynomite.cluster.links.broadcast import Common, Topic
@@ -30,6 +31,7 @@ from trio_dynomite.coordinator.link_events import LinkEvents
 from trio_dynomite.coordinator.loans.borrower import Borrower
 from trio_dynomite.coordinator.loans.lender import Lender
 from trio_dynomite.coordinator.loans.messages import Post
+from trio_dynomite.coordinator.loans.parts import Loans
 from trio_dynomite.coordinator.loans.recalls import Recalls
 from trio_dynomite.coordinator.loans.spanning import Spanning
 from trio_dynomite.coordinator.long_replies import LongReplies
@@ -38,6 +40,7 @@ from trio_dynomite.coordinator.moves.moves import Moves
 from trio_dynomite.coordinator.peer_calls import PeerCalls
 from trio_dynomite.coordinator.replication.comparison import Comparing
 from trio_dynomite.coordinator.replication.doubts import Doubts
+from trio_dynomite.coordinator.replication.gate import WriteGate
 from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.replication.receiving import Receiver
 from trio_dynomite.coordinator.replication.sending import Sender
@@ -48,7 +51,9 @@ from trio_dynomite.coordinator.replication.verdicts import Verdicts
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
 from trio_dynomite.coordinator.routing.lag import Lag
-from trio_dynomite.coordinator.routing.table import make_routes
+from trio_dynomite.coordinator.routing.routes import Route
+from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
+from trio_dynomite.protocol.frames import LOANS_IN_USE, Ability
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
@@ -59,33 +64,36 @@ def assemble_engine(roster: Roster, deadlines: Deadlines, load: Load, repair: An
     table = make_routes(roster.own.view, roster.node, roster.peers, roster.keyspace)
     engine = roster.coordinator = Engine(roster, table, deadlines, load, repair)
     engine.common = Common(roster.broadcasts, roster.keyspace.clock)
-    _add_doubts(engine)
-    _add_writing(engine)
+    able = roster.store.capabilities
+    unsettled = _make_unsettled(roster, table, engine.common) if able.has_stamps else None
+    engine.unsettled = unsettled or WriteGate(roster)
+    _add_writing(engine, unsettled.doubts.terms.overrule if unsettled else lambda route: None)
     _add_requests(engine)
-    _add_loans(engine)
     _add_all_keys(engine)
     _add_changes(engine)
-    _add_peers(engine)
+    _add_peers(engine, unsettled.unconfirmed if unsettled else None)
+    if able.is_scannable and able.has_stamps and able.has_types:
+        _add_loans(engine)
     return engine
 
 
-def _add_doubts(engine: Engine) -> None:
-    """Add what keeps a quorum write whole if its primary fails."""
-    roster, table = engine.roster, engine.table
-    terms = engine.terms = Terms(roster)
-    doubts = engine.doubts = Doubts(roster, table, terms)
-    engine.unsettled = Unsettled(roster, table, doubts, UnconfirmedWrites(roster, doubts))
-    Verdicts(roster, table, terms, doubts, engine.unsettled.is_writing).listen()
-    engine.common.topics[TERMS] = Topic(terms.written, terms.merge)
+def _make_unsettled(roster: Roster, table: RouteTable, common: Common) -> Unsettled:
+    """Make what keeps a quorum write whole if its primary fails."""
+    terms = Terms(roster)
+    doubts = Doubts(roster, table, terms)
+    unsettled = Unsettled(roster, table, doubts, UnconfirmedWrites(roster, doubts))
+    Verdicts(roster, table, terms, doubts, unsettled.is_writing).listen()
+    common.topics[TERMS] = Topic(terms.written, terms.merge)
+    return unsettled
 
 
-def _add_writing(engine: Engine) -> None:
+def _add_writing(engine: Engine, overrule: Callable[[Route], None]) -> None:
     """Add what runs commands, sends their effects, and makes room for them."""
     roster, table, turn, keyspace = engine.roster, engine.table, engine.turn, engine.keyspace
     sender = engine.sender = Sender(engine.node, turn, table, engine.deadlines, engine.unsettled)
     executor = engine.executor = Executor(keyspace, sender.mark_dirty, engine.counters, engine.log)
     executor.keep_time = engine.keep_time
-    garbage = EarlyCollection(roster, table, engine.repair.tombstones, engine.terms)
+    garbage = EarlyCollection(roster, table, engine.repair.tombstones, overrule)
     eviction = engine.eviction = Eviction(keyspace, turn, table, executor, engine.broadcasts, garbage)
     engine.disk = FullDisk(roster, sender, eviction, engine.counters)
     engine.memory = FullMemory(roster, eviction)
@@ -125,24 +133,11 @@ def _add_requests(engine: Engine) -> None:
     router.long_restores = LongRestores(forwarder)
 
 
-def _add_loans(engine: Engine) -> None:
-    """Add what runs requests on keys of several primaries."""
-    router, blocking = engine.router, engine.blocking
-    post = Post(engine.roster, engine.table, engine.executor, engine.sender, engine.deadlines)
-    recalls = engine.recalls = router.recalls = Recalls(post, engine.forwarder)
-    borrower = engine.borrower = Borrower(router, post, engine.load, engine.disk, engine.messages)
-    spanning = Spanning(router, engine.roster, engine.load, borrower, engine.parking)
-    engine.spanning = router.spanning = spanning
-    engine.lender = Lender(post, recalls, engine.disk)
-    engine.quorums.on_loan = recalls.read_again
-    blocking.when_free, blocking.is_for_borrower = recalls.when_free, spanning.is_for_borrower
-
-
 def _add_all_keys(engine: Engine) -> None:
     """Add what goes through all keys: commands such as SCAN, and expiry."""
     router, table, store, turn = engine.router, engine.table, engine.store, engine.turn
     windows = Windows(engine.written_keys, turn)
-    surveyor = Surveyor(router, table, store, turn, engine.disk, engine.lender, windows, engine.quorums)
+    surveyor = Surveyor(router, table, store, turn, engine.disk, windows, engine.quorums)
     engine.walker = router.walker = Walker(
         surveyor, engine.forwarder.groups, engine.parking, engine.roster.peers
     )
@@ -179,20 +174,29 @@ def _add_changes(engine: Engine) -> None:
     engine.moves = Moves(roster, table, engine.repair.handoff, engine.doubts)
 
 
-def _add_peers(engine: Engine) -> None:
+def _add_peers(engine: Engine, unconfirmed: UnconfirmedWrites | None) -> None:
     """Add what answers the frames of other nodes."""
     turn, unsettled = engine.turn, engine.unsettled
     engine.serving = Serving(engine.router, turn, engine.counters, engine.node.name, engine.update_time)
     engine.calls = PeerCalls(engine.keyspace, engine.broadcasts, engine.walker, unsettled, engine.update_time)
-    engine.calls.lent_among = engine.recalls.lent_among
     engine.receiver = Receiver(
-        engine.own,
-        engine.table,
-        engine.sender,
-        engine.read_your_writes,
-        unsettled.unconfirmed,
-        engine.disk.takes,
+        engine.own, engine.table, engine.sender, engine.read_your_writes, unconfirmed, engine.disk.takes
     )
     engine.link_events = LinkEvents(
         turn, engine.failover, engine.common, unsettled, engine.blocking, engine.acknowledgements
     )
+
+
+def _add_loans(engine: Engine) -> None:
+    """Add what runs requests on keys of several primaries."""
+    router, blocking = engine.router, engine.blocking
+    post = Post(engine.roster, engine.table, engine.executor, engine.sender, engine.deadlines)
+    recalls = Recalls(post, engine.forwarder)
+    borrower = Borrower(router, post, engine.load, engine.disk, engine.messages)
+    spanning = Spanning(router, engine.roster, engine.load, borrower, engine.parking)
+    lender = engine.walker.surveyor.lender = Lender(post, recalls, engine.disk)
+    router.loans = Loans(spanning, borrower, lender, recalls)
+    engine.own.abilities |= Ability.LOANS | LOANS_IN_USE
+    engine.calls.lent_among = recalls.lent_among
+    engine.quorums.on_loan = recalls.read_again
+    blocking.when_free, blocking.is_for_borrower = recalls.when_free, spanning.is_for_borrower

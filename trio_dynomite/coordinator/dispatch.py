@@ -8,6 +8,7 @@ earlier one of its lane, or uses a lent key.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -24,16 +25,15 @@ from trio_dynomite.coordinator.limits.deadlines import Deadlines
 from trio_dynomite.coordinator.limits.eviction import Eviction
 from trio_dynomite.coordinator.limits.full_disk import FullDisk
 from trio_dynomite.coordinator.limits.load import Load
-from trio_dynomite.coordinator.loans.recalls import Recalls
-from trio_dynomite.coordinator.loans.spanning import Spanning
+from trio_dynomite.coordinator.loans.parts import Loans
 from trio_dynomite.coordinator.long_replies import LongReplies
 from trio_dynomite.coordinator.long_restores import LongRestores
-from trio_dynomite.coordinator.multi_key import scatter
+from trio_dynomite.coordinator.multi_key import atomic, scatter
 from trio_dynomite.coordinator.replication.quorum import Quorums
-from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
+from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.backend import Backend
-from trio_dynomite.coordinator.requests.internal_commands import script_of
+from trio_dynomite.coordinator.requests.internal_commands import SPAN, script_of
 from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.coordinator.routing.levels import VERIFIED
 from trio_dynomite.coordinator.routing.routes import Route
@@ -42,6 +42,7 @@ from trio_dynomite.protocol import replies
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
 if TYPE_CHECKING:
+    from trio_dynomite.coordinator.replication.gate import WriteGate
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
     from trio_dynomite.coordinator.requests.request import Caller, Request
     from trio_dynomite.storage.store import Store
@@ -58,7 +59,7 @@ class Dispatcher:
     deadlines: Deadlines
     load: Load
     executor: Executor
-    unsettled: Unsettled
+    unsettled: WriteGate
     eviction: Eviction
     disk: FullDisk
     long_replies: LongReplies
@@ -70,8 +71,8 @@ class Dispatcher:
     written_keys: WrittenKeys = field(init=False)
     long_restores: LongRestores = field(init=False)
     walker: Walker = field(init=False)
-    recalls: Recalls = field(init=False)
-    spanning: Spanning = field(init=False)
+    loans: Loans | None = None
+    """None if the storage cannot keep loans. Nodes that differ in this refuse each other."""
     store: Store = field(init=False)
     lent: dict[bytes, int] = field(init=False)
     """Empty unless keys are on loan."""
@@ -95,7 +96,8 @@ class Dispatcher:
         if row.spread is Spread.KEY:
             if row.blocking is not None:
                 return self.blocking.submit(row, args, caller)
-            return self.spanning.submit(row, args, caller, script_of(self.keyspace, row, args))
+            submit = self._submit_without_loans if self.loans is None else self.loans.spanning.submit
+            return submit(row, args, caller, script_of(self.keyspace, row, args))
         if row.spread is Spread.KEYSPACE:
             return keyspace_commands.submit(self.walker, row, args, caller)
         return scatter.submit(self, row, args, caller)
@@ -106,7 +108,7 @@ class Dispatcher:
             if row.waits_if is not None and row.waits_if(args):
                 return self.long_restores.submit(route, row, args, caller)
             if route.is_ready and not ((lanes := caller.lanes) and lanes.hold(route)):
-                if self.lent and self.recalls.holds(route, row, args, caller):
+                if self.lent and self.loans and self.loans.recalls.holds(route, row, args, caller):
                     return None
                 if self.eviction.is_limited and (refusal := self.disk.refusal(row, args)) is not None:
                     return refusal
@@ -127,7 +129,7 @@ class Dispatcher:
                 caller.wait_for(batch, need, reply)
                 return None
         elif route.serves and not ((lanes := caller.lanes) and lanes.hold_read(route)):
-            if self.lent and self.recalls.holds(route, row, args, caller):
+            if self.lent and self.loans and self.loans.recalls.holds(route, row, args, caller):
                 return None
             if not caller.read_level:
                 if self.read_repair is not None:
@@ -178,21 +180,38 @@ class Dispatcher:
 
     def submit_joint(self, row: Row, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
         """As in `Router`."""
-        return self.backend.joint_refusal or self.spanning.submit(row, args, caller, script)
+        if self.loans is None:
+            return self.backend.joint_refusal or self._submit_without_loans(row, args, caller, script)
+        return self.loans.spanning.submit(row, args, caller, script)
+
+    def _submit_without_loans(
+        self, row: Row, args: list[bytes], caller: Caller, script: bytes
+    ) -> bytes | None:
+        if row is SPAN:
+            return atomic.CROSS_SLOT
+        if primary_reads.compares_first(self, row, args, caller, script):
+            primary_reads.submit(self, row, args, caller, partial(atomic.submit, self, row, args))
+            return None
+        return atomic.submit(self, row, args, caller)
 
     def may_span(self, request: Request) -> bool:
         """As in `Router`."""
-        return self.spanning.may_span(request)
+        return self.loans is not None and self.loans.spanning.may_span(request)
 
     def submit_alone(self, request: Request) -> bytes | None:
         """As in `Router`."""
-        return self.spanning.submit_alone(request)
+        if self.loans is None:
+            return self.submit(request.row, request.args, request)
+        return self.loans.spanning.submit_alone(request)
 
     @property
     def may_borrow(self) -> bool:
         """As in `Router`."""
-        return self.spanning.is_possible
+        return self.loans is not None
 
     def are_free(self, keys: list[bytes]) -> bool:
         """As in `Router`."""
-        return self.recalls.are_free(keys)
+        return self.loans is None or self.loans.recalls.are_free(keys)
+
+    # FORWARDER: `spanning.is_possible = False` -> `router.loans = None`
+    is_possible = property(None, lambda self, _: setattr(self, "loans", None))

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from math import inf
-from typing import TYPE_CHECKING
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
@@ -34,20 +35,13 @@ from trio_dynomite.coordinator.limits.full_disk import FullDisk
 from trio_dynomite.coordinator.limits.full_memory import FullMemory
 from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.link_events import LinkEvents
-from trio_dynomite.coordinator.loans.borrower import Borrower
-from trio_dynomite.coordinator.loans.lender import Lender
-from trio_dynomite.coordinator.loans.recalls import Recalls
-from trio_dynomite.coordinator.loans.spanning import Spanning
 from trio_dynomite.coordinator.moves.moves import Moves
 from trio_dynomite.coordinator.peer_calls import PeerCalls
-from trio_dynomite.coordinator.replication.doubts import Doubts
 from trio_dynomite.coordinator.replication.messages import HeldMessages
 from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
 from trio_dynomite.coordinator.replication.receiving import Receiver
 from trio_dynomite.coordinator.replication.sending import Sender
-from trio_dynomite.coordinator.replication.terms import Terms
-from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
 from trio_dynomite.coordinator.routing.lag import Lag
@@ -60,6 +54,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.own_state import OwnState
     from trio_dynomite.cluster.roster import Roster
+    from trio_dynomite.coordinator.replication.gate import WriteGate
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.data.effect import Flat
     from trio_dynomite.data.uses import Uses
@@ -100,9 +95,7 @@ class Engine:
     link_events: LinkEvents = field(init=False)
     calls: PeerCalls = field(init=False)
     receiver: Receiver = field(init=False)
-    terms: Terms = field(init=False)
-    doubts: Doubts = field(init=False)
-    unsettled: Unsettled = field(init=False)
+    unsettled: WriteGate = field(init=False)
     lag: Lag = field(init=False)
     sender: Sender = field(init=False)
     executor: Executor = field(init=False)
@@ -123,10 +116,6 @@ class Engine:
     moves: Moves = field(init=False)
     disk: FullDisk = field(init=False)
     memory: FullMemory = field(init=False)
-    recalls: Recalls = field(init=False)
-    lender: Lender = field(init=False)
-    borrower: Borrower = field(init=False)
-    spanning: Spanning = field(init=False)
     read_your_writes: ReadYourWrites = field(factory=ReadYourWrites)
     messages: HeldMessages = field(factory=HeldMessages)
     counters: Counters = field(init=False)
@@ -189,8 +178,8 @@ class Engine:
         self.eviction.garbage.check_replicas()
         self.turn.soon(self.parking.retry)
         self.turn.soon(self.blocking.reroute)
-        if self.borrower.is_busy:
-            self.borrower.wake()
+        if (loans := self.router.loans) is not None and loans.borrower.is_busy:
+            loans.borrower.wake()
 
     def tick(self) -> None:
         """Do the periodic work. Called a few times a second, inside a turn."""
@@ -211,9 +200,8 @@ class Engine:
         self.unsettled.tick()
         self.repair.tick()
         self.moves.tick()
-        self.borrower.tick()
-        self.recalls.tick()
-        self.lender.trails.tick()
+        if self.router.loans is not None:
+            self.router.loans.tick()
         self.walker.surveyor.windows.tick()
         self.parking.retry()
         self.read_your_writes.expire(self.turn.mono_s)
@@ -242,8 +230,7 @@ class Engine:
             or self.repair.is_under_way
             or self.moves.is_busy
             or self.load.in_flight
-            or self.borrower.is_busy
-            or self.recalls.is_busy
+            or (self.router.loans is not None and self.router.loans.is_busy)
             or self.walker.surveyor.windows.is_used
         )
 
@@ -375,3 +362,18 @@ class Engine:
     def hold_page(self, peer: Peer, page: Slots, send: Callable[[], None], again: Callable[[], None]) -> None:
         """Forward."""  # FORWARDER: hold_page -> unsettled.hold_page
         self.unsettled.hold_page(peer, page, send, again)
+
+    @property
+    def doubts(self) -> Any:
+        """Forward."""  # FORWARDER: doubts.open -> unsettled.in_doubt
+        return SimpleNamespace(open=self.unsettled.in_doubt)
+
+    @property
+    def recalls(self) -> Any:
+        """Forward."""  # FORWARDER: recalls.loans -> store.hidden.loans
+        return self.store.hidden
+
+    @property
+    def spanning(self) -> Any:
+        """Forward."""  # FORWARDER: `spanning.is_possible = False` -> `router.loans = None`
+        return self.router

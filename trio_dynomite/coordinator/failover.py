@@ -32,7 +32,6 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.liveness.peer import Peer
-from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.coordinator.routing.table import RouteTable
 from trio_dynomite.model import Node, NodeState
@@ -41,6 +40,7 @@ from trio_dynomite.topology.spans import are_covered
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.own_state import OwnState
     from trio_dynomite.cluster.roster import Roster
+    from trio_dynomite.coordinator.replication.gate import WriteGate
     from trio_dynomite.protocol.messages import Accepts
 
 
@@ -50,7 +50,7 @@ class Failover:
 
     roster: Roster
     table: RouteTable
-    unsettled: Unsettled
+    unsettled: WriteGate
     retry_waiting: Callable[[], None]
     """Tries again whatever waits for a primary or a quorum."""
     on_serving: Callable[[], None]

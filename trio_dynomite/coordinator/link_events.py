@@ -10,11 +10,11 @@ from trio_dynomite.cluster.links.broadcast import Common
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.coordinator.blocking.blocking import Blocking
 from trio_dynomite.coordinator.failover import Failover
-from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.coordinator.replication.gate import WriteGate
     from trio_dynomite.turn import Turn
 
 
@@ -25,7 +25,7 @@ class LinkEvents:
     turn: Turn
     failover: Failover
     common: Common
-    unsettled: Unsettled
+    unsettled: WriteGate
     blocking: Blocking
     acknowledgements: Acknowledgements
 

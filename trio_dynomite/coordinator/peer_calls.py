@@ -12,12 +12,12 @@ from trio_dynomite.cluster.acceptor import Answer
 from trio_dynomite.cluster.links.broadcast import Broadcasts
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.coordinator.all_keys.walk import Walker
-from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.protocol.calls import NodeCall, Survey, read_call
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.coordinator.replication.gate import WriteGate
     from trio_dynomite.protocol.messages import RunEntry
 
 
@@ -28,7 +28,7 @@ class PeerCalls:
     keyspace: StoreKeyspace
     broadcasts: Broadcasts
     walker: Walker
-    unsettled: Unsettled
+    unsettled: WriteGate
     update_time: Callable[[], None]
     lent_among: Callable[[Peer, Sequence[bytes | list[bytes]]], list[int]] = lambda peer, questions: []
     """As in `Recalls`."""

@@ -4,12 +4,12 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from trio_dynomite.commands.row import Row
-from trio_dynomite.coordinator.replication.unsettled import Unsettled
+from trio_dynomite.coordinator.replication.gate import WriteGate
 from trio_dynomite.coordinator.routing import routes
 from trio_dynomite.native.packed import PackedList
 
 class Route:
-    def __init__(self, owner: routes.Route, unsettled: Unsettled) -> None: ...
+    def __init__(self, owner: routes.Route, unsettled: WriteGate) -> None: ...
     def set(
         self,
         is_alone: bool,

@@ -266,7 +266,8 @@ class NativeServer:
         if table.view is not self._view:
             self._view = table.view
             _set_ring(self.core, table, self.server.engine.sender)
-            self.core.is_wide = self.server.engine.spanning.is_wide
+            loans = self.server.engine.router.loans
+            self.core.is_wide = loans is not None and loans.spanning.is_wide
 
     def catch_up(self) -> None:
         """Count what the core has run since the last time."""
@@ -319,7 +320,8 @@ def _prepare(
         if session is not None:
             if server.modes & MONITORED and row.name in RUNS_SCRIPTS:
                 return None  # it must be shown before its commands are
-            if script_of(server.engine.keyspace, row, args) and server.engine.spanning.may_stray():
+            loans = server.engine.router.loans
+            if loans and script_of(server.engine.keyspace, row, args) and loans.spanning.may_stray():
                 return None  # it may have to go on to the borrower
             if server.scripts.is_new(row.name, args):
                 return None  # all nodes get it when it is submitted

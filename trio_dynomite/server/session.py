@@ -480,7 +480,8 @@ class Session(Paced):
             if row is not None and row.takes(len(args)) and pause.holds(self, row, args):
                 held = row
                 return lambda: pause.holds(self, held, args)
-        if self.lanes.joints and not self.server.engine.spanning.may_follow(self.lanes, find(args)):
+        loans = self.server.engine.router.loans if self.lanes.joints else None
+        if loans and not loans.spanning.may_follow(self.lanes, find(args)):
             return lambda: self.lanes.joints
         if self.unanswered.kinds and self._queue and self._announces_too_early(args):
             return lambda: self._queue
@@ -510,7 +511,8 @@ class Session(Paced):
         row = find(args)
         if row is None or not row.takes(len(args)):
             return False
-        if self.server.engine.spanning.are_at_borrower(self.lanes, len(self._queue)):
+        loans = self.server.engine.router.loans
+        if loans and loans.spanning.are_at_borrower(self.lanes, len(self._queue)):
             return False
         if self.transaction is None:
             return self.unanswered.hold_requests(self.server.engine.router, [(row, args)])

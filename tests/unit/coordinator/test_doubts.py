@@ -63,7 +63,7 @@ def test_vote_on_an_unknown_write_is_ignored_if_its_replica_has_restarted_since(
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
     cluster.lose(first, TRANSFER)
-    judged, doubts = [], simulation.nodes[first].engine.doubts
+    judged, doubts = [], simulation.nodes[first].engine.unsettled.doubts
     monkeypatch.setattr(Doubts, "_settle_or_judge", lambda _, doubt, verdicts: judged.append([*verdicts]))
     cluster.heal()
     simulation.network.distances[third, first] = 0.2
@@ -112,13 +112,13 @@ def test_unknown_write_is_rolled_back_if_too_few_replicas_can_store_it(overrulin
     simulation.run_for(1.0)
     rival, clock = engines[0].node.id, simulation.nodes[first].wall_ms() - 1 << COUNTER_BITS
     for engine in engines[:overruling]:  # they have accepted a frame of another primary
-        engine.doubts.terms._raise(
-            engine.doubts.terms._written, engine.table.of_key(b"{t}").spans, rival, clock
+        engine.unsettled.doubts.terms._raise(
+            engine.unsettled.doubts.terms._written, engine.table.of_key(b"{t}").spans, rival, clock
         )
 
     replies = cluster.send(first, "MSET {t}a 90 {t}b 110")
     for name, engine in zip(others, engines, strict=True):
-        simulation.nodes[name].turn(partial(engine.doubts.fence, [engine.table.of_key(b"{t}")]))
+        simulation.nodes[name].turn(partial(engine.unsettled.doubts.fence, [engine.table.of_key(b"{t}")]))
     simulation.run_for(6.0)
 
     assert replies[0].startswith(b"-UNKNOWN")
@@ -135,16 +135,19 @@ def test_unknown_writes_of_two_primaries_are_resolved_although_two_replicas_are_
     simulation.run_for(1.0)
     clock = simulation.nodes[doubting[0]].wall_ms() << COUNTER_BITS
     for engine in engines[1:3]:
-        engine.terms._raise(
-            engine.terms._written, engine.table.of_key(b"{t}").spans, engines[1].node.id, clock - 2
+        engine.unsettled.doubts.terms._raise(
+            engine.unsettled.doubts.terms._written,
+            engine.table.of_key(b"{t}").spans,
+            engines[1].node.id,
+            clock - 2,
         )
 
     for name, engine, since in zip(doubting, engines, (clock - 5, clock - 3), strict=False):
         doubt = Doubt.on(engine.table.of_key(b"{t}"), [b"{t}a"], since, since + 1)
-        simulation.nodes[name].turn(partial(engine.doubts.add, doubt))
+        simulation.nodes[name].turn(partial(engine.unsettled.doubts.add, doubt))
     simulation.run_for(6.0)
 
-    assert [len(engine.doubts.open) for engine in engines] == [0] * 5
+    assert [len(engine.unsettled.doubts.open) for engine in engines] == [0] * 5
     cluster.write(doubting[0], "SET {t}c 105")
     assert cluster.held() == [b"100", b"100", b"105"]
 
@@ -159,7 +162,7 @@ def test_a_dropped_write_does_not_wait_for_full_replicas(racks: int) -> None:
     simulation.run_for(1.0)
 
     replies, node = cluster.send(first, "SET {t}a 95"), simulation.nodes[second]
-    node.turn(partial(node.engine.doubts.fence, [node.engine.table.of_key(b"{t}")]))
+    node.turn(partial(node.engine.unsettled.doubts.fence, [node.engine.table.of_key(b"{t}")]))
     simulation.run_for(0.5)
 
     assert [reply[:8] for reply in replies] == [b"-UNKNOWN"]
@@ -226,10 +229,10 @@ def test_the_first_write_of_a_run_is_not_taken_for_one_of_an_earlier_run() -> No
     assert cluster.ask(first, "INCR {t}a").startswith(b"-UNKNOWN")
 
     author, replica = (simulation.nodes[name].engine for name in cluster.names[:2])
-    (doubt,) = author.doubts.open
+    (doubt,) = author.unsettled.doubts.open
     # Otherwise, all replicas that accept its offer would doubt it, and wait for each other.
-    assert not replica.terms.has_restarted(doubt.spans, author.node.id, doubt.since)
-    assert author.terms.has_own_writes(doubt.since)
+    assert not replica.unsettled.doubts.terms.has_restarted(doubt.spans, author.node.id, doubt.since)
+    assert author.unsettled.doubts.terms.has_own_writes(doubt.since)
 
 
 def test_write_that_only_a_minority_has_accepted_late_is_rolled_back(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -245,7 +248,7 @@ def test_write_that_only_a_minority_has_accepted_late_is_rolled_back(monkeypatch
     monkeypatch.setattr(Doubts, "_send", offer_only_to_third)
     simulation.network.heal()
     for _ in range(5000):
-        if not simulation.nodes[third].engine.doubts.open:
+        if not simulation.nodes[third].engine.unsettled.doubts.open:
             simulation.run_for(0.001)
     simulation.isolate([first, third])
     simulation.crash(first)

@@ -141,7 +141,7 @@ def test_changes_kept_for_large_values_after_transactions_take_bounded_memory(
     client("MULTI", *writes, "SET $b 1", "EXEC")
     cluster.run_until(lambda: not cluster.has_loans)
     client.all(*3 * writes)
-    kept = made.nodes[cluster.primary(key)].engine.lender.trails.of_key.values()
+    kept = made.nodes[cluster.primary(key)].engine.router.loans.lender.trails.of_key.values()
     assert 50_000 < sum([len(body) for trail in kept for body in trail.bodies]) <= 100_000
 
 

@@ -24,7 +24,7 @@ def record(cluster: Cluster, name: str, key: bytes) -> Record:
 def without_waves(cluster: Cluster, through: str = "") -> Cluster:
     """Let effects stay in the journal, and keys on loan, until somebody asks for them."""
     cluster.client(through)("MSETNX warm up the borrower and its journal")
-    ledger = cluster.simulation.nodes[cluster.borrower].engine.borrower.ledger
+    ledger = cluster.simulation.nodes[cluster.borrower].engine.router.loans.borrower.ledger
     assert ledger is not None
     ledger._wave_s = inf
     return cluster
@@ -34,7 +34,7 @@ def call(cluster: Cluster, message: Borrow | GiveBack) -> Any:
     """Send the lender a call, as a borrower would."""
     node, answers = cluster.simulation.nodes[cluster.borrower], list[Any]()
     route = node.engine.table.of_key(message.keys[0])
-    node.turn(lambda: node.engine.lender.post.call(route, message, answers.append))
+    node.turn(lambda: node.engine.router.loans.lender.post.call(route, message, answers.append))
     cluster.run_until(lambda: answers)
     return answers[0]
 
@@ -77,7 +77,7 @@ def test_key_stays_locked_until_a_majority_has_its_writes() -> None:
     key, client = cluster.keys["$a"], cluster.client(level=QUORUM)
     client(*BOTH)
     replies, lender = client.send("GET $a"), cluster.simulation.nodes[cluster.primary(key)]
-    while key in lender.engine.recalls.loans:
+    while key in lender.engine.router.loans.recalls.loans:
         copies = [contents(record(cluster, name, key), 0) for name in cluster.names]
         cluster.simulation.run_for(0.00002)
     assert copies.count(b"1") >= 2
@@ -101,9 +101,9 @@ def test_transaction_log_and_lock_stay_while_the_writes_have_no_majority(cut_off
 
     cluster.client(borrower).send(*write)
     simulation.run_for(0.25)
-    assert key in simulation.nodes[cluster.primary(key)].engine.recalls.loans
-    assert engine.borrower.ledger is not None
-    assert engine.borrower.ledger.loans[key].effects
+    assert key in simulation.nodes[cluster.primary(key)].engine.router.loans.recalls.loans
+    assert engine.router.loans.borrower.ledger is not None
+    assert engine.router.loans.borrower.ledger.loans[key].effects
 
 
 @pytest.mark.slow
@@ -115,7 +115,7 @@ def test_write_waiting_for_a_locked_key_never_starts_after_unknown() -> None:
     client = cluster.client(next(name for name in cluster.names if name not in replicas))
     client("SET $a 0")
     cluster.client()(*BOTH)
-    ledger = simulation.nodes[cluster.borrower].engine.borrower.ledger
+    ledger = simulation.nodes[cluster.borrower].engine.router.loans.borrower.ledger
     assert ledger is not None
     ledger.loans[key].is_busy = True  # so the recall waits
 
@@ -155,11 +155,11 @@ def test_locking_a_key_first_copies_its_value_to_a_majority() -> None:
 def test_coordinator_drops_its_lock_table_when_the_term_of_the_transaction_log_ends() -> None:
     cluster = without_waves(started())
     engine = cluster.simulation.nodes[cluster.borrower].engine
-    ledger = engine.borrower.ledger
+    ledger = engine.router.loans.borrower.ledger
     engine.table.of_key(JOURNAL).succession.end_term()
 
     assert cluster.client()(*BOTH) == [1, 1]
-    assert engine.borrower.ledger is not ledger
+    assert engine.router.loans.borrower.ledger is not ledger
 
 
 @pytest.mark.parametrize(("pause_s", "is_kept"), [(0.7, True), (2.0, False)])
@@ -168,7 +168,7 @@ def test_lock_table_survives_lapsed_leases_unless_another_coordinator_was_accept
 ) -> None:
     cluster = without_waves(started())
     node = cluster.simulation.nodes[cluster.borrower]
-    ledger, route = node.engine.borrower.ledger, node.engine.table.of_key(JOURNAL)
+    ledger, route = node.engine.router.loans.borrower.ledger, node.engine.table.of_key(JOURNAL)
     assert cluster.client()(*BOTH) == [1, 1]
     term = route.succession.term
     node.keep_busy(pause_s)
@@ -176,7 +176,7 @@ def test_lock_table_survives_lapsed_leases_unless_another_coordinator_was_accept
 
     assert cluster.client(level=QUORUM)(*BOTH) == [2, 2]
     assert route.succession.term > term
-    assert (node.engine.borrower.ledger is ledger) is is_kept
+    assert (node.engine.router.loans.borrower.ledger is ledger) is is_kept
 
 
 def test_new_coordinator_writes_the_transaction_log_before_it_unlocks_a_key() -> None:

@@ -59,7 +59,7 @@ def started() -> Cluster:
 def balances(cluster: Cluster) -> list[int]:
     """What all nodes read, once no write is in doubt."""
     nodes = [node for node in cluster.simulation.nodes.values() if node.is_up]
-    assert not [node.name for node in nodes if node.engine.doubts.open]
+    assert not [node.name for node in nodes if node.engine.unsettled.doubts.open]
     (values,) = {tuple(parsed(cluster.ask(node.name, f"MGET {A} {B} {C}"))) for node in nodes}
     return list(map(int, values))
 
@@ -124,7 +124,11 @@ def test_a_transaction_is_not_kept_in_one_part_of_a_divided_route() -> None:
 
     for engine in (simulation.nodes[second].engine, simulation.nodes["d"].engine):
         verdicts = Verdicts(
-            engine.roster, engine.table, engine.terms, engine.doubts, engine.unsettled.is_writing
+            engine.roster,
+            engine.table,
+            engine.unsettled.doubts.terms,
+            engine.unsettled.doubts,
+            engine.unsettled.is_writing,
         )
         engine.roster.broadcasts.listen_late(KeepWrites, partial(only_at_second, verdicts))
     simulation.network.heal()
@@ -151,7 +155,7 @@ def test_writes_at_dc_one_are_spared_in_both_parts_of_a_divided_route() -> None:
 
     lost = [part for key in (A, B) for part in (PUT, 0, key.encode(), 1, b"1", 0)]
     node.turn(lambda: node.engine.unsettled.spare(lost, 0))
-    assert [list(doubt.keys) for doubt in node.engine.doubts.open] == [[C.encode()]]
+    assert [list(doubt.keys) for doubt in node.engine.unsettled.doubts.open] == [[C.encode()]]
 
 
 def test_a_replaced_primary_does_not_count_again_in_a_new_ring() -> None:

@@ -45,7 +45,7 @@ def tagged_key(partitioner: Partitioner, row: Row, args: list[bytes]) -> bytes |
 
 def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
     """Return why the keys with the hash tag of `key`, or all, cannot be listed here and now."""
-    recalls, reach = surveyor.lender.recalls, surveyor.router.keyspace.reach
+    lender, reach = surveyor.lender, surveyor.router.keyspace.reach
     if key is None and not all([route.is_ready for route in surveyor.table.routes]):
         if reach is None or len({route.primary_name for route in surveyor.table.routes}) > 1:
             return None  # they never can
@@ -55,8 +55,8 @@ def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
         reach.failure = LISTS + _ANY_KEY  # without a route, no replica would confirm its reply
         return _SPREAD
     slots = (0, SLOTS - 1) if key is None else (surveyor.store.slot_of(key),) * 2
-    if lent := recalls.between(*slots):
-        recalls.recall_some(lent)
+    if lender and (lent := lender.recalls.between(*slots)):
+        lender.recalls.recall_some(lent)
     elif key is not None or reach is None or _are_others_settled(surveyor, surveyor.router.executor.route):
         return None
     if reach is not None:
@@ -108,7 +108,7 @@ def list_borrowed(
 ) -> bytes:
     """Like `list_keys`, for a script on the borrower's `copies`. SCAN has one step."""
     store = surveyor.store
-    if store.capabilities.is_remote:
+    if store.capabilities.is_remote or surveyor.lender is None:
         raise CommandError(_ON_SERVER)
     if not all([route.is_ready for route in surveyor.table.routes]):
         if (tagged := tagged_key(surveyor.table.view.partitioner, row, args)) is not None:

@@ -56,9 +56,10 @@ class Surveyor:
     store: Store
     turn: Turn
     disk: FullDisk
-    lender: Lender
     windows: Windows
     quorums: Quorums
+    lender: Lender | None = None
+    """None in a cache, which has no loans."""
 
     def scanner(self, asked: Scan) -> Scanner:
         """Begin one step of SCAN."""
@@ -96,9 +97,9 @@ def _list_as_primary(surveyor: Surveyor, survey: Survey, answer: Answer) -> None
 
 def _recall_first(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
     """Survey a stretch, when it has the effects of the transactions on its lent keys."""
-    recalls, slots = surveyor.lender.recalls, _slots(surveyor, survey.first, survey.last)
-    if not isinstance(survey, Flush) and (lent := recalls.between(slots[0], slots[-1])):
-        recalls.recall_many(
+    lender, slots = surveyor.lender, _slots(surveyor, survey.first, survey.last)
+    if lender and not isinstance(survey, Flush) and (lent := lender.recalls.between(slots[0], slots[-1])):
+        lender.recalls.recall_many(
             lent, lambda: _perform(surveyor, survey, answer), lambda: answer(None), only_changed=True
         )
     else:
@@ -188,13 +189,13 @@ def _has_keys_back(surveyor: Surveyor, survey: Flush | Empty, answer: Answer) ->
 
     def again() -> None:
         if survey.until_ms is None:
-            survey.until_ms = int(asked_ms + surveyor.lender.post.deadlines.patience_s * 1000)
+            survey.until_ms = int(asked_ms + surveyor.router.deadlines.patience_s * 1000)
         if survey.until_ms <= turn.steady_ms:
             answer(nothing_done("keys are on loan for a transaction, and did not come back in time"))
         else:
             _perform(surveyor, survey, answer)
 
-    return surveyor.lender.when_back(route, slots, again)
+    return surveyor.lender is None or surveyor.lender.when_back(route, slots, again)
 
 
 def _edges(surveyor: Surveyor, slots: range) -> list[int]:

@@ -510,8 +510,8 @@ class Blocking:
     """Called when a command starts to wait here: writes must be noticed from then on."""
     call_again: Callable[[list[bytes], int], None] = field(init=False)
     """Has the commands behind a number in the queues of these keys called."""
-    when_free: Callable[[list[bytes], Callable[[], None]], bool] = field(init=False)
-    is_for_borrower: Callable[[Row, list[bytes], Caller], bool] = field(init=False)
+    when_free: Callable[[list[bytes], Callable[[], None]], bool] = lambda keys, then: True
+    is_for_borrower: Callable[[Row, list[bytes], Caller], bool] = lambda row, args, caller: False
     """As in `loans/recalls.py` and `loans/spanning.py`."""
     room: WaitingRoom = field(factory=WaitingRoom)
     blocked: dict[Caller, Blocked] = field(factory=dict)

@@ -50,7 +50,6 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
     from trio_dynomite.cluster.roster import Roster
-    from trio_dynomite.coordinator.replication.terms import Terms
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
 
@@ -95,7 +94,8 @@ class EarlyCollection:
     roster: Roster
     table: RouteTable
     tombstones: TombstoneCollection
-    terms: Terms
+    overrule: Callable[[Route], None]
+    """As in `Terms`."""
     limit: int = 0
     policy: str = NO_EVICTION
     measure: Callable[[], tuple[int, int]] = field(init=False)
@@ -210,7 +210,7 @@ class EarlyCollection:
         if not links.keys() >= set(needed):
             return None
         if is_majority and route.is_guarded and len(needed) < len(replicas):
-            self.terms.overrule(route)  # of a write that is kept later, new keys would count as deleted
+            self.overrule(route)  # of a write that is kept later, new keys would count as deleted
         cutoff = partial_cutoff(cutoff_ms, self.roster.node.id, MAJORITY if is_majority else MINORITY)
         return Question(route, route.succession.term, slots, links, needed, cutoff)
 

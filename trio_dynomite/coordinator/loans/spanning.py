@@ -50,7 +50,6 @@ from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, over_limit
 from trio_dynomite.data.databases import key_of
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.frames import LOANS_IN_USE, Ability
 from trio_dynomite.protocol.replies import error, is_failure
 
 if TYPE_CHECKING:
@@ -219,17 +218,9 @@ class Spanning:
     load: Load
     borrower: Borrower
     parking: Parking
-    is_possible: bool = field(init=False)
-    """Whether the cluster's storage can keep loans. Nodes that differ in this refuse each other."""
     _scripts: dict[int, float] = field(factory=dict)
     """For each script that has strayed, until when it goes to the borrower."""
     _attempts: int = 0
-
-    def __attrs_post_init__(self) -> None:
-        able = self.roster.store.capabilities
-        self.is_possible = able.is_scannable and able.has_stamps and able.has_types
-        if self.is_possible:
-            self.roster.own.abilities |= Ability.LOANS | LOANS_IN_USE
 
     @property
     def is_wide(self) -> bool:
@@ -247,12 +238,12 @@ class Spanning:
         else:
             is_joint = row.write and bool(script or (row.gather is Gather.NO and len(set(keys)) > 1))
             is_wanted = is_joint and bool(level) and self.is_wide
-        return is_wanted and not row.is_module and self.is_possible
+        return is_wanted and not row.is_module
 
     def submit(self, row: Row, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
         """As `Router.submit_joint`."""
         if row is SPAN:
-            return self.borrower.submit(row, args, caller) if self.is_possible else atomic.CROSS_SLOT
+            return self.borrower.submit(row, args, caller)
         if row is TRY or row is TRY_READING:
             return atomic.submit(self.router, row, args, caller)
         client = None if isinstance(caller, Request) else caller.lanes
@@ -301,12 +292,12 @@ class Spanning:
         """Whether a SORT has waited, and finds lent keys. Each recall of its source could bring new ones."""
         if not isinstance(caller, Forward) or caller.read_level is Level.DC_EACH_SAFE_QUORUM:
             return False
-        return leads_to_loan(self.router.keyspace, row, args) and self.is_possible
+        return leads_to_loan(self.router.keyspace, row, args)
 
     def may_follow(self, client: Lanes, row: Row | None) -> bool:
         """Whether a client may submit a command while it has `joints`."""
         has_room = len(client.joints) < _PIPELINED_MAX or bool(client.joints[-1].script)
-        return has_room and row is not None and row.name in RUNS_SCRIPTS and self.is_possible
+        return has_room and row is not None and row.name in RUNS_SCRIPTS
 
     def are_at_borrower(self, client: Lanes, unanswered: int) -> bool:
         """Whether all of a client's `unanswered` requests are with the borrower. A script that follows them
@@ -319,7 +310,7 @@ class Spanning:
         is_simple = len(routes) == 1 and not self.is_wide and not store.capabilities.is_remote
         # The only route can be divided before the script runs, and loans can be left from a larger ring.
         is_settled = is_simple and routes[0].is_settled and not store.hidden.records
-        return not is_settled and self.is_possible
+        return not is_settled
 
     def note_straying(self, script: int) -> None:
         """Send a script directly to the borrower for a while."""

@@ -108,7 +108,11 @@ class ServerBackend(Backend):
         missing = [] if row.is_module else self._missing(row, args)
         if not (missing or row.is_module):
             return self._submit_cached(route, row, args, caller)
-        if engine.router.lent and engine.recalls.holds(route, row, args, caller):
+        if (
+            engine.router.lent
+            and (loans := engine.router.loans)
+            and loans.recalls.holds(route, row, args, caller)
+        ):
             return None  # before the server can get it
         if row.is_module:
             return modules.run(

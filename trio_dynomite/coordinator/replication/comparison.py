@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.limits.load import Load
-    from trio_dynomite.coordinator.replication.unsettled import Unsettled
+    from trio_dynomite.coordinator.replication.gate import WriteGate
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.turn import Turn
 
@@ -53,7 +53,7 @@ class Comparing:
     deadlines: Deadlines
     turn: Turn
     counters: Counters
-    unsettled: Unsettled
+    unsettled: WriteGate
 
 
 @define(eq=False)

@@ -202,6 +202,8 @@ class QuorumRead(Comparison):
 
     def leaves_for_loan(self) -> bool:
         """Read again when the key is back: the borrower may have committed newer writes."""
+        if self.quorums.on_loan is None:
+            return False
         again = self._again()
         again.deadline_s = self.deadline_s
         self.quorums.on_loan(self.route, self.row, self.args, self.keys, again)
@@ -331,7 +333,7 @@ class Quorums:
     forwarder: Forwarder
     long_replies: LongReplies
     messages: HeldMessages
-    on_loan: Callable[[Route, Row, list[bytes], list[bytes], Caller], None] = field(init=False)
+    on_loan: Callable[[Route, Row, list[bytes], list[bytes], Caller], None] | None = None
     """Repeats a read that has met a loan, given its arguments and keys."""
 
     def read(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:

@@ -34,7 +34,8 @@ class Receiver:
     table: RouteTable
     sender: Sender
     read_your_writes: ReadYourWrites
-    unconfirmed: UnconfirmedWrites
+    unconfirmed: UnconfirmedWrites | None
+    """None in a plain cache, which gets no guarded frames."""
     takes: Callable[[int], bool]
     """Whether to accept this many more bytes although storage cannot write them."""
 
@@ -62,6 +63,8 @@ class Receiver:
 
     def accepted(self, peer: Peer, token: int, sent: Effects, *, has_gaps: bool) -> None:
         """A guarded frame of this primary is merged."""
+        if self.unconfirmed is None:
+            return
         effects, guard, terms = sent.effects, sent.guard, self.unconfirmed.doubts.terms
         routes, clock = self._routes_of_frame(token, effects), newest_clock(effects)
         for route in routes:
@@ -78,5 +81,5 @@ class Receiver:
 
     def accepted_unguarded(self, effects: Flat) -> None:
         """Another frame of a primary is merged."""
-        if effects and (self.unconfirmed.open or self.unconfirmed.doubts.open):
+        if effects and self.unconfirmed and (self.unconfirmed.open or self.unconfirmed.doubts.open):
             self.unconfirmed.spare(self.table.of_effects(effects), effects[2::FIELDS])

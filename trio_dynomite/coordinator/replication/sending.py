@@ -21,7 +21,8 @@ from trio_dynomite.protocol.frames import NOT_AGREED
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
-    from trio_dynomite.coordinator.replication.unsettled import Pending, Unsettled
+    from trio_dynomite.coordinator.replication.gate import WriteGate
+    from trio_dynomite.coordinator.replication.unsettled import Pending
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.model import Node
@@ -43,7 +44,7 @@ class Sender:
     turn: Turn
     table: RouteTable
     deadlines: Deadlines
-    unsettled: Unsettled
+    unsettled: WriteGate
     dirty: list[Route] = field(factory=list)
     """Routes with effects to send at the end of the turn."""
     native_effects: Callable[[], Flat] = list
@@ -119,7 +120,7 @@ class Sender:
 
     def _send_rest(self, settled: Pending, peers: Iterable[Peer], gateways: list[Peer]) -> None:
         if settled.route.is_retired:
-            self.unsettled.hint(settled.effects)
+            settled.whole.hint(settled.effects)
             return
         self._send_to_learners(settled.route, settled.batch, settled.effects)
         if (rest := [peer for peer in peers if peer not in settled.sent]) or gateways:

@@ -24,6 +24,7 @@ from trio_dynomite.cluster.links.frame_queue import keys_of
 from trio_dynomite.cluster.links.packed import encode_effects
 from trio_dynomite.cluster.replication.batch import Batch, guarded_keys, unguarded_keys
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
+from trio_dynomite.coordinator.replication.gate import Act, WriteGate
 from trio_dynomite.data.effect import FIELDS, Flat, newest_clock, selected
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import Confirm, Settle
@@ -36,13 +37,11 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Reply
     from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.peer import Peer
-    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.doubts import Doubts
     from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
 
-Act = Callable[[], None]
 _NOT_ONLY_QUORUMS = ~int(Ability.ONLY_QUORUMS)
 
 
@@ -93,15 +92,12 @@ class Held:
 
 
 @define(eq=False)
-class Unsettled:
+class Unsettled(WriteGate):
     """The unsettled writes of one node."""
 
-    roster: Roster
     table: RouteTable
     doubts: Doubts
     unconfirmed: UnconfirmedWrites
-    has_changed: bool = False
-    """Whether there are guarded writes that were not stored yet."""
     _pending: dict[Route, deque[Pending]] = field(factory=dict)
     """In order. The first one of a route is guarded."""
     _has_stored_keys: bool = False
@@ -117,11 +113,6 @@ class Unsettled:
             self.roster.own.abilities |= int(Ability.GUARDS)
         self.roster.broadcasts.listen_late(Confirm, self._on_confirm)
         self.roster.broadcasts.listen_late(Settle, self._on_settle)
-
-    def guard(self, batch: Batch, first: int) -> None:
-        """Note that the effects of `batch` from `first` on belong to a quorum write."""
-        batch.guard(first)
-        self.has_changed = True
 
     # Batches
 
@@ -242,6 +233,11 @@ class Unsettled:
         """Send a replica that has dropped a guarded frame no more of them, until it agrees again."""
         peer.agreed -= {route.number for route in self.table.by_route(effects)}
         peer.hints.append(self.roster.node.id, effects)
+
+    @property
+    def in_doubt(self) -> Sequence[Doubt]:
+        """The writes that may have to be withdrawn."""
+        return self.doubts.open
 
     def primaries_changed(self) -> None:
         """Find out what has become of the last writes of the former primaries."""

@@ -32,7 +32,7 @@ class Router(Protocol):
 
     @property
     def may_borrow(self) -> bool:
-        """Whether requests may use keys of several primaries: all members know loans."""
+        """Whether requests may use keys of several primaries: the storage can keep loans."""
 
     def are_free(self, keys: list[bytes]) -> bool:
         """Whether no loan keeps commands away from these keys on this node."""

@@ -109,14 +109,14 @@ def _left_over(simulation: Simulation) -> Iterator[str]:
     """Check that nothing waits forever: requests, parked calls, hints, blocked clients."""
     for name, node in simulation.nodes.items():
         engine = node.engine
-        routes = engine.table.routes
+        routes, loans = engine.table.routes, engine.router.loans
         left = {
             "in flight": engine.load.in_flight,
             "bytes of what waits": engine.load.waiting_bytes,
-            "doubts": len(engine.doubts.open),
+            "doubts": len(engine.unsettled.in_doubt),
             "loans": sum([engine.table.of_key(name).is_replica for name in engine.store.hidden.records]),
-            "borrowed keys": len(engine.borrower.ledger.loans) if engine.borrower.ledger else 0,
-            "waits for loans": len(engine.recalls._awaited),
+            "borrowed keys": len(loans.borrower.ledger.loans) if loans and loans.borrower.ledger else 0,
+            "waits for loans": len(loans.recalls._awaited) if loans else 0,
             "parked": len(engine.parking),
             "calls when something changes": len(engine.parking._calls),
             "hints": sum([len(peer.hints) for peer in engine.roster.peers.values()]),

@@ -144,7 +144,10 @@ class Target:
                 slot = engine.store.slot_of(self.key)
                 racks, copies = (
                     racks + 1,
-                    copies + bool(self.is_allowed(held) or engine.recalls.between(slot, slot)),
+                    copies
+                    + bool(
+                        self.is_allowed(held) or slot in map(engine.store.slot_of, engine.store.hidden.loans)
+                    ),
                 )
         if copies + self.workload.simulation.crashes - crashes < quorum(racks):
             self.workload.fault(

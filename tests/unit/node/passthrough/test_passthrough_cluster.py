@@ -7,6 +7,7 @@ import pytest
 from tests.unit.node.passthrough.tiny_server import TinyServer
 from trio_dynomite.cluster.replication.delivery import HINTS_A_FRAME
 from trio_dynomite.coordinator.all_keys.survey import perform
+from trio_dynomite.coordinator.replication.gate import WriteGate
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.calls import Flush
 from trio_dynomite.testing.layouts import layout
@@ -395,3 +396,9 @@ def test_crashed_node_is_empty_and_primary_again() -> None:
 def test_plain_cache_has_only_one_repair() -> None:
     engine = cluster(1).nodes[NAMES[0]].engine
     assert engine.moves.handoff is engine.repair.handoff
+
+
+def test_a_plain_cache_has_neither_loans_nor_doubts() -> None:
+    engine = cluster(1).nodes[NAMES[0]].engine
+    assert engine.router.loans is None
+    assert type(engine.unsettled) is WriteGate

@@ -92,7 +92,7 @@ def _loan_fields(engine: Engine) -> dict[str, object]:
         "spanning_usec": round(counters.spanning_s * 1e6),
         "spanning_trials": counters.trials,
         "keys_borrowed": counters.borrowed,
-        "keys_on_loan": len(engine.recalls.loans),
+        "keys_on_loan": len(engine.store.hidden.loans),
         "loan_waits": counters.loan_waits,
         "loan_wait_usec": round(counters.loan_wait_s * 1e6),
     }

@@ -1,0 +1,104 @@
+"""The gate through which batches and records leave a node.
+
+This one lets all of them pass. That is enough for a plain cache: it has no records by which a write could be
+withdrawn. `unsettled.py` has the gate of all other nodes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+
+from trio_dynomite.cluster.replication.batch import Batch
+from trio_dynomite.coordinator.replication.doubt import Doubt
+from trio_dynomite.data.effect import Flat
+from trio_dynomite.protocol.messages import Gap, Slots
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.links.link import Link
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.roster import Roster
+    from trio_dynomite.coordinator.routing.routes import Route
+
+Act = Callable[[], None]
+
+
+@define(eq=False)
+class WriteGate:
+    """Holds nothing back."""
+
+    roster: Roster
+    has_changed: bool = field(default=False, init=False)
+    """Whether there are guarded writes that were not stored yet."""
+
+    # Batches
+
+    def guard(self, batch: Batch, first: int) -> None:
+        """Note that the effects of `batch` from `first` on belong to a quorum write."""
+        batch.guard(first)
+        self.has_changed = True
+
+    def takes(self, route: Route, batch: Batch, spread: Callable[[Any], None]) -> bool:
+        """Whether the gate sends this batch itself, and calls `spread` when it is settled."""
+        return False
+
+    def dropped(self, peer: Peer, effects: Flat) -> None:
+        """A replica has dropped a guarded frame."""
+
+    def spare(self, effects: Flat, acks: int) -> None:
+        """A link has ended when only so many replicas had acknowledged these writes at `DC_ONE`."""
+
+    def is_writing(self, route: Route) -> bool:
+        """Whether a route has guarded writes on their way."""
+        return False
+
+    @property
+    def in_doubt(self) -> Sequence[Doubt]:
+        """The writes that may have to be withdrawn."""
+        return ()
+
+    # Records
+
+    def hold_keys(self, keys: Sequence[bytes], send: Act, again: Act) -> None:
+        """Call `send` when the present records of these keys may leave, or `again` to read them anew."""
+        send()
+
+    def hold_route(self, route: Route, send: Act, again: Act) -> None:
+        """Like `hold_keys`, for all keys of a route that is not in doubt."""
+        send()
+
+    def hold_page(self, peer: Peer, page: Slots, send: Act, again: Act) -> None:
+        """Like `hold_keys`, for a page of a sync."""
+        send()
+
+    def hold_answer(self, peer: Peer, answer: Callable[[Any], None], value: Any) -> None:
+        """Answer a call with any records of the slots of `peer`, or with None if they are in doubt."""
+        answer(value)
+
+    def fill_gaps(self, link: Link, gap: Gap) -> None:
+        """Send a replica the records that it asks for."""
+        self.roster.replica.filling(link, gap)()
+
+    # Events
+
+    def open(self) -> None:
+        """Take over what an earlier run has stored. Called when the store is open."""
+
+    def primaries_changed(self) -> None:
+        """Find out what has become of the last writes of the former primaries."""
+
+    def ring_changed(self) -> None:
+        """Move the writes whose outcome is open to their new routes."""
+
+    def end_turn(self) -> None:
+        """Store the changes with the records of this turn."""
+
+    def tick(self) -> None:
+        """Do the periodic work."""
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a tick may have work."""
+        return False
