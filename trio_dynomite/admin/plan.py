@@ -45,7 +45,7 @@ async def change(site: Site, request: Request) -> Response:
     )
     if plan is not None and plan.follows_files and plan.incomplete and wanted == {"rebalance"}:
         return await _propose(
-            site, request, partial(Proposal, partial(replace, incomplete=()), is_from_file=True)
+            site, request, partial(Proposal, partial(replace, incomplete=()), needs_planner=False)
         )
     base, leavers = _base(site), _names(asked, "remove")
     known = site.engine.roster.members.table.known
@@ -59,10 +59,10 @@ async def change(site: Site, request: Request) -> Response:
         raise RefusedError(_CONFLICT, str(refusal)) from None
     if asked.get("preview"):
         return json_reply(summary(preview))
-    if (not base.version or base.follows_files) and _only_removes_former_members(
-        asked, site.engine.table.view.nodes
-    ):
-        return await show(site, request)  # that is done, and must not fail for want of a first plan
+    staying = site.engine.table.view.nodes.keys() - {one.name for one in base.shares if one.is_leaving}
+    is_repeated = wanted - {"whole_racks", "ignore_unknown"} == {"remove"} and staying.isdisjoint(leavers)
+    if is_repeated and (not base.version or base.follows_files):
+        return await show(site, request)  # CLUSTER FORGET has done that, without the planner
     return await _propose(
         site, request, partial(Proposal, edit, adopts=asked.get("adopt", False), leavers=leavers)
     )
@@ -82,11 +82,6 @@ async def _propose(
     if refusals[0]:
         raise RefusedError(_CONFLICT, refusals[0])
     return await show(site, request)
-
-
-def _only_removes_former_members(asked: Mapping[str, Any], members: Mapping[str, Node]) -> bool:
-    wanted = {field for field, value in asked.items() if value} - {"whole_racks", "ignore_unknown"}
-    return wanted == {"remove"} and members.keys().isdisjoint(_names(asked, "remove"))
 
 
 async def _configured_weights(site: Site, names: list[str]) -> dict[str, int]:

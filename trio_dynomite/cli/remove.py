@@ -24,7 +24,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--force",
         action="store_true",
-        help="forget dead nodes immediately, also if that loses keys or replicas",
+        help="forget dead nodes, also if that loses keys or replicas",
     )
 
 
@@ -57,7 +57,7 @@ def _forget_dead(options: Namespace, names: list[str]) -> None:
     for name in names:
         if name in members and members[name]["liveness"] == "down":
             _moves.post(options, {"node": name, "force": True}, "/api/forget")
-            sys.stderr.write(f"{name} is forgotten.\n")
+            sys.stderr.write(f"{name} is given up.\n")
 
 
 def have_left(names: list[str], plan: Document) -> bool:

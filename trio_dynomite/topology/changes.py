@@ -1,7 +1,7 @@
 """What an operator or a new node can ask of a plan.
 
-Each function returns the plan with new targets; no slot gets another owner here. Each can be repeated without
-effect, so a command that has lost its answer simply asks again.
+Each function returns the plan with new targets; only `forget` and `with_owners` change owners. Each can be
+repeated without effect, so a command that has lost its answer simply asks again.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -95,6 +95,34 @@ def cancel(plan: Plan) -> Plan:
     shares = [_with_weight(share, share.former_weight or share.weight) for share in plan.shares]
     shares = [replace(share, target=share.tokens, is_leaving=not share.tokens) for share in shares]
     return replace(plan.with_shares(shares), incomplete=())
+
+
+def has_heirs(plan: Plan, name: str) -> bool:
+    """Whether other nodes of its rack would take slots of this node, or are taking them."""
+    share = plan.share(name)
+    return share is not None and bool(share.tokens or share.former) and len(plan.racks()[share.place]) > 1
+
+
+def lose(plan: Plan, name: str, running: Collection[str]) -> Plan:
+    """Let the rest of its rack copy the slots of a lost node.
+
+    If it was the last that was to stay, those that run stay instead, and so does the rack's replica."""
+    share = plan.share(name)
+    if share is None or share.is_leaving:
+        return plan
+    plan = plan.with_shares([replace(share, target=(), is_leaving=True)])
+    if plan.follows_files:  # the remaining tokens divide the rack
+        return plan
+    if not _staying(rack := plan.racks()[share.place]):
+        plan = plan.with_shares([replace(one, is_leaving=one.name not in running) for one in rack])
+    return balanced(_without_needless_waits(plan), [share.place])
+
+
+def with_owners(plan: Plan) -> Plan:
+    """If all owners are lost, let the learners own their targets: there is nothing left to copy."""
+    if any([share.tokens for share in plan.shares]):
+        return plan
+    return plan.with_shares([replace(one, tokens=one.target, former=one.target) for one in plan.shares])
 
 
 def forget(plan: Plan, names: Collection[str]) -> Plan:

@@ -22,7 +22,9 @@ from msgspec.structs import replace
 from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.cluster.map.discovery import UNANSWERED_SEEDS
 from trio_dynomite.coordinator.moves.last_copy import why_needed
+from trio_dynomite.coordinator.moves.lost import force
 from trio_dynomite.coordinator.moves.proposals import Proposal
+from trio_dynomite.coordinator.moves.voting import is_majority
 from trio_dynomite.topology.listed import digest_of, place_of, with_list, with_tokens
 from trio_dynomite.topology.plan import Plan
 
@@ -126,12 +128,10 @@ class FromFile:
             return
         self._next_s = roster.turn.mono_s + _ASK_S
         if self._has_rival_ring():
-            self.proposals.add(Proposal(partial(replace, follows_files=True), id, is_from_file=True))
+            self.proposals.add(Proposal(partial(replace, follows_files=True), id, needs_planner=False))
         elif self.is_busy and roster.has_served and roster.members.table.own.incarnation:
             self._is_asking = True
-            # The last answer may be the end of a link, in the middle of a change of the members.
-            names = [roster.node.name, *roster.peers]
-            self.proposals.ask(names, lambda answers: roster.turn.soon(partial(self._answered, answers)))
+            self.proposals.ask_all(self._answered)
 
     def _has_rival_ring(self) -> bool:
         roster = self.roster
@@ -147,7 +147,6 @@ class FromFile:
         self._is_asking = False
         if not self.is_busy:
             return
-        answers = {name: one for name, one in answers.items() if name in self.roster.own.view.nodes}
         down = [name for name in self._deleted if self.roster.peers[name].liveness is Liveness.DOWN]
         self._note_needed(down)
         voters = self.proposals.voting.voters(self.proposals.current())
@@ -156,11 +155,15 @@ class FromFile:
         if why or self.with_other_list:
             self._report(why)
             return
-        is_stuck = 2 * len(answers.keys() & voters) <= len(voters) and agreeing[0] == self.roster.node.name
+        is_stuck = not is_majority(answers, voters) and agreeing[0] == self.roster.node.name
         if down and (self.roster.settings.accepts_loss if self.needed else is_stuck):
-            self._force(down)
+            if self.needed:
+                self.roster.log(
+                    "data.given_up", reason=f"only {', '.join(self.needed)} may have had some writes"
+                )
+            force(self.roster, down, self._edited(self.proposals.current().without(down)))
         elif self.is_wanted:
-            self.proposals.add(Proposal(self._edited, self._report, is_from_file=True))
+            self.proposals.add(Proposal(self._edited, self._report, needs_planner=False))
 
     def _note_needed(self, down: list[str]) -> None:
         roster, before = self.roster, self.needed
@@ -195,18 +198,3 @@ class FromFile:
         if obstacle and obstacle != self.obstacle:
             self.roster.log("tokens.pending" if self.is_waiting else "plan.refused", reason=obstacle)
         self.obstacle = obstacle if self.is_wanted else ""
-
-    def _force(self, lost: list[str]) -> None:
-        """Make the next version without a vote, and without these nodes."""
-        roster, base = self.roster, self.proposals.current()
-        plan = self._edited(base.without(lost))
-        if not any([share.tokens for share in plan.shares]):
-            plan = plan.with_shares(
-                [replace(one, tokens=one.target, former=one.target) for one in plan.shares]
-            )
-        if self.needed:
-            roster.log("data.given_up", reason=f"only {', '.join(self.needed)} may have had some writes")
-        for name in lost:
-            roster.members.admission.give_up(name)
-        roster.members.exchanges.hear([], replace(plan, version=base.version + 1).encoded())
-        roster.neighbours.call_all()

@@ -18,6 +18,7 @@ from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.coordinator.moves.from_file import FromFile
 from trio_dynomite.coordinator.moves.last_copy import or_give_up, why_needed
 from trio_dynomite.coordinator.moves.learning import Learning
+from trio_dynomite.coordinator.moves.lost import LostNodes
 from trio_dynomite.coordinator.moves.proposals import Proposal, Proposals, why_no_majority
 from trio_dynomite.coordinator.moves.voting import Voting
 from trio_dynomite.model import NodeState
@@ -50,6 +51,7 @@ class Moves:
     voting: Voting = field(init=False)
     proposals: Proposals = field(init=False)
     from_file: FromFile = field(init=False)
+    lost: LostNodes = field(init=False)
     obstacle: str = ""
     """On a voter: why a move does not go on."""
     refusal: str = ""
@@ -71,12 +73,13 @@ class Moves:
         self.learning, self.voting = Learning(roster, self.table), Voting(roster)
         self.proposals = Proposals(roster, self.voting, self.progress)
         self.from_file = FromFile(roster, self.table, self.proposals)
+        self.lost = LostNodes(roster, self.table, self.proposals)
         roster.broadcasts.listen(AskProgress, lambda call: self.progress())
 
     @property
     def is_busy(self) -> bool:
         """Whether ticks have work to do."""
-        is_waiting = (self._lacks_share and not self.refusal) or self.from_file.is_busy
+        is_waiting = (self._lacks_share and not self.refusal) or self.from_file.is_busy or self.lost.waiting
         return bool(self.is_steering or self.learning.slots or self.proposals.waiting or is_waiting)
 
     @property
@@ -159,6 +162,7 @@ class Moves:
         self.voting.tick()
         self.proposals.tick()
         self.from_file.tick()
+        self.lost.tick()
         now_s = self.roster.turn.mono_s
         if self.proposals.waiting or self.voting.is_busy or self._is_asking:
             return

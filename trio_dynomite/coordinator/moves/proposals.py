@@ -1,7 +1,7 @@
 """Make the changes that are asked of this node, one after the other (`topology/changes.py`).
 
 A change that loses against another is applied to the new plan and proposed again. The first change that
-comes from no file also hands the ring to the planner, after all owners have confirmed that they have it.
+needs the planner also hands the ring to it, after all owners have confirmed that they have it.
 """
 
 from __future__ import annotations
@@ -43,8 +43,8 @@ class Proposal:
     """It may hand over a ring with configured tokens."""
     leavers: Collection[str] = ()
     """Nodes that need not confirm that."""
-    is_from_file: bool = False
-    """It is not for the planner (`from_file.py`)."""
+    needs_planner: bool = True
+    """False: it also suits a ring that follows the files, and does not hand that over."""
     until_s: float = 0.0
     attempts: int = 0
 
@@ -115,7 +115,7 @@ class Proposals:
             or self.roster.turn.mono_s < self._next_s
         ):
             return
-        if self._is_planned or self.waiting[0].is_from_file:
+        if self._is_planned or not self.waiting[0].needs_planner:
             self._attempt(self.waiting[0])
             return
         owners = [node.name for node in self.roster.own.view.nodes.values() if node.tokens]
@@ -146,6 +146,16 @@ class Proposals:
             else:
                 call_member(self.roster, name, AskProgress(), partial(answered, name))
 
+    def ask_all(self, then: Callable[[dict[str, Progress]], None]) -> None:
+        """Like `ask`, for all members. `then` may change them."""
+        roster = self.roster
+
+        def later(answers: dict[str, Progress]) -> None:
+            then({name: one for name, one in answers.items() if name in roster.own.view.nodes})
+
+        # The last answer may be the end of a link, in the middle of a change of the members.
+        self.ask([roster.node.name, *roster.peers], lambda answers: roster.turn.soon(partial(later, answers)))
+
     def _confirmed(self, proposal: Proposal, owners: list[str], answers: dict[str, Progress]) -> None:
         self._is_asking = False
         self.weights.update({name: answer.weight for name, answer in answers.items()})
@@ -153,7 +163,8 @@ class Proposals:
         agreeing = {
             name for name, answer in answers.items() if (answer.ring, answer.version) == (ring, version)
         }
-        excused = {name for name in proposal.leavers if name in peers and not peers[name].is_up}
+        leavers = [*proposal.leavers, *[one.name for one in self.current().shares if one.is_leaving]]
+        excused = {name for name in leavers if name in peers and not peers[name].is_up}
         # With a plan, no node would wait for them.
         awaited = sorted({name for answer in answers.values() for name in answer.awaited})
         excused.difference_update(awaited)
@@ -174,14 +185,14 @@ class Proposals:
 
     def _attempt(self, proposal: Proposal) -> None:
         try:
-            base = self.current() if proposal.is_from_file else self.base()
+            base = self.base() if proposal.needs_planner else self.current()
             plan = self.updated(base)
-            plan = proposal.edit(plan if proposal.is_from_file else replace(plan, follows_files=False))
+            plan = proposal.edit(replace(plan, follows_files=False) if proposal.needs_planner else plan)
         except PlanError as refusal:
             self._end(str(refusal))
             return
-        if proposal.is_from_file and base.version and replace(plan, forgotten=base.forgotten) == base:
-            self._end("")  # another node has the same file
+        if not proposal.needs_planner and base.version and replace(plan, forgotten=base.forgotten) == base:
+            self._end("")  # another node has made the same change
             return
         self.voting.propose(
             base, plan, lambda has_won: self._end("") if has_won else self._lost(proposal, base)

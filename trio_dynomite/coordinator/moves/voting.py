@@ -9,7 +9,7 @@ Source: Lamport, "Paxos Made Simple".
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -23,6 +23,11 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.protocol.calls import NodeCall
     from trio_dynomite.topology.plan import Plan
+
+
+def is_majority(names: Collection[str], voters: Collection[str]) -> bool:
+    """Whether most of the voters are among these nodes."""
+    return 2 * sum([name in names for name in voters]) > len(voters)
 
 
 def call_member(roster: Roster, name: str, call: NodeCall, answer: Callable[[Any], None]) -> None:
@@ -109,7 +114,7 @@ class Voting:
             ballot.granted[name] = vote
         else:
             ballot.refused += 1
-        if 2 * len(ballot.granted) > len(ballot.voters):
+        if is_majority(ballot.granted, ballot.voters):
             self._go_on(ballot)
         elif len(ballot.granted) + ballot.refused == len(ballot.voters):
             self._end(ballot, has_won=False)

@@ -3,20 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.refusals import quoted
-from trio_dynomite.coordinator.moves.last_copy import why_needed
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.calls import AskProgress
 from trio_dynomite.protocol.replies import OK, error
 from trio_dynomite.server.deferred import reply_of
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.map.members import Members
-    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.membership.member import Member
     from trio_dynomite.server.session import Session
 
@@ -34,7 +30,7 @@ def meet(session: Session, args: list[bytes]) -> bytes:
 
 
 def forget(session: Session, args: list[bytes]) -> bytes | None:
-    """CLUSTER FORGET node-id|name [FORCE]: remove a node that is down; others get its part of the ring."""
+    """CLUSTER FORGET node-id|name [FORCE]: remove a node that is down; others copy its part of the ring."""
     is_forced = len(args) > 3
     if is_forced and args[3].upper() != b"FORCE":
         raise CommandError("ERR syntax error")
@@ -47,25 +43,12 @@ def forget(session: Session, args: list[bytes]) -> bytes | None:
     reason = members.admission.why_keep(member.name)
     if reason is not None:
         raise CommandError(f"ERR {reason}")
-    act = _forget if is_forced else _forget_if_spare
-    return reply_of(session, partial(act, session.server.engine, member.name), stalls=True)
+    lost, name = session.server.engine.moves.lost, member.name
 
+    def ask(done: Callable[[bytes], None]) -> None:
+        lost.forget(name, lambda why: done(error(f"ERR {why}") if why else OK), accepts_loss=is_forced)
 
-def _forget(engine: Engine, name: str, done: Callable[[bytes], None]) -> None:
-    def forgotten(refusal: str | None) -> None:
-        done(OK if refusal is None else error(f"ERR {refusal}"))
-
-    engine.turn.soon(lambda: engine.roster.members.admission.forget(name, forgotten))
-
-
-def _forget_if_spare(engine: Engine, name: str, done: Callable[[bytes], None]) -> None:
-    def decide(_: object) -> None:
-        if reason := why_needed(engine.roster, engine.table, name):
-            done(error(f"ERR {reason}, or add FORCE to risk losing them"))
-        else:
-            _forget(engine, name, done)
-
-    engine.broadcasts.send_all(AskProgress(), decide)  # a replica that counts as up may have just hung
+    return reply_of(session, ask, stalls=True)
 
 
 def _open_members(session: Session) -> Members:

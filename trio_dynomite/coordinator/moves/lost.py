@@ -1,0 +1,127 @@
+"""Take a lost node out of the ring: CLUSTER FORGET, `remove --force`, and a dead node that the files delete.
+
+1. A lost owner leaves like any other: the voters set new targets, the rest of its rack copies from the
+   surviving replicas, and then the rack switches. The last step forgets the member.
+2. A version **drops** it without a copy only if nobody gets its slots, or if no copy could end: it may have
+   writes that no other node has, or a node waits for it.
+3. A version is **forced** only if the voters have no majority. Only `force` makes one.
+4. A node makes no version that could replace a better one: if it may not know the ring, or reaches only a
+   minority of the other voters. Nor does it beside 0.3.0. It then only marks the member as forgotten, which
+   owns nothing (`cluster/map/known_plan.py`), and the voters follow when they can.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from functools import partial
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+from msgspec.structs import replace
+
+from trio_dynomite.coordinator.moves.last_copy import why_needed
+from trio_dynomite.coordinator.moves.proposals import Proposal
+from trio_dynomite.coordinator.moves.voting import is_majority
+from trio_dynomite.model import NodeState
+from trio_dynomite.topology import changes
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.roster import Roster
+    from trio_dynomite.coordinator.moves.proposals import Proposals
+    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.protocol.calls import Progress
+    from trio_dynomite.topology.plan import Plan
+
+_REPLY_S = 2.5
+"""How long CLUSTER FORGET waits for the member to be gone. Clients would time out during a long copy."""
+Done = Callable[[str | None], None]
+"""Gets the reason for a refusal, or None."""
+
+
+def force(roster: Roster, lost: Collection[str], plan: Plan) -> None:
+    """Make a changed plan, which lacks the nodes `lost`, the next version without a vote."""
+    for name in lost:
+        roster.members.admission.give_up(name)
+    roster.members.exchanges.hear([], replace(changes.with_owners(plan), version=plan.version + 1).encoded())
+    roster.neighbours.call_all()
+
+
+@define(eq=False)
+class LostNodes:
+    """The removals that operators ask of one node."""
+
+    roster: Roster
+    table: RouteTable
+    proposals: Proposals
+    waiting: list[tuple[str, float, Done]] = field(factory=list)
+    """Members that leave, each with the time at which its reply is due."""
+
+    def forget(self, name: str, done: Done, *, accepts_loss: bool) -> None:
+        """Remove a member that is down. After `done`, that no longer depends on this node."""
+        # All are asked, since a replica that counts as up may have just hung.
+        self.proposals.ask_all(partial(self._decide, name, done, accepts_loss))
+
+    def _decide(self, name: str, done: Done, accepts_loss: bool, answers: dict[str, Progress]) -> None:
+        roster, admission, base = self.roster, self.roster.members.admission, self.proposals.current()
+        needed, voters = why_needed(roster, self.table, name), self.proposals.voting.voters(base)
+        if refusal := admission.why_keep(name):
+            done(refusal)
+        elif needed and not accepts_loss:
+            done(f"{needed}, or add FORCE to risk losing them")
+        elif not (
+            name in roster.peers and base.share(name) and self._may_decide({*voters} - {name}, answers)
+        ):
+            admission.forget(name, done)
+        elif not is_majority(answers, voters):
+            force(roster, [name], self._without(name, self.proposals.updated(base)))
+            admission.forget(name, done)
+        elif needed or self._is_any_stuck(answers) or not changes.has_heirs(base, name):
+            admission.give_up(name)
+            self._propose(name, partial(self._without, name), done)
+        else:
+            self._propose(name, lambda plan: changes.lose(_kept_from_planner(plan), name, answers), done)
+
+    def _may_decide(self, other_voters: Collection[str], answers: Mapping[str, Progress]) -> bool:
+        """Whether rule 4 allows a version."""
+        if any([one.node_list is None or one.awaits_seeds for one in answers.values()]):
+            return False
+        is_heard = not other_voters or is_majority(answers, other_voters)
+        return is_heard and self.roster.members.table.is_introduced
+
+    def _is_any_stuck(self, answers: Mapping[str, Progress]) -> bool:
+        """Whether a node waits for data that no running node can give it. A drained one only pauses."""
+        roster = self.roster
+        lacking = [name for name, one in answers.items() if one.obstacle and not one.has_all_data]
+        return any(
+            [(roster.peers.get(name) or roster.own).state is not NodeState.STANDBY for name in lacking]
+        )
+
+    def _without(self, name: str, plan: Plan) -> Plan:
+        plan = changes.with_owners(changes.forget(_kept_from_planner(plan), [name]))
+        return replace(plan, forgotten=((name, self.roster.members.table.known[name].incarnation),))
+
+    def _propose(self, name: str, edit: Callable[[Plan], Plan], done: Done) -> None:
+        def decided(refusal: str) -> None:
+            if refusal:
+                done(refusal)
+            else:
+                self.waiting.append((name, self.roster.turn.mono_s + _REPLY_S, done))
+                self.roster.turn.soon(self.tick)
+
+        self.proposals.add(Proposal(edit, decided, needs_planner=False))
+
+    def tick(self) -> None:
+        """Reply for the members that have left the plan, or whose copy goes on."""
+        for entry in list(self.waiting):
+            name, until_s, done = entry
+            if self.proposals.current().share(name) is None:
+                self.waiting.remove(entry)
+                self.roster.members.admission.forget(name, done)
+            elif self.roster.turn.mono_s >= until_s:
+                self.waiting.remove(entry)
+                done(None)
+
+
+def _kept_from_planner(plan: Plan) -> Plan:
+    """Let a ring that the files have given go on following them."""
+    return plan if plan.version else replace(plan, follows_files=True)
