@@ -123,7 +123,14 @@ def _add_requests(engine: Engine) -> None:
     blocking.on_queued, blocking.call_again = written.listen, written.call_again
     waiting = (load, deadlines, turn, engine.counters)
     forwarder = Forwarder(
-        router, groups, parking, *waiting, engine.node.rack, written.read_elsewhere, roster.holdings
+        router,
+        groups,
+        parking,
+        *waiting,
+        engine.node.rack,
+        written.run_late,
+        written.read_elsewhere,
+        roster.holdings,
     )
     comparing = Comparing(engine.replica, *waiting, engine.unsettled)
     engine.quorums = router.quorums = Quorums(comparing, executor, forwarder, long_replies, engine.messages)

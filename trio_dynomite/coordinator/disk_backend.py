@@ -177,7 +177,7 @@ class DiskBackend(Backend):
 
     def _go_on(self, run: _Run) -> None:
         if (request := self._held.pop(run, None)) is not None:
-            self.engine.written_keys.resume(request)
+            request.resume()
 
     def tick(self) -> None:
         """Run the requests that would time out if they waited on."""

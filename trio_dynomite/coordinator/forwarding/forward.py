@@ -179,11 +179,15 @@ class Forward(Request):
 
     def resume(self) -> None:
         """Go on: what it was held for is here."""
-        if self.is_waiting and self.lane is not None:
+        if self.is_waiting:
+            self.forwarder.run_as(self.waiter, self._go_on)
+
+    def _go_on(self) -> None:
+        if self.lane is not None:
             self.lane.came_back(self)
         elif self.row.write and self.forwarder.turn.mono_s >= self.deadline_s:
             self.done(None)  # type: ignore[arg-type]  # its client's node may have reported UNKNOWN
-        elif self.is_waiting:
+        else:
             run_late(self.forwarder.router.keyspace.clock, self, self._submit)
 
     def wait_again(self, route: Route) -> None:
@@ -307,6 +311,8 @@ class Forwarder:
     counters: Counters
     rack: str
     """This node's, which reads prefer."""
+    run_as: Callable[[Waiter, Callable[[], None]], None]
+    """Runs a request that was held, and reports its writes as those of its client."""
     on_read_elsewhere: Callable[[Row, list[bytes]], None]
     """Called with a read that another replica answers, although this node has a copy."""
     holdings: Holdings

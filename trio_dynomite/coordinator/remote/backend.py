@@ -134,7 +134,7 @@ class ServerBackend(Backend):
         if not (self.warmup.is_on and self.warmup.holds(route, row, args, caller)):
             return self.router.dispatch_to(route, row, args, caller)
         request = self._hold(route, row, args, caller)
-        self.warmup.ask(route, request, partial(self.engine.written_keys.resume, request))
+        self.warmup.ask(route, request, request.resume)
         return None
 
     def _submit_cold(
@@ -171,8 +171,7 @@ class ServerBackend(Backend):
         request, keys = self._hold(route, row, args, caller), row.keys(args)
         if row.more_keys is not None and not self.store.missing(keys):
             keys = row.all_keys(self.engine.keyspace, args)
-        resume = partial(self.engine.written_keys.resume, request)
-        self.store.fetch([*keys, *missing], resume)  # it keeps the others
+        self.store.fetch([*keys, *missing], request.resume)  # it keeps the others
 
     def _hold(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> Forward:
         goes_first = self._goes_first(row, args, caller)

@@ -17,7 +17,6 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.blocking.blocking import Blocking
-    from trio_dynomite.coordinator.forwarding.forward import Forward
     from trio_dynomite.storage.store import Store
 
 Mark = tuple[int, int]
@@ -99,11 +98,6 @@ class WrittenKeys:
         run()
         if self.on_own is not None and (own := self.own_since(mark)):
             self.on_own(waiter, own)
-
-    def resume(self, request: Forward) -> None:
-        """Like `run_late`, for a request whose records have come."""
-        if request.is_waiting:
-            self.run_late(request.waiter, request.resume)
 
     def read_elsewhere(self, row: Row, args: list[bytes]) -> None:
         """Invalidate the keys of a read that another replica answers, although this node has a copy.
