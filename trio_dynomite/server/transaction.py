@@ -34,6 +34,7 @@ from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.requests.announcements import of_requests
 from trio_dynomite.coordinator.requests.internal_commands import VERSIONS
+from trio_dynomite.coordinator.requests.versions import versions_in
 from trio_dynomite.data.databases import split
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.arrays import elements
@@ -407,8 +408,8 @@ class Execution:
             return None
         replies = self._listings.take(elements(reply))
         if len(replies) > len(step):
-            versions = zip(self.watched, elements(replies.pop()), strict=True)
-            self.watched = [(key, int(version[1:])) for (key, _), version in versions]
+            versions = zip(self.watched, versions_in(replies.pop()), strict=True)
+            self.watched = [(key, version) for (key, _), version in versions]
         elif self._writes(step):
             self.watched = []
         self._replies.update(zip(step, replies, strict=True))

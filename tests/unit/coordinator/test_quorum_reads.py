@@ -50,3 +50,39 @@ def test_quorum_read_includes_a_write_that_arrives_in_the_same_loop_iteration(
     node.turn(turn)
     cluster.run_for(0.3)
     assert answers == [b"$3\r\nnew\r\n"]
+
+
+@pytest.mark.parametrize("missed", ["nothing", "a write", "a write that arrives first"])
+def test_write_that_changed_nothing_is_confirmed_anew_only_if_it_has_missed_no_write(
+    cluster: Simulation, missed: str
+) -> None:
+    """A new ring drops the questions for digests. Another primary may have written the key before."""
+    cluster.ask("d1r1n1", QUORUM, b"SET", b"k", b"old")
+    cluster.run_for(0.5)
+    record = newer(cluster, b"k", b"new")
+    primary, *others = sorted(
+        cluster.nodes.values(), key=lambda one: not one.engine.table.of_key(b"k").is_ready
+    )
+    written = {"nothing": [], "a write": others}.get(missed, [primary, *others])
+    answers: list[bytes] = []
+
+    def turn() -> None:
+        args = [b"SET", b"k", b"own", b"NX", b"GET"]
+        assert (
+            primary.engine.router.submit(lookup(args), args, Client(QUORUM, QUORUM, answers.append)) is None
+        )
+        for node in written:
+            node.engine.store.merge(node.engine.store.slot_of(b"k"), b"k", record)
+        route = primary.engine.table.of_key(b"k")
+        for peer in route.copies:
+            peer.has_same_ring = False
+            peer.link.forget_digests()
+        for peer in route.copies:
+            peer.has_same_ring = True
+        if written:  # as by its sync in the new ring
+            primary.engine.store.merge(primary.engine.store.slot_of(b"k"), b"k", record)
+
+    primary.turn(turn)
+    cluster.run_for(0.5)
+    (answer,) = answers
+    assert answer.startswith(b"-NOREPLICAS" if written else b"$3\r\nold")

@@ -12,14 +12,22 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.links.link import NO_LANE
+from trio_dynomite.cluster.links.link import NO_LANE, UNREADABLE
 from trio_dynomite.cluster.replication.batch import Batch, Waiter, nothing_done
 from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.row import Gather, Row
 from trio_dynomite.coordinator.forwarding.group import Group
 from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison, not_stored
-from trio_dynomite.coordinator.requests.internal_commands import COMPARE, INTERNAL, RUNS_SCRIPTS, TRY_READING
+from trio_dynomite.coordinator.requests.internal_commands import (
+    COMPARE,
+    INTERNAL,
+    RUNS_SCRIPTS,
+    TRY_READING,
+    VERSIONS,
+)
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
+from trio_dynomite.coordinator.requests.router import ask
+from trio_dynomite.coordinator.requests.versions import have_same_values, value_version, versions_in
 from trio_dynomite.coordinator.routing.term import Term
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error, is_error, is_failure
@@ -261,12 +269,56 @@ class WriteReply(Comparison):
 
 @define(eq=False)
 class Confirmation(WriteReply):
-    """The reply of a write that changed nothing."""
+    """The reply of a write that changed nothing.
+
+    A new ring ends the comparison, and the command cannot run again, because the client's later commands may
+    have run. But its reply is still valid if the new primaries confirm the values that it has seen."""
+
+    forwarder: Forwarder = field(kw_only=True)
+    _seen: int = field(init=False)
+    """The digest of the records that the reply was made from."""
+    _ran_ms: int = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        replica = self.comparing.replica
+        self._seen, self._ran_ms = replica.digest_of(self._what), replica.keyspace.now_ms
+
+    def _ask_all(self, compared: list[Peer]) -> None:
+        """Too few replicas may serve reads for a moment, while the ring changes."""
+        if self.route.read_shortfall[self.level] is None:
+            super()._ask_all(compared)
+        else:
+            self.comparing.turn.soon(partial(self.try_again, nobody_to_compare_with(self.level)))
+
+    def try_again(self, reason: str) -> None:
+        """Compare with the primaries of the new ring, if this node still knows what the write has seen."""
+        if self.is_over:
+            return
+        replica = self.comparing.replica
+        if not self.keys or self._seen == UNREADABLE or replica.digest_of(self._what) != self._seen:
+            self._fail(reason)
+            return
+        self.compared, self.differing = [], []  # their answers count no more
+        seen = [value_version(replica.store, key, self._ran_ms) for key in self.keys]
+        self.forwarder.parking.call(partial(self._ask_primaries, seen, reason))
+
+    def _ask_primaries(self, seen: list[int], reason: str) -> None:
+        if self.is_over:
+            return
+        router, level = self.forwarder.router, self.level
+        if any([one.read_shortfall[level] and one.may_recover for one in router.table.of_keys(self.keys)]):
+            self.forwarder.parking.call(partial(self._ask_primaries, seen, reason))
+        else:
+            waiter = ReplyTo(partial(self._primaries_answered, seen, reason))
+            ask(router, VERSIONS, [VERSIONS.name.encode(), *self.keys], (level, level), waiter)
+
+    def _primaries_answered(self, seen: list[int], reason: str, reply: bytes) -> None:
+        if not self.is_over:
+            is_valid = not is_error(reply) and have_same_values(seen, versions_in(reply))
+            self._finish(self.reply if is_valid else self.failure(reason))
 
     def _finish(self, reply: bytes) -> None:
-        """Answer. If a replica differed, check that no other node was primary meanwhile.
-
-        The command cannot run again, because the client's later commands may have run."""
+        """Answer. If a replica differed, check that no other node was primary meanwhile."""
         super()._finish(self._if_still_primary(reply) if self.differing else reply)
 
     def failure(self, reason: str) -> bytes:
@@ -445,18 +497,17 @@ class Quorums:
         clocks, and another node may be primary by now."""
         if self.executor.keyspace.may_block:
             return reply
-        if route.read_shortfall[caller.write_level] is not None:
+        is_short = route.read_shortfall[caller.write_level] is not None
+        if is_short and not route.may_recover:
             return nothing_done(nobody_to_compare_with(caller.write_level))
         compared = route.compared(caller.write_level)
-        if not compared:
+        if not (compared or is_short):
             return reply
         if (full := over_limit(self.comparing.load, caller)) is not None:
             return full
         keys = self._keys_on(route, row, args)
         keys = keys + self.found_beside(route, keys)
-        confirmation = Confirmation(
-            self.comparing, route, caller.write_level, keys, term=route.succession.term
-        )
+        confirmation = self._confirmation(route, caller.write_level, keys)
         confirmation.reply = reply
         waiter = _waiter(caller, announcer)
         if (others := self.executor.listed_in_turn.get(route)) is not None:
@@ -464,6 +515,10 @@ class Quorums:
             waiter = ReplyTo(partial(self._answer_after_list, terms, caller.write_level, waiter))
         confirmation.begin(waiter, compared)
         return None
+
+    def _confirmation(self, route: Route, level: Level, keys: list[bytes]) -> Confirmation:
+        term = route.succession.term
+        return Confirmation(self.comparing, route, level, keys, term=term, forwarder=self.forwarder)
 
     def _answer_after_list(self, terms: list[Term], level: Level, waiter: Waiter, reply: bytes) -> None:
         if is_failure(reply):
@@ -497,11 +552,11 @@ class Quorums:
         def is_valid() -> bool:
             return term.is_unbroken and not (route.is_in_doubt or route.read_shortfall[level])
 
-        def ask() -> None:
+        def compare() -> None:
             if is_valid() and (compared := route.compared(level)):
-                confirmation = Confirmation(self.comparing, route, level, [], term=route.succession.term)
+                confirmation = self._confirmation(route, level, [])
                 confirmation.begin(ReplyTo(lambda failure: then(not failure and is_valid())), compared)
             else:
                 then(is_valid())
 
-        self.comparing.unsettled.hold_route(route, ask, partial(then, False))
+        self.comparing.unsettled.hold_route(route, compare, partial(then, False))

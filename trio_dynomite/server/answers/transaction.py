@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.requests.primary_reads import UNCONFIRMED
+from trio_dynomite.coordinator.requests.versions import versions_in
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import OK, is_error
 from trio_dynomite.server import transaction
 from trio_dynomite.server.answers.answer import Answer
@@ -74,8 +74,7 @@ def watch(session: Session, args: list[bytes]) -> bytes | None:
         if is_error(reply):
             session.watched.update(dict.fromkeys(keys, _UNSEEN))
             return UNCONFIRMED if reply.startswith(b"-UNKNOWN") else reply
-        versions = [int(version[1:]) for version in elements(reply)]
-        session.watched.update(zip(keys, versions, strict=True))
+        session.watched.update(zip(keys, versions_in(reply), strict=True))
         return OK
 
     engine = session.server.engine
