@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define
 
 from trio_dynomite.cluster.acceptor import Answer
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import QUICK, find
 from trio_dynomite.coordinator.forwarding.parts import Here, Replies, keys_here, route_of, row_of, undone
@@ -108,7 +109,7 @@ class Serving:
     def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
         """Serve the groups of one GROUPS frame, if this node can do so alone now."""
         self.update_time()
-        refused = acceptor.refused
+        refused, is_early = acceptor.refused, _may_have_hints(acceptor.peer)
         for group in groups:
             requests, lane, again, until_ms = group.requests, group.lane, group.again, group.until_ms
             options = (group.read_level, group.write_level, group.resp)
@@ -119,7 +120,12 @@ class Serving:
                 reason = f"the request reached {self.name} too late"
                 answer.have(0, [undone(args, reason) for args in requests])
                 continue
-            if late_ms >= 0 or refused.get(lane, -1) >= again or self._is_misrouted(acceptor, group):
+            if (
+                is_early
+                or late_ms >= 0
+                or refused.get(lane, -1) >= again
+                or self._is_misrouted(acceptor, group)
+            ):
                 answer.refuse()
                 continue
             if lane in refused:
@@ -219,6 +225,13 @@ class Serving:
         answer.made(before)
         here.ran()
         return True
+
+
+def _may_have_hints(peer: Peer | None) -> bool:
+    """Whether a peer of a plain cache is back after a cut, and this node's own link to it is still opening.
+
+    Until then, this node is ready because it takes itself for alone, and would use old values."""
+    return peer is not None and peer.expected_until_s > 0 and peer.liveness is Liveness.DOWN
 
 
 def _was_busy(roster: Roster) -> bool:

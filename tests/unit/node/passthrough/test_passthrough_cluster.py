@@ -32,8 +32,8 @@ def server_of(simulation: Simulation, seed: str) -> TinyServer:
     return TinyServer(later)
 
 
-def cluster(seed: int) -> Simulation:
-    simulation = Simulation(layout([1, 1, 1]), seed)
+def cluster(seed: int, racks: int = 3) -> Simulation:
+    simulation = Simulation(layout([1] * racks), seed)
     for node in simulation.nodes.values():
         node.server = server_of(simulation, f"{node.name} {seed}")  # type: ignore[assignment]
     simulation.start()
@@ -182,24 +182,30 @@ def test_a_node_that_is_cut_off_deletes_every_key_of_a_missed_write() -> None:
     assert held(simulation, away) == {}
 
 
-def test_a_returning_primary_serves_no_old_value_while_its_hints_arrive() -> None:
-    simulation, key = cluster(5), b"{t}n"
+@pytest.mark.parametrize(("racks", "seed"), [(2, 2), (3, 5)])
+@pytest.mark.parametrize("tag", [b"{t}", b"{b}"])
+def test_a_returning_primary_serves_no_old_value_while_its_hints_arrive(
+    tag: bytes, racks: int, seed: int
+) -> None:
+    simulation, key = cluster(seed, racks), tag + b"n"
     away, other = sorted(
-        NAMES, key=lambda name: not simulation.nodes[name].engine.table.of_key(key).is_primary
+        NAMES[:racks], key=lambda name: not simulation.nodes[name].engine.table.of_key(key).is_primary
     )[:2]
     simulation.ask(other, Level.DC_ONE, b"SET", key, b"5")
     simulation.run_for(0.1)
     simulation.isolate([away])
     simulation.run_for(4)
     for number in range(3 * HINTS_A_FRAME):
-        simulation.call(other, Level.DC_ONE, [b"SET", b"{t}%d" % number + b"x" * 2000, b"1"], lambda _: None)
+        simulation.call(
+            other, Level.DC_ONE, [b"SET", tag + b"%d" % number + b"x" * 2000, b"1"], lambda _: None
+        )
     simulation.run_for(3)
     assert simulation.ask(other, Level.DC_ONE, b"SET", key, b"1000") == b"+OK\r\n"
     simulation.network.heal()
     replies: list[bytes] = []
-    for _ in range(300):
+    for number in range(600):
         simulation.call(other, Level.DC_ONE, [b"INCR", key], replies.append)
-        simulation.run_for(0.02)
+        simulation.run_for(0.004 if number < 400 else 0.022)
     assert simulation.nodes[away].engine.table.of_key(key).is_ready
     assert b":6\r\n" not in replies[: replies.index(b":1\r\n")]
 
