@@ -73,12 +73,13 @@ def leftovers_of(settings: Settings, name: str) -> Leftovers:
     return Leftovers(text, setting, are_newer, bool(text) and (are_newer or not may_have_own))
 
 
-def check_leftovers(settings: Settings, name: str) -> None:
-    """Raise ConfigError if node `name` is alone, and would not read the only copy of its data."""
+def check_leftovers(settings: Settings, name: str) -> Leftovers:
+    """Like `leftovers_of`. Raises ConfigError if the node is alone, and would not read its only data."""
     files = leftovers_of(settings, name)
     if files.need_replica and len(settings.nodes) == 1 and settings.cluster.seeds is None:
         problem = f"{files.text}: change the setting back, or move the directory away to start empty"
         raise ConfigError(str(Path(settings.storage.path, name)), (ConfigProblem(files.setting, problem),))
+    return files
 
 
 def problem_of_all(settings: Settings) -> ConfigProblem | None:

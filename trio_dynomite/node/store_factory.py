@@ -33,7 +33,6 @@ from trio_dynomite.node.leftovers import (
     check_leftovers,
     directory_engine,
     is_cache,
-    leftovers_of,
     place_of,
     uses_files,
 )
@@ -45,7 +44,6 @@ from trio_dynomite.storage.members_file import (
     drop_stray_members,
     last_members,
     remember_members,
-    remembered_members,
 )
 from trio_dynomite.storage.start import BEHIND, COMPLETE, WRITTEN
 from trio_dynomite.storage.store import Store
@@ -79,8 +77,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
     """Return a function that makes the store of node `name`. Raises ConfigError if its directory cannot be
     used, or has the only copy of the data in the files of another engine."""
     path, engine = folder_of(settings, name), directory_engine(settings)
-    files, last = leftovers_of(settings, name), last_run.read_last_run(path)
-    check_leftovers(settings, name)
+    files, last = check_leftovers(settings, name), last_run.read_last_run(path)
     make = _engine_maker(settings, path)
 
     def make_store(partitioner: Partitioner) -> Store:
@@ -94,7 +91,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
         if not is_cache(settings):
             boot = last_run.boot_id()
             store.start = store.start.after(last, members, engine=engine, place=place_of(settings), boot=boot)
-            store.start = store.start.remembering(remembered_members(path))
+            store.start = store.start.remembering(last_members(path))
             if not uses_files(settings):
                 remember_members(path, store, log_event)
             elif not store.capabilities.is_remote:

@@ -37,7 +37,7 @@ from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT
 from trio_dynomite.coordinator.requests.internal_commands import AWAIT, INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.primary_reads import compare, reads_everywhere
-from trio_dynomite.coordinator.requests.request import NOBODY, ReplyTo, Request
+from trio_dynomite.coordinator.requests.request import NOBODY, ReplyTo, Request, options_of
 from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.calls import Block, Leave, Queued, Ready
@@ -347,9 +347,7 @@ class Blocked(Request):
         if key_wait.peer is not primary:
             self._leave(key_wait)
         self._asked, key_wait.peer, key_wait.is_asking, key_wait.is_due = key_wait, primary, True, False
-        call = Block(
-            key_wait.token, key_wait.number, self.read_level, self.write_level, self.resp, key_wait.args
-        )
+        call = Block(key_wait.token, key_wait.number, *options_of(self), key_wait.args)
         groups, link = self.blocking.groups, primary.link
 
         def answered(answer: bytes | Queued) -> None:
@@ -391,8 +389,13 @@ class Blocked(Request):
             self.finish(reply)
 
     def expire(self) -> None:
-        """End it: the timeout has passed. The second time, the request timeout has passed, too."""
-        self.is_overdue, self.is_expired = self.is_expired, True
+        """End it: the timeout has passed."""
+        self.is_expired = True
+        self._go_on()
+
+    def give_up(self) -> None:
+        """Wait for no parked key any more: the request timeout has passed since it has expired."""
+        self.is_overdue = True
         self._go_on()
 
     def end_with(self, reply: bytes) -> None:
@@ -514,8 +517,8 @@ class Blocking:
     is_for_borrower: Callable[[Row, list[bytes], Caller], bool] = lambda row, args, caller: False
     """As in `loans/recalls.py` and `loans/spanning.py`."""
     room: WaitingRoom = field(factory=WaitingRoom)
-    blocked: dict[Caller, Blocked] = field(factory=dict)
-    """The commands of this node's clients."""
+    blocked: dict[object, Blocked] = field(factory=dict)
+    """The commands of this node's clients, by their callers."""
     _tokens: int = 0
     _deadlines: list[tuple[float, int, Blocked]] = field(factory=list)
     _of_peers: dict[tuple[Acceptor, int], QueueEntry] = field(factory=dict)
@@ -621,7 +624,7 @@ class Blocking:
         """Whether a client's command is blocked."""
         return owner in self.blocked
 
-    def only_waits(self, owner: Any) -> bool:
+    def only_waits(self, owner: object) -> bool:
         """Whether a client's command is blocked, and keeps no entries that a group has delivered to it."""
         blocked = self.blocked.get(owner)
         return blocked is not None and not (
@@ -670,8 +673,11 @@ class Blocking:
         now = self.turn.mono_s
         while self._deadlines and self._deadlines[0][0] <= now:
             _, token, blocked = heapq.heappop(self._deadlines)
+            if blocked.is_expired:
+                blocked.give_up()
+                continue
             blocked.expire()
-            if not (blocked.is_over or blocked.is_overdue):  # its keys may never become usable
+            if not blocked.is_over:  # its keys may never become usable
                 heapq.heappush(self._deadlines, (now + self.groups.deadlines.patience_s, token, blocked))
         for entry in (*self._of_peers.values(), *self._reserved):
             if 0 < entry.held_until_s <= now:

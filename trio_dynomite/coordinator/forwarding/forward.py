@@ -22,7 +22,7 @@ from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, row_
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import for_primary, may_change, only_reads
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
-from trio_dynomite.coordinator.requests.request import Inner, Request, over_limit, run_late
+from trio_dynomite.coordinator.requests.request import Inner, Request, options_of, over_limit, run_late
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
@@ -212,7 +212,7 @@ class Forward(Request):
             place = forwarder.enter(lane, peer)
         self.tried.append(peer)
         self._group = group = Group(forwarder.groups, self.route, peer, self._replied, self._failed)
-        options = (self.read_level, self.write_level, self.resp)
+        options = options_of(self)
         forwarder.groups.send_one(group, options, self.args, place, self.deadline_s, writes=writes)
 
     def _replied(self, replies: list[bytes]) -> None:
@@ -419,7 +419,7 @@ class Forwarder:
 
         Part `at` of `whole` gets all replies, after the caller has let the lane go on and called `ready`."""
         apart = Part(whole, at)
-        options = (client.read_level, client.write_level, client.resp, lane.client)
+        options = (*options_of(client), lane.client)
         for number, args in enumerate(requests):
             row = row_of(args)
             reply = _final_reply(failure, row, args, is_last=order + number == lane.client.count)

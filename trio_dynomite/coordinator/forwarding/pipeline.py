@@ -16,7 +16,7 @@ from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import QUICK
 from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun
 from trio_dynomite.coordinator.forwarding.parts import Here, Replies
-from trio_dynomite.coordinator.requests.request import Caller
+from trio_dynomite.coordinator.requests.request import Caller, options_of
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.forwarding.forward import Forwarder
@@ -101,7 +101,7 @@ class Away:
         size = sum([len(argument) for args in self.requests for argument in args])
         group = Group(forwarder.groups, self.route, peer, self._replied, self._failed, size, 1)
         options, place = (
-            (client.read_level, client.write_level, client.resp),
+            options_of(client),
             forwarder.enter(self.lane, peer),
         )
         self.deadline_s = forwarder.groups.send_many(
@@ -164,7 +164,7 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
             if goes_away:
                 part = Away(pipeline, at, route, lanes.of(route), lanes.count + len(done) + 1)
             else:
-                part = Here(pipeline, at, client.read_level, client.write_level, client.resp)
+                part = Here(pipeline, at, *options_of(client))
             parts[route] = part
         elif type(part) is Here and not _may_run(forwarder.router, route, lanes, row, client):
             break

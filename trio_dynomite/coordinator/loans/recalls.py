@@ -21,6 +21,7 @@ from attrs import define, field
 from trio_dynomite.cluster.links.link import NO_LANE
 from trio_dynomite.coordinator.forwarding.group import Group
 from trio_dynomite.coordinator.loans.messages import WINDOW
+from trio_dynomite.coordinator.requests.request import options_of
 from trio_dynomite.data.databases import hidden_prefix
 from trio_dynomite.protocol.calls import Recall
 from trio_dynomite.storage.watched import Watched, count_down, count_up
@@ -155,7 +156,7 @@ class Recalls:
             return
         forwarder.on_read_elsewhere(request.row, request.args)
         group = Group(forwarder.groups, route, primary, lambda replies: request.done(replies[0]), again)
-        options = (request.read_level, request.write_level, request.resp)
+        options = options_of(request)
         forwarder.groups.send_one(group, options, request.args, NO_LANE, request.deadline_s, writes=False)
 
     def are_free(self, keys: list[bytes]) -> bool:

@@ -7,6 +7,7 @@ hash tag, and for a write of another node, which may have to go back undone.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, TypeGuard
 
@@ -45,20 +46,22 @@ class ServerBackend(Backend):
     store: RemoteStore
     warm_up_s: float
     """For how long other replicas are asked for keys that a restarted server has lost; 0: never."""
-    warmup: CacheWarmup = field(init=False)
+    warmup: CacheWarmup | None = field(init=False, default=None)
     eviction: ServerEviction | None = field(init=False, default=None)
 
     def __attrs_post_init__(self) -> None:
         engine, store = self.engine, self.store
         store.observe = engine.keyspace.clock.observe
         self._note_datacenters()
-        self.warmup = CacheWarmup(store, engine.turn, engine.replica, engine.log, self.warm_up_s)
+        if isinstance(store, UnlistedStore):
+            self.warmup = CacheWarmup(store, engine.turn, engine.replica, engine.log, self.warm_up_s)
         if isinstance(store, ListedStore) and isinstance(store.room, Room):
             self.eviction = ServerEviction(engine, store, store.room)
 
     def serve(self) -> None:
         """Start the warm-up of the cache, the first time."""
-        self.warmup.begin()
+        if self.warmup is not None:
+            self.warmup.begin()
 
     def ring_changed(self, before: set[int]) -> None:
         """Tell a cache which slots have moved: no sync corrects what it still has of them."""
@@ -72,7 +75,8 @@ class ServerBackend(Backend):
 
     def tick(self) -> None:
         """Do the periodic work."""
-        self.warmup.tick()
+        if self.warmup is not None:
+            self.warmup.tick()
         if self.eviction is not None:
             self.eviction.tick()
 
@@ -90,12 +94,14 @@ class ServerBackend(Backend):
         if (row.has_one_key and not row.write) or row is SPAN:
             return False
         keys = row.keys(args)
-        return row.more_keys is not None or bool(self.store.missing(keys)) or self.warmup.may_hold(keys)
+        if row.more_keys is not None or self.store.missing(keys):
+            return True
+        return self.warmup is not None and self.warmup.may_hold(keys)
 
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command to `route`, after fetching the records that are missing."""
-        engine = self.engine
-        if row.has_one_key and args[row.first] in self.store.cache.young and not self.warmup.is_on:
+        engine, warmup = self.engine, self.warmup
+        if row.has_one_key and args[row.first] in self.store.cache.young and not (warmup and warmup.is_on):
             return self.router.dispatch_to(route, row, args, caller)  # most of all requests
         if row.waits_if is not None and row.waits_if(args):
             return engine.router.long_restores.submit(route, row, args, caller)
@@ -123,7 +129,9 @@ class ServerBackend(Backend):
     def _fetch_ahead(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> None:
         """Fetch the keys of a request that waits for another. Otherwise, each would cost a round trip."""
         store, keys = self.store, row.keys(args)
-        ask = partial(self.warmup.ask_ahead, route, row, keys, caller)
+        ask: Callable[[], None] = (
+            partial(self.warmup.ask_ahead, route, row, keys, caller) if self.warmup else lambda: None
+        )
         if not (missing := store.missing(keys)):
             ask()
         elif store.refusal(missing) is None and not _may_pass(store, row, args, caller):
@@ -131,7 +139,7 @@ class ServerBackend(Backend):
 
     def _submit_cached(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Handle a command whose records are in memory. A cold cache may have to ask other replicas."""
-        if not (self.warmup.is_on and self.warmup.holds(route, row, args, caller)):
+        if not (self.warmup and self.warmup.is_on and self.warmup.holds(route, row, args, caller)):
             return self.router.dispatch_to(route, row, args, caller)
         request = self._hold(route, row, args, caller)
         self.warmup.ask(route, request, request.resume)

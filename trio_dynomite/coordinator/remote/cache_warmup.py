@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.forwarding.forward import Forward
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.storage.remote.store import RemoteStore
     from trio_dynomite.turn import Turn
 
 
@@ -33,7 +32,7 @@ if TYPE_CHECKING:
 class CacheWarmup:
     """Refills the cache of one node."""
 
-    store: RemoteStore
+    store: UnlistedStore
     turn: Turn
     replica: Replica
     log: Callable[..., None]
@@ -41,34 +40,31 @@ class CacheWarmup:
     """For how long; 0: never."""
     _until_s: float | None = field(default=None, init=False)
     """None: the node does not serve yet."""
-    _cold: UnlistedStore | None = field(default=None, init=False)
-    """The store, while other replicas are asked."""
     _waiting: dict[bytes, list[Callable[[], None]]] = field(factory=dict, init=False)
     """The keys that were asked for, and the requests that wait for the answers."""
 
     def begin(self) -> None:
         """Start: the node serves from now on."""
-        store = self.store
-        if self._until_s is None and self.lasts_s and isinstance(store, UnlistedStore):
+        if self._until_s is None and self.lasts_s:
             self._until_s = self.turn.mono_s + self.lasts_s
-            self._cold, store.is_cold = store, True
+            self.store.is_cold = True
             self.log("cache.cold", told="missing keys are fetched from other racks", for_s=self.lasts_s)
 
     def tick(self) -> None:
         """End it when the time is up."""
-        store = self._cold
-        if store is not None and self._until_s is not None and self.turn.mono_s >= self._until_s:
-            self._cold, store.is_cold = None, False
+        store = self.store
+        if store.is_cold and self._until_s is not None and self.turn.mono_s >= self._until_s:
+            store.is_cold = False
             self.log("cache.warm", learned=store.learned)
 
     @property
     def is_on(self) -> bool:
         """Whether any request may have to wait."""
-        return self._cold is not None or bool(self._waiting)
+        return self.store.is_cold or bool(self._waiting)
 
     def may_hold(self, keys: list[bytes]) -> bool:
         """Whether any request on these cached keys may have to wait."""
-        is_unknown = self._cold is not None and any(map(self._cold.is_unknown, keys))
+        is_unknown = self.store.is_cold and any(map(self.store.is_unknown, keys))
         return is_unknown or not self._waiting.keys().isdisjoint(keys)
 
     def holds(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bool:
@@ -78,9 +74,9 @@ class CacheWarmup:
 
     def _unknown(self, route: Route, row: Row, keys: list[bytes], caller: Caller) -> list[bytes]:
         is_compared = caller.read_level and not row.write
-        if self._cold is None or is_compared or not _links(route):
+        if not self.store.is_cold or is_compared or not _links(route):
             return []
-        return [key for key in dict.fromkeys(keys) if self._cold.is_unknown(key)]
+        return [key for key in dict.fromkeys(keys) if self.store.is_unknown(key)]
 
     def ask(self, route: Route, held: Forward, then: Callable[[], None]) -> None:
         """Call `then` when the other replicas have answered for a key that `holds` a request."""
@@ -101,8 +97,7 @@ class CacheWarmup:
         self, route: Route, asked: list[bytes], keys: list[bytes], waiting: list[Callable[[], None]]
     ) -> None:
         """Ask for some of `keys`, which stay cached meanwhile."""
-        store, links = self._cold, _links(route)
-        assert store is not None
+        store, links = self.store, _links(route)
         left = len(links)
         store.pin(keys)
         self._waiting.update(dict.fromkeys(asked, waiting))

@@ -354,12 +354,14 @@ class VerifiedWrite(WriteReply):
             super()._finish(reply)
         else:
             self._end()
-            self._await(batch, 0 if self._is_still_primary else self.need, reply, b"")
+            self._await(batch, 0 if self._is_still_primary else self.need, reply)
             if batch.waiting:
                 self.comparing.deadlines.watch(batch, self.comparing.turn.mono_s)
 
-    def _await(self, batch: Batch, need: int, reply: bytes, failure: bytes) -> None:
-        """Answer when there are `need` acknowledgements, and each datacenter has as many as were compared."""
+    def _await(self, batch: Batch, need: int, reply: bytes, failure: bytes = b"") -> None:
+        """Answer when there are `need` acknowledgements, and each datacenter has as many as were compared.
+
+        The batch calls it after each acknowledgement, or with the `failure` that ends the wait."""
         wanted = [peer.node.datacenter for peer in self.compared]
         has_quorums = all([batch.acked_in.count(one) >= wanted.count(one) for one in wanted])
         if failure or (has_quorums and batch.acks >= need):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from math import inf
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self
 
 from attrs import define, field, frozen
@@ -15,6 +16,7 @@ from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.model import Level
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.links.link import RequestOptions
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.requests.lanes import Lanes
@@ -67,6 +69,10 @@ class Caller(Protocol):
         """Count a part of a read that waits (1), or that has its answer (-1)."""
 
 
+options_of: Callable[[Caller], RequestOptions] = attrgetter("read_level", "write_level", "resp")
+"""Returns what a caller's requests take with them."""
+
+
 @define(eq=False)
 class Request:
     """A request that waits, from `begin` to its reply. It is also the caller of the commands that it causes.
@@ -104,10 +110,18 @@ class Request:
     def of(cls, caller: Caller, row: Row, args: list[bytes], waiter: Waiter, **more: Any) -> Self:
         """Make the request of `caller`, with its levels and protocol."""
         deadline_s = caller.deadline_s if isinstance(caller, Request) else 0.0
-        options = (caller.read_level, caller.write_level, caller.resp, caller.lanes)
         source = caller if isinstance(caller, Request) else caller.lanes
         until_ms = source.until_ms if source is not None and row.write else inf
-        return cls(row, args, *options, waiter, deadline_s=deadline_s, until_ms=until_ms, **more)
+        return cls(
+            row,
+            args,
+            *options_of(caller),
+            caller.lanes,
+            waiter,
+            deadline_s=deadline_s,
+            until_ms=until_ms,
+            **more,
+        )
 
     # Beginning and end
 

@@ -12,6 +12,7 @@ from attrs import define, evolve, field
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.model import Level, NodeState
+from trio_dynomite.protocol.replies import bytes_of
 from trio_dynomite.testing.connection import LOST, Connection
 from trio_dynomite.testing.replies import Result, result_of
 from trio_dynomite.testing.storms.programs import Program
@@ -93,7 +94,7 @@ class Pipeliner(Program):
     def _check(self, words: list[bytes], model: Model, reply: Any) -> None:
         keys = set(lookup(words).keys(words))
         is_refusal = isinstance(reply, hiredis.ReplyError) and not str(reply).startswith(_TOO_LONG)
-        result = result_of(b"-" + str(reply).encode()) if is_refusal else Result.DONE
+        result = result_of(b"-" + bytes_of(str(reply))) if is_refusal else Result.DONE
         if reply is LOST or result is Result.UNKNOWN:
             self._unknown |= keys
             return
