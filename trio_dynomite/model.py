@@ -135,6 +135,11 @@ class Node:
         return node_id(self.name)
 
     @property
+    def place(self) -> tuple[str, str]:
+        """Its datacenter and its rack."""
+        return self.datacenter, self.rack
+
+    @property
     def cluster_id(self) -> str:
         """The 40 hexadecimal digits that Redis Cluster clients know a node by."""
         return xxhash.xxh128_hexdigest(self.name.encode()) + f"{self.id:08x}"

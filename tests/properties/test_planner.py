@@ -11,7 +11,7 @@ from trio_dynomite.protocol.calls import Progress
 from trio_dynomite.testing.storms.small_ring import FEW
 from trio_dynomite.topology import changes, steps
 from trio_dynomite.topology.partitioner import SLOT_COUNT
-from trio_dynomite.topology.plan import OWNED, TARGET, Plan, Share, decode_plan, slot_counts
+from trio_dynomite.topology.plan import OWNED, TARGET, Plan, Share, decode_plan
 from trio_dynomite.topology.planner import owners_of
 
 PLACES = [("dc1", f"rack{number}") for number in (1, 2, 3)]
@@ -84,7 +84,7 @@ def test_shares_become_equal_with_the_fewest_moves(history: list[tuple[str, int,
     for rack in plan.racks().values():
         total = sum([one.weight for one in rack if not one.is_leaving])
         exact = {one.name: 0 if one.is_leaving else FEW * one.weight / total for one in rack}
-        owned, target = slot_counts(rack, OWNED), slot_counts(rack, TARGET)
+        owned, target = plan.slot_counts(rack, OWNED), plan.slot_counts(rack, TARGET)
         assert all([abs(target[name] - exact[name]) < 1 for name in exact])
         # Each node keeps what its share rounded down allows, and as many as possible one slot more.
         spare = FEW - sum(map(int, exact.values()))
@@ -101,7 +101,7 @@ def test_all_moves_end_one_rack_after_the_other_and_keep_the_replicas(
 ) -> None:
     plan = finished(after(history))
 
-    assert [sum(slot_counts(rack, OWNED).values()) for rack in plan.racks().values()] == [FEW] * 3
+    assert [sum(plan.slot_counts(rack, OWNED).values()) for rack in plan.racks().values()] == [FEW] * 3
 
 
 def test_joining_node_keeps_its_highest_slots_when_more_nodes_join() -> None:
@@ -121,7 +121,7 @@ def test_joining_node_keeps_its_highest_slots_when_more_nodes_join() -> None:
 def test_the_largest_share_is_near_the_mean(size: int) -> None:
     plan = first(SLOT_COUNT).with_shares([Share(f"new{number}", PLACES[0]) for number in range(1, size)])
 
-    counts = slot_counts(changes.rebalance(plan, {}).racks()[PLACES[0]], TARGET)
+    counts = plan.slot_counts(changes.rebalance(plan, {}).racks()[PLACES[0]], TARGET)
 
     assert max(counts.values()) <= 1.02 * SLOT_COUNT / size
 
@@ -193,7 +193,7 @@ def test_a_cancel_restores_the_weights_of_racks_that_have_not_switched() -> None
 def test_a_node_that_replaces_a_leaving_one_gets_its_weight() -> None:
     plan = changes.take_place(changes.remove(with_pairs(), ["second0"]), "a", PLACES[0], "second0")
 
-    assert slot_counts(plan.racks()[PLACES[0]], TARGET) == {"a": 12288, "rack1": 4096, "second0": 0}
+    assert plan.slot_counts(plan.racks()[PLACES[0]], TARGET) == {"a": 12288, "rack1": 4096, "second0": 0}
 
 
 def test_a_replacement_can_be_repeated_right_after_it_was_cancelled() -> None:

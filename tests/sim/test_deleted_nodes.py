@@ -118,6 +118,7 @@ def test_one_wrong_file_deletes_no_node() -> None:
 
     assert story.stage.cluster.info("a1")["ring"] == story.stage.cluster.info("b1")["ring"]
     assert "move_stuck" in story.stage.cluster.problems("b1")
+    assert "rebalance" not in str(story.stage.cluster.status("b1")["problems"])
 
 
 def test_a_node_with_the_new_list_does_not_wait_for_unknown_writes_of_the_former_ring() -> None:

@@ -342,3 +342,14 @@ def test_a_taken_token_is_not_granted_through_another_new_node():
     assert owners(cluster) == "a1 b1"
     assert not cluster.accepts_clients("a0")
     assert is_readable(cluster)
+
+
+def test_status_shows_edited_tokens_from_the_moment_at_which_their_node_serves():
+    cluster = filled("a1 b1 c1")
+    cluster.configure({"nodes.c1.tokens": (40,)})
+    cluster.kill("c1")
+    cluster.start("c1")
+    cluster.wait_until(lambda: cluster.accepts_clients("c1"), every_s=0.001)
+
+    assert not cluster.logged("plan.adopted", "c1")
+    assert "slots_moving" in cluster.problems("c1")

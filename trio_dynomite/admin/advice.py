@@ -408,8 +408,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{name} reports a stuck move of slots",
             "{raw_reason}.",
-            "It goes on by itself afterwards. To leave the slots where they are, undo the edit of the file,"
-            " or run:",
+            "It goes on by itself afterwards. To leave the slots where they are:",
             ("rebalance", "--cancel"),
         ),
         "share_refused": Advice(
@@ -428,7 +427,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{everybody} have different rings or lists",
             "They know different nodes or tokens, or an edit of [[nodes]] has not reached all of them.",
-            "Restart all of them with the same configuration. To see the ring of each:",
+            "Give all of them the same file, and send them SIGHUP or restart them. To see the ring of each:",
             "CLUSTER NODES",
         ),
         "tombstones_held": Advice(
@@ -440,12 +439,21 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
     }
 )
 """By the kind of trouble."""
+_WITHOUT_PLANNER = MappingProxyType(
+    {
+        "slots_moving": "To leave the slots where they are, undo the change.",
+        "move_stuck": "It goes on by itself afterwards. To leave the slots where they are, undo the change.",
+    }
+)
+"""The advice if the files give the ring, so that `rebalance` would be refused."""
 
 
-def advice_for(name: str, trouble: Trouble) -> Advice:
+def advice_for(name: str, trouble: Trouble, *, follows_files: bool = False) -> Advice:
     """Return the texts for a trouble of the node `name`. Its kind must be in `ADVICE`."""
     facts = _facts(name, trouble)
     advice = Advice(*[_filled(part, facts) for part in astuple(ADVICE[trouble.kind])])
+    if follows_files and trouble.kind in _WITHOUT_PLANNER:
+        return evolve(advice, advice=_WITHOUT_PLANNER[trouble.kind], command="")
     is_urgent = trouble.kind == "certificate_expires" and trouble.figure <= _DAYS_TO_ACT
     return evolve(advice, severity=CRITICAL) if is_urgent else advice
 

@@ -31,8 +31,8 @@ def _why_no_tokens(engine: Engine) -> str:
     if names := ", ".join(from_file.with_other_list):
         return f"other nodes must restart with this node in [[nodes]] ({names})"
     plan, node = engine.roster.members.table.plans.plan, engine.node
-    if plan is not None and (node.datacenter, node.rack) in plan.incomplete:
-        return why_incomplete((node.datacenter, node.rack))
+    if plan is not None and node.place in plan.incomplete:
+        return why_incomplete(node.place)
     doing = learning.obstacle or (
         _HAS_COPIED if learning.slots and learning.has_copied else "copies the slots of its tokens"
     )

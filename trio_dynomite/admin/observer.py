@@ -81,7 +81,9 @@ class Observer:
         listed = frozenset([node.name for node in server.settings.nodes if node.may_be_first])
         engines = [server.settings.engine_of(node) for node in server.settings.nodes]
         has_servers = any([name in kinds.SERVED for name in engines])
-        settings = Settings(server.settings.hints.max_window, listed, has_servers)
+        settings = Settings(
+            server.settings.hints.max_window, listed, has_servers, engine.moves.from_file.decides
+        )
         result["problems"] = find_problems(result, troubles, settings)
         result["status"] = status_of(result["problems"])
         return result

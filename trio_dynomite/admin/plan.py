@@ -16,7 +16,7 @@ from trio_dynomite.admin.states import refuse_if_starting
 from trio_dynomite.config.kinds import PRIMARIES
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.topology import changes
-from trio_dynomite.topology.plan import OWNED, TARGET, Plan, moves_between, slot_counts
+from trio_dynomite.topology.plan import OWNED, TARGET, Plan
 
 if TYPE_CHECKING:
     from starlette.requests import Request
@@ -114,7 +114,7 @@ def _edited(
     weights = _weights(asked)
     for name in _names(asked, "add"):
         if name in members:
-            place = members[name].datacenter, members[name].rack
+            place = members[name].place
         elif asked.get("preview") and "rack" in asked:
             place = asked.get("datacenter", "dc1"), asked["rack"]
         else:
@@ -147,8 +147,8 @@ def summary(plan: Plan) -> dict[str, Any]:
     """The plan for programs and the command line."""
     nodes, moving = list[dict[str, Any]](), 0
     for (datacenter, name), rack in plan.racks().items():
-        owned, target = (slot_counts(rack, layout, plan.ring_size) for layout in (OWNED, TARGET))
-        moving += sum([len(move.slots) for move in moves_between(rack, OWNED, TARGET, plan.ring_size)])
+        owned, target = (plan.slot_counts(rack, layout) for layout in (OWNED, TARGET))
+        moving += sum([len(move.slots) for move in plan.moves_between(rack, OWNED, TARGET)])
         nodes += [
             {"name": one.name, "datacenter": datacenter, "rack": name, "weight": one.weight}
             | {"slots": owned[one.name], "target_slots": target[one.name], "is_leaving": one.is_leaving}

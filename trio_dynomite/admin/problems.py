@@ -61,6 +61,8 @@ class Settings:
     """The nodes that the cluster's file is known to list. Others may have their own, from `join`."""
     has_storage_servers: bool = False
     """A node that has lost its server closes its ports, so its peers cannot tell it from one that ended."""
+    follows_files: bool = False
+    """The files give the ring, and not the planner."""
 
 
 def status_of(problems: Sequence[Problem]) -> str:
@@ -81,7 +83,7 @@ def find_problems(
     found = [
         *missing,
         *_not_serving(document, troubles),
-        *_troubles(document, troubles),
+        *_troubles(document, troubles, settings),
         *_mixed_versions(document),
     ]
     return sorted(found, key=lambda problem: (_ORDER.index(problem["severity"]), -problem["since"]))
@@ -331,7 +333,9 @@ def _mixed_versions(document: Document) -> Iterator[Problem]:
 # Problems that nodes report
 
 
-def _troubles(document: Document, troubles: Mapping[str, Sequence[Trouble]]) -> Iterator[Problem]:
+def _troubles(
+    document: Document, troubles: Mapping[str, Sequence[Trouble]], settings: Settings
+) -> Iterator[Problem]:
     can_all = all([each["readable_ratio"] == each["writable_ratio"] == 1 for each in document["datacenters"]])
     up = {node["name"]: node for node in document["nodes"] if node["liveness"] == "up"}
     found = [(name, trouble) for name, reported in troubles.items() for trouble in reported]
@@ -352,7 +356,7 @@ def _troubles(document: Document, troubles: Mapping[str, Sequence[Trouble]]) -> 
         if kind in _SHARED and kind in shown:
             continue
         shown.add(kind)
-        severity, *texts = astuple(advice_for(name, trouble))
+        severity, *texts = astuple(advice_for(name, trouble, follows_files=settings.follows_files))
         nodes = trouble.nodes if kind in _OF_OTHERS else [name, *trouble.nodes]
         yield _problem(kind, severity, nodes, trouble.since, *texts)
 

@@ -75,6 +75,11 @@ class Member:
         return Node(**{name: getattr(self, name) for name in _OF_NODE})
 
     @property
+    def place(self) -> tuple[str, str]:
+        """Its datacenter and its rack."""
+        return self.datacenter, self.rack
+
+    @property
     def precedence(self) -> tuple[int, int]:
         """The version: a higher one replaces a lower one."""
         return self.incarnation, self.status

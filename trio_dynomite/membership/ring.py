@@ -17,7 +17,7 @@ def nodes_of(members: Iterable[Member]) -> list[Node]:
     for member in sorted(members, key=lambda member: member.name):
         if member.status is Status.FORGOTTEN:
             continue
-        place = (member.datacenter, member.rack)
+        place = member.place
         tokens = [token for token in member.tokens if (*place, token) not in taken]
         taken.update([(*place, token) for token in tokens])
         nodes.append(evolve(member.node, tokens=tuple(tokens)))
@@ -61,7 +61,7 @@ def why_not_beside(member: Member, others: Iterable[Member], ring_size: int) -> 
         if other.node.id == member.node.id:
             return f"{member.name!r} has the same 32-bit id as {other.name!r}; choose another name"
         shared = {*other.tokens, *other.pending} & {*member.tokens, *member.pending}
-        if shared and (other.datacenter, other.rack) == (member.datacenter, member.rack):
+        if shared and other.place == member.place:
             return (
                 f"token {min(shared)} in {other.datacenter}/{other.rack} belongs to {other.name}: give"
                 f" nodes of one rack different tokens, or remove {other.name} with CLUSTER FORGET"

@@ -22,16 +22,47 @@ from trio_dynomite.protocol.replies import OK, error, simple
 from trio_dynomite.server.answers.config import rewrite
 from trio_dynomite.server.answers.config.kept import PARAMETERS
 from trio_dynomite.server.answers.config.reload import missing_events, put_in_force
+from trio_dynomite.server.server import Server
 from trio_dynomite.storage.last_run import boot_id
+from trio_dynomite.topology.listed import NONE_STAYS, digest_of
 from trio_dynomite.wording import quoted_value
 
 log = get_logger()
 _USERS = ("access.requirepass", "access.users")
 """The settings that define users. Another node may have written the one that a rewrite leaves alone."""
+_NODES = "nodes"
 _UNREADABLE = (
     "it has a mistake, or cannot be read: the old settings and passwords stay, and the node would not"
     " start again"
 )
+
+
+def apply(server: Server, before: Settings, now: Settings) -> list[tuple[Change, str]]:
+    """Like `put_in_force`, and also take an edited `[[nodes]]`.
+
+    Restarts in turn would do that, too. But beside a dead node, each would cost its keys their quorum."""
+    outcomes, members, nodes = put_in_force(server, before, now), server.engine.roster.members, now.members
+    listed = members.table.listed
+    if (
+        members.table.has_seeds
+        or now.cluster.seeds is not None
+        or digest_of(nodes) == digest_of(listed.values())
+    ):
+        return outcomes
+    if now.cluster != server.settings.cluster:
+        why = "[cluster] has changed, too"
+    elif now.string_max < server.settings.string_max:
+        why = "the limit for strings becomes lower"
+    elif not (why := members.table.why_not_relist(nodes)):
+        members.table.relist(nodes)
+        members.stored.keep()
+        if server.engine.roster.has_served:  # or its store may be unread; the initial sync ends with this
+            server.engine.roster.identity.keep()
+        server.settings = evolve(server.settings, nodes=now.nodes)
+    names = [node.name for node in nodes]
+    parts = {f"{_NODES}.{name}{key}" for name in (*listed, *names) for key in ("", ".tokens")}
+    edit = Change(_NODES, list(listed), names), why and f"the edit needs a restart, because {why}"
+    return [*[one for one in outcomes if one[0].setting not in parts], edit]
 
 
 @define(eq=False)
@@ -58,10 +89,11 @@ class Reload:
 
     def begin(self, node: NodeProcess) -> None:
         """Follow a node that starts, with the settings of the process's start."""
-        self.node = node
+        # The last run has the list that is in force. The file may have one that was refused.
+        last, self.node = (self.node or node).server.settings, node
         node.server.troubles.reasons["reload_failed"] = lambda: self._failure
         node.server.troubles.reasons["events_overridden"] = lambda: missing_events(node.server, self.settings)
-        put_in_force(node.server, self.started_with, self.settings)
+        apply(node.server, self.started_with, evolve(self.settings, cluster=last.cluster, nodes=last.nodes))
         if self.file is not None:
             node.server.users.file_id = self.file.access_id(boot_id() or socket.gethostname())
             node.server.rewrite = partial(self._rewrite, node, self.file)
@@ -79,6 +111,9 @@ class Reload:
             self._failure = _UNREADABLE  # the details may quote a secret
             return
         self._failure = ""
+        if self.name not in [node.name for node in settings.nodes]:
+            self._note_deleted(settings)
+            return
         while self.node is not None and self.node.hub.is_closed:
             self._has_begun = trio.Event()
             await self._has_begun.wait()
@@ -88,10 +123,12 @@ class Reload:
             if self.node.certificates is not None:
                 self.node.certificates.wake.set()
             server = self.node.server
-            self.node.hub.turn(lambda: outcomes.extend(put_in_force(server, before, settings)))
+            self.node.hub.turn(lambda: outcomes.extend(apply(server, before, settings)))
         if refused := [change.setting for change, why in outcomes if why and change.setting in PARAMETERS]:
             self.settings = _with(settings, before, refused)  # so that the next SIGHUP tries again
             self._failure = f"the old value stays for {', '.join(refused)}"
+        if why := next((why for change, why in outcomes if change.setting == _NODES), ""):
+            self._failure = why
         log.info("configuration read again", changes=len(outcomes))
         for change, why in outcomes:
             shown = {} if change.is_secret else {"before": _shown(change.before), "now": _shown(change.now)}
@@ -101,7 +138,18 @@ class Reload:
                 log.info("setting changed", setting=change.setting, **shown)
 
     def _read(self) -> Settings:
-        return descriptors.fitted(self.read().of_node(self.name))
+        settings = self.read()
+        is_listed = self.name in [node.name for node in settings.nodes]
+        return descriptors.fitted(settings.of_node(self.name)) if is_listed else settings
+
+    def _note_deleted(self, settings: Settings) -> None:
+        """Keep the settings of a node that the file lacks. It must run on, to hand its keys over."""
+        staying = {node.name for node in settings.nodes} & {node.name for node in self.settings.nodes}
+        if staying or settings.cluster.seeds is not None:
+            log.info("the file no longer lists this node: its settings stay as they are")
+        else:
+            self._failure = NONE_STAYS
+            log.error("configuration not read again: all stays as it is", reason=NONE_STAYS)
 
     # CONFIG REWRITE
 

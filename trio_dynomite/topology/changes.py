@@ -31,15 +31,18 @@ def join(
 def with_new_rack(plan: Plan, share: Share, rack_size: int | None) -> Plan:
     """Add a share, whose rack may be new.
 
-    A new rack waits for more nodes, or its first one would get all keys. It is complete when it is as large
-    as the smallest rack, or has the `rack_size` that the node expects."""
+    A new rack waits for more nodes, or its first one would get all keys. It is complete when it has the
+    `rack_size` that the node's file lists, or is as large as the smallest rack. The latter does not cut a
+    list of tokens short, since only the planner would divide the rack evenly among fewer nodes."""
     place = share.place
-    if all([one.is_leaving and not one.tokens for one in plan.racks().get(place, [])]):
-        plan = replace(plan, incomplete=tuple(sorted({*plan.incomplete, place})))
+    is_new = all([one.is_leaving and not one.tokens for one in plan.racks().get(place, [])])
     plan = plan.with_shares([share])
-    if rack_size is not None and len(_staying(plan.racks()[place])) >= rack_size:
-        plan = replace(plan, incomplete=tuple([one for one in plan.incomplete if one != place]))
-    return _without_needless_waits(plan)
+    sizes = [] if rack_size is None else [rack_size]
+    if not (sizes and plan.follows_files):
+        sizes.append(_smallest(plan))
+    waits = (is_new or place in plan.incomplete) and len(_staying(plan.racks()[place])) < min(sizes)
+    others = {*plan.incomplete} - {place}
+    return replace(plan, incomplete=tuple(sorted(others | {place} if waits else others)))
 
 
 def take_place(plan: Plan, name: str, place: Place, old: str) -> Plan:
@@ -140,11 +143,17 @@ def forget(plan: Plan, names: Collection[str]) -> Plan:
 
 
 def _without_needless_waits(plan: Plan) -> Plan:
-    """Let the new racks copy that are as large as the smallest rack."""
-    sizes = {place: len(_staying(rack)) for place, rack in plan.racks().items()}
-    copies = {share.place for share in plan.shares if share.tokens}
-    smallest = min(filter(None, [sizes[place] for place in copies]), default=0)
-    return replace(plan, incomplete=tuple([place for place in plan.incomplete if sizes[place] < smallest]))
+    """After nodes have left, let the new racks copy that are as large as the smallest rack."""
+    racks, smallest = plan.racks(), _smallest(plan)
+    return replace(
+        plan, incomplete=tuple([one for one in plan.incomplete if len(_staying(racks[one])) < smallest])
+    )
+
+
+def _smallest(plan: Plan) -> int:
+    """Return the number of staying nodes in the smallest rack that has a copy of the keys."""
+    copies = [rack for rack in plan.racks().values() if any([share.tokens for share in rack])]
+    return min(filter(None, [len(_staying(rack)) for rack in copies]), default=0)
 
 
 def _staying(shares: Iterable[Share]) -> list[Share]:

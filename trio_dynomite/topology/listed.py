@@ -12,15 +12,15 @@ from trio_dynomite.model import Node
 from trio_dynomite.topology.changes import PlanError, with_new_rack
 from trio_dynomite.topology.plan import Place, Plan, Share
 
-
-def place_of(node: Node) -> Place:
-    """Return the datacenter and the rack of a node."""
-    return node.datacenter, node.rack
+NONE_STAYS = (
+    "[[nodes]] keeps no node of the cluster, so the new nodes would begin an empty one: first add them, and"
+    " delete the former ones in a second edit"
+)
 
 
 def digest_of(nodes: Iterable[Node]) -> int:
     """Return a positive number that is equal for lists that give the same ring."""
-    text = repr(sorted([(node.name, *place_of(node), node.tokens) for node in nodes]))
+    text = repr(sorted([(node.name, *node.place, node.tokens) for node in nodes]))
     return int(xxhash.xxh3_64_intdigest(text.encode())) >> 1 | 1
 
 
@@ -29,7 +29,7 @@ def renamed_places(shares: Collection[Share], nodes: Iterable[Node]) -> dict[Pla
 
     Raises PlanError if it moves a node to other racks or datacenters: a share cannot be in two at once."""
     before = {share.name: share.place for share in shares}
-    staying = [(node.name, before[node.name], place_of(node)) for node in nodes if node.name in before]
+    staying = [(node.name, before[node.name], node.place) for node in nodes if node.name in before]
     datacenters = {old[0]: new[0] for _, old, new in staying}
     places = {old: (datacenters.get(old[0], old[0]), old[1]) for old in before.values()}
     places |= {old: new for _, old, new in staying}
@@ -51,14 +51,14 @@ def with_list(plan: Plan, nodes: Collection[Node], *, spreads: bool) -> Plan:
         one.name: replace(one, place=places[one.place], target=(), is_leaving=True) for one in plan.shares
     }
     for node in [node for node in nodes if node.tokens]:
-        share = shares.get(node.name) or Share(node.name, place_of(node))
+        share = shares.get(node.name) or Share(node.name, node.place)
         shares[node.name] = replace(share, target=node.tokens, is_leaving=False)
     return replace(plan.with_shares(shares.values()), incomplete=(), spreads=spreads, follows_files=True)
 
 
 def with_tokens(plan: Plan, node: Node, rack_size: int | None) -> Plan:
-    """Aim at the tokens of one node. A new rack waits for `rack_size` nodes, or as after `changes.join`."""
-    place = place_of(node)
+    """Aim at the tokens of one node. `rack_size` is as for `with_new_rack`."""
+    place = node.place
     for other in plan.racks().get(place, []):
         if other.name != node.name and (taken := set(other.target).intersection(node.tokens)):
             raise PlanError(
@@ -67,8 +67,4 @@ def with_tokens(plan: Plan, node: Node, rack_size: int | None) -> Plan:
                 " first give one node a free one"
             )
     share = replace(plan.share(node.name) or Share(node.name, place), target=node.tokens, is_leaving=False)
-    changed = replace(with_new_rack(plan, share, rack_size), follows_files=True)
-    is_new = place in plan.incomplete or place not in plan.racks()
-    if is_new and len(changed.racks()[place]) < (rack_size or 0):
-        return replace(changed, incomplete=tuple(sorted({*changed.incomplete, place})))
-    return changed
+    return with_new_rack(replace(plan, follows_files=True), share, rack_size)

@@ -82,13 +82,18 @@ class Plan(msgspec.Struct, array_like=True, frozen=True):
     follows_files: bool = False
     """The nodes' files give the targets, not the planner."""
     ring_size: int = 0
-    """The number of positions, if these are not the slots."""
+    """The stored form of `positions`: 0 for the slots, as in the plans of 0.3.0."""
+
+    @property
+    def positions(self) -> int:
+        """The number of positions on the ring."""
+        return self.ring_size or SLOT_COUNT
 
     @classmethod
     def of(cls, nodes: Iterable[Node], origin: int, *, spreads: bool) -> Plan:
         """Describe the ring of these nodes."""
         shares = [
-            Share(node.name, (node.datacenter, node.rack), 1, node.tokens, node.tokens, node.tokens)
+            Share(node.name, node.place, 1, node.tokens, node.tokens, node.tokens)
             for node in nodes
             if node.tokens
         ]
@@ -136,7 +141,30 @@ class Plan(msgspec.Struct, array_like=True, frozen=True):
     def moves(self) -> list[Move]:
         """Return the slots that are being copied."""
         racks = [rack for place, rack in self.racks().items() if place not in self.incomplete]
-        return [move for rack in racks for move in moves_between(rack, OWNED, TARGET, self.ring_size)]
+        return [move for rack in racks for move in self.moves_between(rack, OWNED, TARGET)]
+
+    def slot_counts(self, rack: Collection[Share], layout: Layout) -> dict[str, int]:
+        """Return how many slots each node of a rack has. A divided one counts for all its owners."""
+        counts = dict.fromkeys([share.name for share in rack], 0)
+        for positions, name in stretches(rack, layout, self.positions):
+            counts[name] += len(self._slots_of(positions[0], positions[-1]))
+        return counts
+
+    def _slots_of(self, first: int, last: int) -> range:
+        size = self.positions // SLOT_COUNT or 1
+        return range(first // size, last // size + 1)
+
+    def moves_between(self, rack: Collection[Share], before: Layout, after: Layout) -> Iterator[Move]:
+        """Iterate over the slots of a rack whose owners differ in two layouts."""
+        if all([before(share) == after(share) for share in rack]) or not any(map(after, rack)):
+            return
+        old, new = (Rack.of("", {share.name: layout(share) for share in rack}) for layout in (before, after))
+        first = 0
+        for last in sorted({*old.tokens, *new.tokens, self.positions - 1}):
+            source = old.owner(last) if old.tokens else None
+            if source != new.owner(last):
+                yield Move(self._slots_of(first, last), source, new.owner(last))
+            first = last + 1
 
     def voters(self) -> list[str]:
         """Return the owners that decide on the next version: an odd number, spread over the racks."""
@@ -158,44 +186,17 @@ def _in_turn(lists: Iterable[list[T]]) -> list[T]:
     return [item for items in zip_longest(*lists) for item in items if item is not None]
 
 
-def stretches(rack: Iterable[Share], layout: Layout, ring_size: int = 0) -> Iterator[tuple[range, str]]:
+def stretches(rack: Iterable[Share], layout: Layout, positions: int) -> Iterator[tuple[range, str]]:
     """Iterate over the positions of a rack in order, with their owners. A rack without tokens has none."""
     ends = sorted([(token, share.name) for share in rack for token in layout(share)])
     first = 0
-    for last, name in [*ends, ((ring_size or SLOT_COUNT) - 1, ends[0][1])] if ends else ():
+    for last, name in [*ends, (positions - 1, ends[0][1])] if ends else ():
         if first <= last:
             yield range(first, last + 1), name
         first = last + 1
 
 
-def slot_counts(rack: Collection[Share], layout: Layout, ring_size: int = 0) -> dict[str, int]:
-    """Return how many slots each node of a rack has. A divided one counts for all its owners."""
-    counts = dict.fromkeys([share.name for share in rack], 0)
-    for positions, name in stretches(rack, layout, ring_size):
-        counts[name] += len(_slots_of(positions[0], positions[-1], ring_size))
-    return counts
-
-
-def _slots_of(first: int, last: int, ring_size: int) -> range:
-    size = ring_size // SLOT_COUNT or 1
-    return range(first // size, last // size + 1)
-
-
-def moves_between(
-    rack: Collection[Share], before: Layout, after: Layout, ring_size: int = 0
-) -> Iterator[Move]:
-    """Iterate over the slots of a rack whose owners differ in two layouts."""
-    if all([before(share) == after(share) for share in rack]) or not any(map(after, rack)):
-        return
-    old, new = (Rack.of("", {share.name: layout(share) for share in rack}) for layout in (before, after))
-    first = 0
-    for last in sorted({*old.tokens, *new.tokens, (ring_size or SLOT_COUNT) - 1}):
-        source = old.owner(last) if old.tokens else None
-        if source != new.owner(last):
-            yield Move(_slots_of(first, last, ring_size), source, new.owner(last))
-        first = last + 1
-
-
+slot_counts = Plan.of((), 0, spreads=True).slot_counts  # FORWARDER: slot_counts -> Plan.slot_counts
 _decoder = msgspec.msgpack.Decoder(Plan)
 
 
@@ -206,7 +207,7 @@ def decode_plan(data: bytes) -> Plan:
         for (_, name), rack in plan.racks().items():
             for layout in (OWNED, TARGET, FORMER):
                 tokens = Rack.of(name, {share.name: layout(share) for share in rack}).tokens
-                if max(tokens, default=0) >= (plan.ring_size or SLOT_COUNT):
+                if max(tokens, default=0) >= plan.positions:
                     raise ValueError(f"token {max(tokens)} is not on the ring")
     except (ValueError, RecursionError) as error:
         raise ProtocolError(f"not a plan: {error}") from None

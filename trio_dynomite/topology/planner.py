@@ -38,7 +38,7 @@ def _with_even_rack(plan: Plan, place: Place) -> Plan:
 
 def with_even_shares(nodes: Sequence[Node], weights: Mapping[str, int]) -> list[Node]:
     """Return the nodes with the tokens that they have when all have joined."""
-    shares = [Share(node.name, (node.datacenter, node.rack), weights[node.name]) for node in nodes]
+    shares = [Share(node.name, node.place, weights[node.name]) for node in nodes]
     plan = Plan(0, 0, spreads=True, shares=()).with_shares(shares)
     targets = {share.name: share.target for share in balanced(plan, plan.racks()).shares}
     return [evolve(node, tokens=targets[node.name]) for node in nodes]
@@ -57,7 +57,9 @@ def with_target(plan: Plan, rack: Sequence[Share], target: Owners) -> Plan:
 
 def owners_of(rack: Sequence[Share], layout: Layout) -> Owners:
     """Return the owner of each slot in a layout."""
-    return [name for slots, name in stretches(rack, layout) for _ in slots] or [_NOBODY] * SLOT_COUNT
+    return [name for slots, name in stretches(rack, layout, SLOT_COUNT) for _ in slots] or [
+        _NOBODY
+    ] * SLOT_COUNT
 
 
 def _quotas(

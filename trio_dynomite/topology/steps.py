@@ -12,7 +12,7 @@ from attrs import frozen
 from msgspec.structs import replace
 
 from trio_dynomite.protocol.calls import Progress
-from trio_dynomite.topology.plan import FORMER, OWNED, TARGET, Layout, Place, Plan, Share, moves_between
+from trio_dynomite.topology.plan import FORMER, OWNED, TARGET, Layout, Place, Plan, Share
 
 
 @frozen
@@ -71,7 +71,7 @@ def _takers(plan: Plan, place: Place, before: Layout, after: Layout) -> list[str
     """Return the nodes that get slots of a rack. If the rack leaves, those that keep its keys."""
     rack, staying = plan.racks()[place], [share for share in plan.shares if not share.is_leaving]
     if any(map(after, rack)):
-        learners = {move.learner for move in moves_between(rack, before, after, plan.ring_size)}
+        learners = {move.learner for move in plan.moves_between(rack, before, after)}
         return [share.name for share in staying if share.name in learners]
     owners = [share for share in staying if share.tokens]
     return [share.name for share in [one for one in owners if one.place[0] == place[0]] or owners]

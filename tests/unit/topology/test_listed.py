@@ -70,3 +70,11 @@ def test_the_digest_of_a_list_ignores_its_order_and_addresses() -> None:
     moved = [evolve(node, host="other") for node in reversed(nodes(RING))]
 
     assert digest_of(moved) == digest_of(nodes(RING)) != digest_of(nodes(RING.replace(":9 ", ":8 ")))
+
+
+def test_a_node_of_one_new_rack_does_not_end_the_wait_of_another() -> None:
+    plan = Plan.of(nodes("a1:dc:a:99"), 100, spreads=True)
+    for node in nodes("c1:dc:c:9 d1:dc:d:9"):
+        plan = with_tokens(plan, node, 2)
+
+    assert plan.incomplete == (("dc", "c"), ("dc", "d"))

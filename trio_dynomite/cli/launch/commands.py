@@ -36,6 +36,9 @@ def run(options: argparse.Namespace) -> int:
             return check(settings)
         if options.command == "restore":
             return restore_one(settings, options)
+        from trio_dynomite.cli.launch.former_nodes import check_former_nodes
+
+        check_former_nodes(settings, options.file)
         if options.node is not None:
             return run_one(settings, options)
         return run_all(settings, options)

@@ -74,7 +74,7 @@ class Admission:
         if peer is None:
             return unknown_peer(name)
         node = peer.node
-        if (node.datacenter, node.rack) != (datacenter, rack):
+        if node.place != (datacenter, rack):
             return f"{name!r} is in {node.datacenter}/{node.rack} here, you say {datacenter}/{rack}"
         return None
 

@@ -164,7 +164,7 @@ class Founding:
         roster, own = self.roster, table.own
         if roster.has_served or table.plans.plan is not None:
             return False
-        is_here = (before.datacenter, before.rack) == (own.datacenter, own.rack)
+        is_here = before.place == own.place
         if not is_here or before.status is Status.FORGOTTEN or not before.tokens:
             return False
         # What only this node's file suggests does not count.

@@ -22,7 +22,6 @@ from trio_dynomite.topology.plan import (
     Plan,
     Share,
     decode_plan,
-    slot_counts,
     with_owner,
 )
 
@@ -79,7 +78,7 @@ class KnownPlan:
                 return str(refusal)
             return None
         share = plan and plan.share(member.name)
-        if not share or share.place == (member.datacenter, member.rack):
+        if not share or share.place == member.place:
             return None
         return (
             f"the ring's plan has {member.name} in {'/'.join(share.place)}, and its file in"
@@ -89,11 +88,11 @@ class KnownPlan:
 
     def facts(self) -> dict[str, int]:
         """The version, and this node's number of slots now and after the moves."""
-        share = self.plan and self.plan.share(self.me)
-        rack = self.plan.racks()[share.place] if self.plan and share else []
-        size = self.plan.ring_size if self.plan else 0
-        slots, target = (slot_counts(rack, layout, size).get(self.me, 0) for layout in (OWNED, TARGET))
-        return {"version": self.plan.version if self.plan else 0, "slots": slots, "target_slots": target}
+        plan, slots, target = self.plan, 0, 0
+        if plan is not None and (share := plan.share(self.me)):
+            rack = plan.racks()[share.place]
+            slots, target = (plan.slot_counts(rack, layout)[self.me] for layout in (OWNED, TARGET))
+        return {"version": plan.version if plan else 0, "slots": slots, "target_slots": target}
 
     def stored(self) -> bytes:
         """Encode everything for `recall`."""

@@ -12,7 +12,7 @@ The table neither stores nor sends anything.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from typing import TYPE_CHECKING
 
 import xxhash
@@ -160,6 +160,27 @@ class MemberTable:
         self.on_plan()
 
     # Without seeds
+
+    def why_not_relist(self, nodes: Collection[Node]) -> str:
+        """Why an edited list needs a restart; "" if it only adds and deletes nodes, or changes tokens."""
+        for node in nodes:
+            before = self.known[node.name].node if node.name in self.known else node
+            if evolve(before, tokens=node.tokens) != node:
+                return f"it changes the rack, host or ports of {node.name}"
+        return ""
+
+    def relist(self, nodes: Collection[Node]) -> None:
+        """Take an edited list with this node, as a restart would. It changes no owner of a known ring."""
+        is_ring, has_plan = self.has_only_file, self.plans.plan is not None
+        self.listed = {node.name: node for node in nodes}
+        self.plans.listed = self.listed.values()
+        for name in self.known.keys() - self.listed.keys():
+            if is_ring or not (has_plan or self.known[name].tokens):
+                del self.known[name]
+        for node in nodes:
+            member = self.known.get(node.name) or Member.of(evolve(node, tokens=()), 0)
+            self.put(evolve(member, tokens=node.tokens) if is_ring else member)
+        self.update_ring()
 
     def use_ring(self, members: list[Member]) -> None:
         """Without seeds, take the nodes and tokens of the plan, or else of `members`.

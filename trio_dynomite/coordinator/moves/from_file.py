@@ -25,7 +25,7 @@ from trio_dynomite.coordinator.moves.last_copy import why_needed
 from trio_dynomite.coordinator.moves.lost import force
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.coordinator.moves.voting import is_majority
-from trio_dynomite.topology.listed import digest_of, place_of, with_list, with_tokens
+from trio_dynomite.topology.listed import digest_of, with_list, with_tokens
 from trio_dynomite.topology.plan import Plan
 
 if TYPE_CHECKING:
@@ -49,7 +49,7 @@ class FromFile:
     obstacle: str = ""
     """Why it cannot be proposed."""
     with_other_list: list[str] = field(factory=list)
-    """The nodes that must first restart with the same `[[nodes]]`."""
+    """The nodes that must first read the same `[[nodes]]`."""
     needed: list[str] = field(factory=list)
     """The deleted nodes that are down, and may have writes that no other node has."""
     _deleted: list[str] = field(factory=list)
@@ -65,7 +65,7 @@ class FromFile:
             return True
         if members.table.plans.plan is not None and not members.table.plans.plan.follows_files:
             return False
-        rack = [one for one in roster.own.view.nodes.values() if place_of(one) == place_of(roster.node)]
+        rack = [one for one in roster.own.view.nodes.values() if one.place == roster.node.place]
         return roster.settings.has_tokens or roster.settings.rack_size == len(rack) == 1
 
     @property

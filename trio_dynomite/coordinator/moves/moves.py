@@ -100,7 +100,7 @@ class Moves:
         if plans.has_left or roster.settings.rack_size is None:
             return False
         plan = plan or self.proposals.current()
-        place, share = (node.datacenter, node.rack), plan.share(node.name)
+        place, share = node.place, plan.share(node.name)
         if share is not None and (share.is_leaving or place in plan.incomplete):
             return False
         return not any([one.tokens for one in plan.shares if one.place == place])
@@ -177,7 +177,7 @@ class Moves:
             return plan
         if (share := plan.share(node.name)) is not None and share.tokens:  # a removal goes on
             return plan
-        place = node.datacenter, node.rack
+        place = node.place
         if settings.replaces:
             return changes.take_place(plan, node.name, place, settings.replaces)
         # A file with tokens need not list the rest of its rack, and those of the chart do not.

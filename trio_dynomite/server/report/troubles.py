@@ -234,6 +234,8 @@ def _of_moves(engine: Engine) -> Iterator[Trouble]:
             sum([len(one.slots) for one in plan.moves()]),
         )
         yield Trouble("slots_moving", reason=f"slots to move: {slots:,}; nodes that leave: {leaving}")
+    elif moves.from_file.is_wanted and not moves.from_file.obstacle:
+        yield Trouble("slots_moving", reason="its file asks for a move of slots, which has yet to begin")
     if moves.obstacle and not moves.from_file.obstacle:
         yield Trouble("move_stuck", reason=moves.obstacle)
 
