@@ -353,3 +353,15 @@ def test_status_shows_edited_tokens_from_the_moment_at_which_their_node_serves()
 
     assert not cluster.logged("plan.adopted", "c1")
     assert "slots_moving" in cluster.problems("c1")
+
+
+def test_a_new_node_copies_first_even_if_it_accepts_a_loss():
+    cluster = filled()
+    add(cluster, "a2", 31)
+    cluster.configure({"storage.accept_loss": True}, on="a2")
+
+    cluster.start("a2")
+    cluster.wait(2)
+
+    assert is_copying(cluster, "a2")
+    assert owners(cluster) == "a1"

@@ -50,7 +50,7 @@ class Founding:
         table = self.table
         store, names = self.roster.store, [one.name for one in stored]
         is_old = names_no_members(store, stored)
-        if is_old or not store.capabilities.is_scannable or self.roster.settings.accepts_loss:
+        if is_old or not store.capabilities.is_scannable:
             return
         owners = [one for one in stored if one.tokens and one.status is not Status.FORGOTTEN]
         for one in [one for one in table.known.values() if one.tokens and one.name not in names]:
@@ -80,7 +80,7 @@ class Founding:
     @property
     def waits_for_owners(self) -> bool:
         """Whether this node must begin no ring, since it was new in a running cluster."""
-        return self._was_learner and self.table.may_be_owner
+        return self._was_learner and self.table.may_be_owner and not self.roster.settings.accepts_loss
 
     @property
     def begins_no_cluster(self) -> bool:
