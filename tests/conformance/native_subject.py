@@ -8,12 +8,12 @@ from typing import Any
 
 from attrs import define, field
 
+from tests.serving import serve_at_once
 from trio_dynomite.cluster.hints.queue import HintQueue
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Cluster, Limits, Settings
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import FIELDS
-from trio_dynomite.model import NodeState
 from trio_dynomite.network.hub.channel import Channel
 from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.node.raw import assemble
@@ -76,7 +76,7 @@ class NativeSubject:
         self.server, self.hub = raw.server, make_hub(raw, self._fail, self._read_clocks)
         self.memcached = Memcached(self.server, ITEM_MAX)
         assert (self.server.native is not None) is self.is_native
-        self.hub.turn(lambda: raw.engine.failover.set_state(NodeState.NORMAL))
+        self.hub.turn(lambda: serve_at_once(raw.engine))
         peer = raw.engine.roster.peers["n2"]
         peer.hints = self._hints = Hints(peer.hints)
 

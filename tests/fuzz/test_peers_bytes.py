@@ -6,7 +6,7 @@ import pytest
 
 from tests.fuzz.spoiling import RUNS, spoil, spoil_packed, spoilt, watched
 from tests.unit.cluster.peer_subject import A, B, Pair, Pipe, acquainted
-from trio_dynomite.cluster.acceptor import Acceptor
+from trio_dynomite.cluster.connections.incoming import Incoming
 from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import Level
@@ -56,7 +56,7 @@ def spoil_frame(rng: Random, frame: bytes) -> bytes:
     return frame[:head] + spoil_packed(rng, frame[head:])
 
 
-def hear(pair: Pair, name: str, hearer: Acceptor | Link, frame: bytes) -> None:
+def hear(pair: Pair, name: str, hearer: Incoming | Link, frame: bytes) -> None:
     """Run a turn in which a node receives a frame."""
     pair.turn(name, lambda: hearer.received(len(frame).to_bytes(HEAD, "big") + frame))
 
@@ -85,7 +85,7 @@ def test_nonsense_from_a_peer_ends_its_connection_at_most(opener: bool) -> None:
         said = [spoil_frame(rng, frame) for frame in rng.choices(frames, k=rng.randrange(1, 4))]
         with watched(f"seed {seed}: {said!r}"):
             for frame in said:
-                hear(pair, name, wire.acceptor if opener else wire.link, frame)
+                hear(pair, name, wire.incoming if opener else wire.link, frame)
             pair.wires.remove(wire)
             go_on(pair)
 
@@ -95,9 +95,9 @@ def test_nonsense_from_a_peer_ends_its_connection_at_most(opener: bool) -> None:
 
 def test_nonsense_from_a_stranger_ends_its_connection_at_most() -> None:
     pair, there, back = acquainted()
-    engine, known = pair.engines[B], there.acceptor
-    members = [encode_member(engine.roster.members.own)]
-    question = encode(Kind.MEMBERS, PROTOCOL, "demo", "slots/{}", members, engine.roster.identity.claim())
+    engine, known = pair.engines[B], there.incoming
+    members = [encode_member(engine.cluster.members.own)]
+    question = encode(Kind.MEMBERS, PROTOCOL, "demo", "slots/{}", members, engine.cluster.identity.claim())
     frames = [bodies(there.near.said)[0], bodies(back.near.said)[0], question[HEAD:]]
 
     for what, frame in spoilt(frames, spoil_frame):
@@ -105,7 +105,7 @@ def test_nonsense_from_a_stranger_ends_its_connection_at_most() -> None:
         near.far, far.far = far, near
         near.handler = there.link
         with watched(what):
-            far.handler = engine.roster.accept(far)
+            far.handler = engine.cluster.callers.accept(far)
             hear(pair, B, far.handler, frame)
             go_on(pair)
         assert known.peer is not None

@@ -150,14 +150,14 @@ async def test_hinted_handoff_keeps_hints_instead_of_delivering_them(cluster: Cl
         await assert_replicates(a, b)
         peer.hints.add(own_key(a).encode())
         await until(lambda: not peer.hints and not peer.is_delivering)
-        delivered = roster.delivery.sent_bytes
+        delivered = a.engine.cluster.delivery.sent_bytes
         assert delivered
 
         await cancel(a, "hinted handoff")
         peer.hints.add(own_key(a).encode())
         await heartbeats(a, peer)
-        assert (len(peer.hints), roster.delivery.sent_bytes) == (1, delivered)
-        assert roster.due_s > 0, "the node rests, although it has a hint"
+        assert (len(peer.hints), a.engine.cluster.delivery.sent_bytes) == (1, delivered)
+        assert a.engine.cluster.due_s > 0, "the node rests, although it has a hint"
         await assert_replicates(b, a)
 
 
@@ -195,14 +195,14 @@ async def test_read_repair_ends_its_comparisons_and_reads_continue(cluster: Clus
 async def test_failure_detection_cancels_the_scope_of_a_silent_peer(cluster: Cluster) -> None:
     async with running(cluster("ab", down_after="600ms")) as (a, b):
         roster, supervisor = a.engine.roster, a.supervisors.of_peer["b"]
-        peer, on_down, names = roster.peers["b"], roster.on_down, a.services.names
+        peer, on_down, names = roster.peers["b"], a.engine.cluster.detector.on_down, a.services.names
         scopes: list[trio.CancelScope] = []
 
         def note_scope(peer: Peer) -> None:
             scopes.append(supervisor.scope)
             on_down(peer)
 
-        roster.on_down = note_scope
+        a.engine.cluster.detector.on_down = note_scope
         await freeze(b)
         await until(lambda: scopes and peer.liveness is Liveness.DOWN)
         assert scopes[0].cancel_called

@@ -36,12 +36,14 @@ def restart(cluster: SimCluster, nodes: str = "") -> None:
 
 
 def delete(cluster: SimCluster, *keys: str) -> None:
-    """Delete keys one by one, and wait until their replicas have collected them."""
+    """Delete keys one by one, and wait until their replicas have collected them.
+
+    A round takes 7 s with five peers, and a second more for each comparison that finds a difference."""
     for key in keys:
         assert cluster.ask("a1", f"DEL {key}") == 1
         cluster.wait(0.1)
         cluster.wait_until(
-            lambda key=key: all(key not in cluster.stored_keys(name) for name in cluster.running), 8
+            lambda key=key: all(key not in cluster.stored_keys(name) for name in cluster.running), 12
         )
 
 

@@ -9,8 +9,6 @@ Graph = Mapping[str, set[str]]
 TANGLES = {
     "cli._nodes": 2,
     "network.hub.hub": 2,
-    "cluster.roster": 14,
-    "cluster.repair.anti_entropy": 4,
     "server.memcached.session": 5,
     "server.session": 23,
     "testing.simulation": 3,

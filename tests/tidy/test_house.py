@@ -43,10 +43,23 @@ def test_no_function_is_too_long() -> None:
     assert not long
 
 
-def test_only_the_holdings_change_themselves() -> None:
-    changers = ("add", "clear", "discard", "pop", "remove", "update")
-    change = re.compile(rf"holdings\.\w+( [|&+-]?= |\.({'|'.join(changers)})\()")
-    assert not [module.name for module in modules() if change.search(module.path.read_text(encoding="utf-8"))]
+def modules_with(pattern: str) -> set[str]:
+    return {one.name for one in modules() if re.search(pattern, one.path.read_text(encoding="utf-8"))}
+
+
+def test_the_state_of_a_replica_changes_only_by_its_own_methods() -> None:
+    changers = "add|clear|discard|pop|remove|update"
+    assert not modules_with(rf"\b(data_ring|sources)\.\w+( [|&+-]?= |\.({changers})\()")
+    assert not modules_with(r"evolve\([\w.]*own\.data|ReplicaState\(")
+
+
+def test_only_the_horizon_applies_the_cutoffs_of_other_nodes() -> None:
+    found = modules_with(r"\b(set_cutoff|raise_cutoff|drop_until|copy_afresh|RaiseCutoff)\(")
+    assert {name for name in found if name.startswith(("cluster.", "coordinator."))} == {
+        "cluster.recovery.horizon",
+        "cluster.recovery.collector",
+        "coordinator.loans.copies",  # its store is no replica
+    }
 
 
 def test_every_module_has_a_docstring() -> None:

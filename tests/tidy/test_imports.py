@@ -30,7 +30,20 @@ LAYERS: tuple[tuple[frozenset[str], ...], ...] = (
 
 FOLDERS = {
     "cli": ({"migration"}, {""}, {"launch"}),
-    "cluster": ({"hints"}, {"links"}, {"liveness"}, {"replication"}, {"recovery"}, {"map"}, {"", "repair"}),
+    "cluster": (
+        {"hints", "identity", "replica_state"},
+        {"links"},
+        {"liveness"},
+        {"replication"},
+        {"coordinator"},
+        {"roster"},
+        {"recovery"},
+        {"legacy"},
+        {"map"},
+        {"bootstrap", "repair"},
+        {"connections"},
+        {""},
+    ),
     "commands": ({""}, {"scripting"}),
     "coordinator": (
         {"requests", "routing", "counters"},
@@ -128,8 +141,8 @@ def test_a_part_may_import_only_lower_layers(importer: str, imported: str, allow
 
 def test_import_for_type_checking_is_no_import_at_run_time() -> None:
     link = next(module for module in modules() if module.name == "cluster.links.link")
-    assert "cluster.roster" not in link.imports()
-    assert "cluster.roster" in link.imports(has_types=True)
+    assert "cluster.replication.batch" not in link.imports()
+    assert "cluster.replication.batch" in link.imports(has_types=True)
     assert "protocol.frames" in link.imports()
 
 

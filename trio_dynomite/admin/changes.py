@@ -119,7 +119,7 @@ async def forget(site: Site, request: Request) -> Response:
     fields = await given(request, _FORGET)
     refuse_if_starting(site.engine)
     name, words = fields["node"], ["FORCE"] if fields.get("force") else []
-    members = site.engine.roster.members.table.known
+    members = site.engine.cluster.members.table.known
     if name not in members:
         raise RefusedError(
             404, f"there is no node {name[:60]!r}; the nodes are: {', '.join(sorted(members))}"

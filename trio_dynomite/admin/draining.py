@@ -41,10 +41,10 @@ async def drain(
         while to_serve(engine) or (to_repair(engine) and trio.current_time() < patient_until_s):
             turn(lambda: hurry_repair(engine))
             await trio.sleep(_REPAIR_POLL_S)
-    turn(lambda: engine.set_state(NodeState.STANDBY))
+    turn(lambda: engine.failover.set_state(NodeState.STANDBY))
     start_s = engine.turn.mono_s
     with trio.move_on_after(_FAREWELL_S):
-        while not engine.roster.have_heard_since(start_s):
+        while not engine.cluster.heartbeats.have_heard_since(start_s):
             await trio.sleep(_POLL_S)  # the hub has no event for it
     if stopping is not None:
         turn(partial(stopping.pause.begin, inf, is_for_all=True))
@@ -140,7 +140,7 @@ def _cut_off(engine: Engine) -> Iterator[Peer]:
     """Yield the replicas of the routes on which all that may be running are unreachable and lack writes.
 
     Functions are on all nodes, so for them, all peers are the replicas."""
-    if engine.roster.identity.is_durable:
+    if engine.cluster.identity.is_durable:
         return
     running = dict.fromkeys(
         [one for one in engine.roster.peers.values() if one.is_open or not _has_ended(one)]
@@ -161,7 +161,7 @@ def _has_ended(peer: Peer) -> bool:
 def _successors(engine: Engine, lacks: Callable[[Peer], bool]) -> list[Peer]:
     """Return the peers that lack something, of the routes on which no connected replica has everything."""
     roster, here = engine.roster, engine.node.datacenter
-    if roster.identity.is_durable:
+    if engine.cluster.identity.is_durable:
         return []
     behind = [peer for peer in roster.peers.values() if peer.is_open and lacks(peer)]
     found: set[Peer] = set()
@@ -187,7 +187,7 @@ def _awaits_writes(engine: Engine, peer: Peer, before_s: float = inf) -> bool:
         return False
     if peer.link.unacked_bytes and peer.link.lag_s(before_s) >= 0:
         return True
-    return bool(peer.hints and not engine.roster.delivery.outlasts_stop(peer))
+    return bool(peer.hints and not engine.cluster.delivery.outlasts_stop(peer))
 
 
 def _lacks_data(engine: Engine, peer: Peer) -> bool:
@@ -208,4 +208,4 @@ def _takes_over(engine: Engine, peer: Peer) -> bool:
 
 def _lost_hints(engine: Engine, peer: Peer) -> bool:
     can_repair = peer.is_open and engine.store.capabilities.is_scannable
-    return can_repair and peer.hints.is_incomplete and not engine.roster.identity.is_durable
+    return can_repair and peer.hints.is_incomplete and not engine.cluster.identity.is_durable

@@ -26,11 +26,11 @@ _NO_CLUSTER = "if no node has kept its data, delete `joins` or `replaces` from t
 def _why_no_tokens(engine: Engine) -> str:
     from_file, learning = engine.moves.from_file, engine.moves.learning
     if from_file.is_deleted:
-        has_left = engine.roster.members.table.plans.has_left
+        has_left = engine.cluster.members.table.plans.has_left
         return f"it was deleted from [[nodes]], and {'can be stopped' if has_left else 'hands its keys over'}"
     if names := ", ".join(from_file.with_other_list):
         return f"other nodes must restart with this node in [[nodes]] ({names})"
-    plan, node = engine.roster.members.table.plans.plan, engine.node
+    plan, node = engine.cluster.members.table.plans.plan, engine.node
     if plan is not None and node.place in plan.incomplete:
         return why_incomplete(node.place)
     doing = learning.obstacle or (
@@ -43,19 +43,19 @@ def why_not_ready(engine: Engine) -> str:
     """Why the node does not serve; "" when it does."""
     state = engine.own.state
     if state is NodeState.NORMAL and engine.moves.from_file.is_waiting:
-        return engine.roster.holdings.waits_for or _why_no_tokens(engine)
+        return engine.cluster.initial_sync.waits_for or _why_no_tokens(engine)
     if state is NodeState.NORMAL and engine.moves.awaits_rack:
         return "its rack has no copy of the keys yet"
     if state is NodeState.NORMAL:
         return "" if engine.table.routes[0].order else "its datacenter has no copy of the keys yet"
     if state is NodeState.INIT:
         return "starting: the node is opening its storage"
-    if state is NodeState.JOINING and engine.roster.identity.is_refused:
+    if state is NodeState.JOINING and engine.cluster.recognition.is_refused:
         peer = next(peer for peer in engine.roster.peers.values() if peer.refusal)
         return f"refused by {peer.name}: {peer.refusal}"
-    if engine.roster.holdings.waits_for:
-        return engine.roster.holdings.waits_for
-    members = engine.roster.members
+    if engine.cluster.initial_sync.waits_for:
+        return engine.cluster.initial_sync.waits_for
+    members = engine.cluster.members
     if state is NodeState.JOINING and not members.table.is_introduced and members.discovery.seeds.refusals:
         address, reason = min(members.discovery.seeds.refusals.items())
         return f"refused by the seed {joined(*address)}: {reason}"
@@ -65,9 +65,9 @@ def why_not_ready(engine: Engine) -> str:
         return f"joining: {members.discovery.waits_for or 'the node is waiting for its peers'}"
     if state is NodeState.STANDBY:
         return "drained or stopping: other nodes serve"
-    if engine.roster.clocks.is_off:
+    if engine.cluster.clocks.is_off:
         return "its clock differs from the others' by more than timeouts.max_clock_drift"
-    left = sum([sync.slots_left for sync in engine.roster.syncs])
+    left = sum([sync.slots_left for sync in engine.cluster.syncs])
     return f"syncing with other nodes: {counted(left, 'slot')} left"
 
 

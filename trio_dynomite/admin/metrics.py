@@ -122,7 +122,7 @@ class NodeCollector(Collector):
         )
 
     def _loans(self) -> Iterator[Metric]:
-        counters, loans = self.server.engine.counters, self.server.engine.recalls.loans
+        counters, loans = self.server.engine.counters, self.server.engine.store.hidden.loans
         totals = {
             "spanning_requests": ("Requests of clients on keys of several primaries", counters.spanning),
             "spanning_seconds": ("Time that those requests took", counters.spanning_s),

@@ -31,7 +31,7 @@ _CONFLICT = 409
 
 async def show(site: Site, request: Request) -> Response:
     """The plan that this node uses."""
-    plan = site.engine.roster.members.table.plans.plan
+    plan = site.engine.cluster.members.table.plans.plan
     return json_reply(summary(plan or _base(site)))
 
 
@@ -40,7 +40,7 @@ async def change(site: Site, request: Request) -> Response:
     asked, proposals = await given(request, _CHANGE), site.engine.moves.proposals
     refuse_if_starting(site.engine)
     plan, wanted = (
-        site.engine.roster.members.table.plans.plan,
+        site.engine.cluster.members.table.plans.plan,
         {field for field, value in asked.items() if value},
     )
     if plan is not None and plan.follows_files and plan.incomplete and wanted == {"rebalance"}:
@@ -48,7 +48,7 @@ async def change(site: Site, request: Request) -> Response:
             site, request, partial(Proposal, partial(replace, incomplete=()), needs_planner=False)
         )
     base, leavers = _base(site), _names(asked, "remove")
-    known = site.engine.roster.members.table.known
+    known = site.engine.cluster.members.table.known
     if not asked.get("ignore_unknown") and (unknown := [name for name in leavers if name not in known]):
         raise RefusedError(404, f"there is no node {unknown[0][:60]!r}")
     configured = await _configured_weights(site, [one for one in _names(asked, "add") if not base.share(one)])

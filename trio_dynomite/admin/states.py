@@ -25,10 +25,10 @@ def enter(engine: Engine, wanted: NodeState) -> None:
     NORMAL cannot be forced: the node enters it when it is synced. WRITES_ONLY and RESUMING first compare all
     data with the peers."""
     if wanted is NodeState.STANDBY:
-        engine.set_state(wanted)
+        engine.failover.set_state(wanted)
     elif wanted is not NodeState.NORMAL:
         for peer in engine.roster.peers.values():
             peer.unsync()
-        engine.set_state(wanted)
+        engine.failover.set_state(wanted)
     elif engine.own.state is NodeState.STANDBY:
-        engine.set_state(NodeState.RESUMING)
+        engine.failover.set_state(NodeState.RESUMING)

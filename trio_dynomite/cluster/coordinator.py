@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Protocol
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.data.effect import Flat
     from trio_dynomite.data.uses import Uses
     from trio_dynomite.model import NodeState
-    from trio_dynomite.protocol.messages import Accepts, Effects, Gap, GroupEntry, Report, RunEntry, Slots
+    from trio_dynomite.protocol.messages import Accepts, Effects, Gap, GroupEntry, RunEntry, Slots
 
 
 class Ring(Protocol):
@@ -120,7 +120,7 @@ class RecordGate(Protocol):
     def hold_page(self, peer: Peer, page: Slots, send: Callable[[], None], again: Callable[[], None]) -> None:
         """Like `hold_keys`, for a page of a sync. It may remove records."""
 
-    def fill_gaps(self, link: Link, gap: Gap) -> None:
+    def fill_gaps(self, peer: Peer, link: Link, gap: Gap) -> None:
         """Send a peer the records that it asks for."""
 
     def dropped(self, peer: Peer, effects: Flat) -> None:
@@ -164,94 +164,3 @@ class Coordinator(Protocol):
     @property
     def unsettled(self) -> RecordGate:
         """Lets records leave only when their writes are settled."""
-
-    # FORWARDER: all from here to the end of the file; the end of `coordinator/engine.py` has the new calls
-
-    @property
-    def is_changing(self) -> bool:
-        """Whether any part of the ring is still changing."""
-
-    def slots_held_by(self, peer: Peer) -> set[int]:
-        """Return this node's slots of which a peer is a present or a former replica."""
-
-    def needed_among(self, unread: list[Peer]) -> list[Peer]:
-        """Return those of these peers that this node must read after a change of the ring."""
-
-    def routes_changed(self, peer: Peer | None = None) -> None:
-        """Update all routes; or those of a peer that connected, disconnected or changed its state."""
-
-    def synced(self) -> None:
-        """Check which routes are ready, after this node has learned all that a peer knows."""
-
-    def accepts(self, peer: Peer) -> Accepts:
-        """Return where this node serves as a replica of `peer`, and since when."""
-
-    def needs_agreement_of(self, peer: Peer) -> bool:
-        """Whether this node must read a peer that does not serve, to act as a primary or to have quorums."""
-
-    def set_state(self, state: NodeState) -> None:
-        """Change this node's state."""
-
-    # Connections
-
-    def peer_heard(self, peer: Peer, report: Report) -> None:
-        """A peer greets, or answers with a new view. This node has not replied, nor renewed its lease."""
-
-    def peer_back(self, peer: Peer) -> None:
-        """A link has opened."""
-
-    def peer_gone(self, peer: Peer) -> None:
-        """A link has ended."""
-
-    def caller_gone(self, acceptor: Acceptor) -> None:
-        """A peer's connection to this node has ended."""
-
-    # Frames
-
-    def send_batches(self) -> None:
-        """Send all effects now, including those that are held back."""
-
-    def keys_to_fetch(self, groups: list[GroupEntry]) -> list[bytes]:
-        """Return the keys whose records should be in memory before these requests are served."""
-
-    def uses_to_fetch(self, groups: list[GroupEntry]) -> Uses:
-        """The same for their elements."""
-
-    def takes(self, size: int) -> bool:
-        """Whether to accept this many more bytes although storage cannot write them."""
-
-    def counts(self, token: int, effects: Flat) -> bool:
-        """Whether the acknowledgement of a frame counts: its sender was a valid primary."""
-
-    def merged(self, origin: int, effects: Flat, token: int, *, relay: bool) -> None:
-        """The effects of a frame are merged. `relay`: other racks of this datacenter need them, too."""
-
-    def accepted(self, peer: Peer, token: int, sent: Effects, *, has_gaps: bool) -> None:
-        """A guarded frame of this primary is merged. `has_gaps`: it or an earlier one is not complete yet."""
-
-    def accepted_unguarded(self, effects: Flat) -> None:
-        """Another frame of a primary is merged."""
-
-    def dropped(self, peer: Peer, effects: Flat) -> None:
-        """A peer has rejected a guarded frame, and has not merged it."""
-
-    def unreplicated(self, effects: Flat, acks: int) -> None:
-        """A link has ended when only so many replicas had acknowledged these writes at `DC_ONE`."""
-
-    def lent_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]]) -> list[int]:
-        """Return the places of a peer's questions for digests that are about lent keys."""
-
-    def fill_gaps(self, link: Link, gap: Gap) -> None:
-        """Send a peer the records that it asks for."""
-
-    def hold_keys(self, keys: Sequence[bytes], send: Callable[[], None], again: Callable[[], None]) -> None:
-        """Call `send` when the records just read of these keys may leave, or `again` to read them anew."""
-
-    def hold_page(self, peer: Peer, page: Slots, send: Callable[[], None], again: Callable[[], None]) -> None:
-        """Like `hold_keys`, for a page of a sync. It may remove records."""
-
-    def serve(self, acceptor: Acceptor, asked: list[RunEntry]) -> None:
-        """Serve the requests of a peer."""
-
-    def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
-        """Serve groups of requests that a peer forwards for its clients."""

@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
+from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
-from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
 from trio_dynomite.coordinator.failover import Failover
 from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
 from trio_dynomite.coordinator.replication.sending import Sender
@@ -38,11 +38,11 @@ class Adoption:
     """Changes the ring of one node."""
 
     roster: Roster
+    cluster: Cluster
     table: RouteTable
     sender: Sender
     failover: Failover
     unsettled: WriteGate
-    repair: AntiEntropy
     read_your_writes: ReadYourWrites
     on_adopted: Callable[[set[int]], None]
     """Called with the slots that this node had before."""
@@ -53,7 +53,7 @@ class Adoption:
         It takes one turn. A node that has not served yet takes the former ring from the plan, or else from
         the nodes that serve."""
         roster, me = self.roster, self.roster.node.name
-        joined = [roster.make_peer(node) for node in nodes if node.name not in (me, *roster.peers)]
+        joined = [self.cluster.make_peer(node) for node in nodes if node.name not in (me, *roster.peers)]
         names = {node.name for node in nodes}
         left = [peer for name, peer in roster.peers.items() if name not in names]
         for peer in left:
@@ -68,7 +68,7 @@ class Adoption:
         changes = {"joined": [peer.name for peer in joined], "left": [peer.name for peer in left]}
         roster.log("ring.adopted", epoch=view.epoch, members=len(nodes), ring=f"{view.ring:x}", **changes)
         for peer in joined:
-            roster.members.on_joined(peer)
+            self.cluster.members.on_joined(peer)
         for peer in left:
             self._let_go(peer)
 
@@ -80,18 +80,22 @@ class Adoption:
         roster = self.roster
         if roster.has_served:
             return self.table
-        members = roster.members
-        if members.plans.plan is not None:
-            serving = members.plans.nodes(members.known, FORMER)
-        elif not members.has_seeds:
+        members = self.cluster.members
+        if members.table.plans.plan is not None:
+            serving = members.table.plans.nodes(members.table.known, FORMER)
+        elif not members.table.has_seeds:
             return None
-        elif roster.holdings.ring is not None and view.ranges == self.table.view.ranges:
+        elif self.cluster.data_ring.ring is not None and view.ranges == self.table.view.ranges:
             return self.table  # no key moves, as when a member announces another port
         else:
             nodes = view.nodes.values()
-            serving = [one for one in nodes if members.state_of(members.known[one.name]) is NodeState.NORMAL]
+            serving = [
+                one
+                for one in nodes
+                if members.table.state_of(members.table.known[one.name]) is NodeState.NORMAL
+            ]
             racks = {one.rack for one in serving if one.tokens and one.datacenter == roster.node.datacenter}
-            if members.had_others and racks and roster.node.rack not in racks:
+            if members.table.old.had_others and racks and roster.node.rack not in racks:
                 serving.append(view.nodes[roster.node.name])  # it is upgraded, and no new replica
         if not any(node.tokens for node in serving):
             return None
@@ -115,17 +119,13 @@ class Adoption:
         roster.own.view = table.view
         roster.replica.forget_shared()
         if not is_same:
-            own = roster.replica.own_slots()
-            if own != held or any([route.is_replica and route.formers for route in table.routes]):
-                roster.own.has_all_data = False
-            roster.replica.regained |= own - held
-            if roster.has_served and roster.store.capabilities.is_scannable:
-                roster.own.has_unlearned |= bool(own - held - roster.replica.learned)
+            has_new_replicas = any([route.is_replica and route.formers for route in table.routes])
+            self.cluster.initial_sync.ring_changed(held, has_new_replicas=has_new_replicas)
             self.read_your_writes.forget()
-            self.repair.ring_changed()
+            self.cluster.repair.ring_changed()
             roster.own.primaries = []
-            roster.ring_changed()
-            roster.syncs.let_finish(primaries)
+            roster.report_ring()
+            self.cluster.syncs.let_finish(primaries)
         self.failover.routes_changed()
         self.unsettled.ring_changed()
         self.on_adopted(held)
@@ -142,5 +142,5 @@ class Adoption:
         peer.liveness = Liveness.DOWN
         roster.broadcasts.peer_changed(peer)
         peer.hints.clear()
-        roster.clocks.forget(peer.name)
-        roster.members.on_left(peer)
+        self.cluster.clocks.forget(peer.name)
+        self.cluster.members.on_left(peer)

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
+from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.cluster.links.broadcast import Common, Topic
-from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
 from trio_dynomite.coordinator.adoption import Adoption
 from trio_dynomite.coordinator.all_keys.survey import Surveyor
 from trio_dynomite.coordinator.all_keys.walk import Walker
@@ -50,22 +49,19 @@ from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.replication.verdicts import Verdicts
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
-from trio_dynomite.coordinator.routing.lag import Lag
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
 from trio_dynomite.protocol.frames import LOANS_IN_USE, Ability
 
-if TYPE_CHECKING:
-    from trio_dynomite.cluster.roster import Roster
 
-
-def assemble_engine(roster: Roster, deadlines: Deadlines, load: Load, repair: AntiEntropy) -> Engine:
+def assemble_engine(cluster: Cluster, deadlines: Deadlines, load: Load) -> Engine:
     """Make an engine whose records are in memory. `Dispatcher.use` gives it another backend."""
+    roster = cluster.roster
     table = make_routes(roster.own.view, roster.node, roster.peers, roster.keyspace)
-    engine = roster.coordinator = Engine(roster, table, deadlines, load, repair)
+    engine = roster.coordinator = Engine(roster, cluster, table, deadlines, load, cluster.repair)
     engine.common = Common(roster.broadcasts, roster.keyspace.clock)
     able = roster.store.capabilities
-    unsettled = _make_unsettled(roster, table, engine.common) if able.has_stamps else None
+    unsettled = _make_unsettled(cluster, table, engine.common) if able.has_stamps else None
     engine.unsettled = unsettled or WriteGate(roster)
     _add_writing(engine, unsettled.doubts.terms.overrule if unsettled else lambda route: None)
     _add_requests(engine)
@@ -77,10 +73,11 @@ def assemble_engine(roster: Roster, deadlines: Deadlines, load: Load, repair: An
     return engine
 
 
-def _make_unsettled(roster: Roster, table: RouteTable, common: Common) -> Unsettled:
+def _make_unsettled(cluster: Cluster, table: RouteTable, common: Common) -> Unsettled:
     """Make what keeps a quorum write whole if its primary fails."""
-    terms = Terms(roster)
-    doubts = Doubts(roster, table, terms)
+    roster = cluster.roster
+    terms = Terms(roster, cluster.syncs)
+    doubts = Doubts(roster, cluster.syncs, cluster.conflicts, table, terms)
     unsettled = Unsettled(roster, table, doubts, UnconfirmedWrites(roster, doubts))
     Verdicts(roster, table, terms, doubts, unsettled.is_writing).listen()
     common.topics[TERMS] = Topic(terms.written, terms.merge)
@@ -93,7 +90,9 @@ def _add_writing(engine: Engine, overrule: Callable[[Route], None]) -> None:
     sender = engine.sender = Sender(engine.node, turn, table, engine.deadlines, engine.unsettled)
     executor = engine.executor = Executor(keyspace, sender.mark_dirty, engine.counters, engine.log)
     executor.keep_time = engine.keep_time
-    garbage = EarlyCollection(roster, table, engine.repair.tombstones, overrule)
+    garbage = EarlyCollection(
+        roster, engine.cluster.horizon, engine.cluster.clocks, table, engine.repair.tombstones, overrule
+    )
     eviction = engine.eviction = Eviction(keyspace, turn, table, executor, engine.broadcasts, garbage)
     engine.disk = FullDisk(roster, sender, eviction, engine.counters)
     engine.memory = FullMemory(roster, eviction)
@@ -103,7 +102,7 @@ def _add_writing(engine: Engine, overrule: Callable[[Route], None]) -> None:
 def _add_requests(engine: Engine) -> None:
     """Add the dispatcher, and the parts in which a request waits."""
     turn, load, deadlines, executor = engine.turn, engine.load, engine.deadlines, engine.executor
-    roster, parking, eviction = engine.roster, engine.parking, engine.eviction
+    parking, eviction = engine.parking, engine.eviction
     long_replies = LongReplies(turn, load, executor.report_bug)
     router = engine.router = Dispatcher(
         engine.table,
@@ -130,9 +129,9 @@ def _add_requests(engine: Engine) -> None:
         engine.node.rack,
         written.run_late,
         written.read_elsewhere,
-        roster.holdings,
+        engine.cluster.initial_sync,
     )
-    comparing = Comparing(engine.replica, *waiting, engine.unsettled)
+    comparing = Comparing(engine.replica, engine.cluster.horizon, *waiting, engine.unsettled)
     engine.quorums = router.quorums = Quorums(comparing, executor, forwarder, long_replies, engine.messages)
     engine.blocking = router.blocking = blocking
     engine.written_keys = router.written_keys = written
@@ -153,7 +152,7 @@ def _add_all_keys(engine: Engine) -> None:
         engine.node, table, engine.keyspace, engine.executor, engine.expiry, engine.written_keys
     )
     store.on_expired, store.written_ms = expirations.expired, expirations.written_ms
-    engine.repair.tombstones.on_emptied = expirations.emptied
+    engine.repair.horizon.collector.on_emptied = expirations.emptied
 
 
 def _add_changes(engine: Engine) -> None:
@@ -166,25 +165,36 @@ def _add_changes(engine: Engine) -> None:
     def on_adopted(before: set[int]) -> None:
         router.backend.ring_changed(before)
 
-    engine.lag = Lag(roster)
-    engine.failover = Failover(roster, table, engine.unsettled, engine.retry_waiting, on_serving)
+    engine.failover = Failover(
+        roster,
+        engine.cluster.syncs,
+        engine.cluster.state_changed,
+        table,
+        engine.unsettled,
+        engine.retry_waiting,
+        on_serving,
+    )
     engine.adoption = Adoption(
         roster,
+        engine.cluster,
         table,
         engine.sender,
         engine.failover,
         engine.unsettled,
-        engine.repair,
         engine.read_your_writes,
         on_adopted,
     )
-    engine.moves = Moves(roster, table, engine.repair.handoff, engine.doubts)
+    engine.moves = Moves(roster, engine.cluster, table, engine.repair.handoff, engine.unsettled)
+    members = engine.cluster.members.table
+    members.adopt, members.on_plan = engine.adoption.adopt, engine.moves.follow
 
 
 def _add_peers(engine: Engine, unconfirmed: UnconfirmedWrites | None) -> None:
     """Add what answers the frames of other nodes."""
     turn, unsettled = engine.turn, engine.unsettled
-    engine.serving = Serving(engine.router, turn, engine.counters, engine.node.name, engine.update_time)
+    engine.serving = Serving(
+        engine.router, engine.roster, turn, engine.counters, engine.node.name, engine.update_time
+    )
     engine.calls = PeerCalls(engine.keyspace, engine.broadcasts, engine.walker, unsettled, engine.update_time)
     engine.receiver = Receiver(
         engine.own, engine.table, engine.sender, engine.read_your_writes, unconfirmed, engine.disk.takes

@@ -212,6 +212,3 @@ class Dispatcher:
     def are_free(self, keys: list[bytes]) -> bool:
         """As in `Router`."""
         return self.loans is None or self.loans.recalls.are_free(keys)
-
-    # FORWARDER: `spanning.is_possible = False` -> `router.loans = None`
-    is_possible = property(None, lambda self, _: setattr(self, "loans", None))

@@ -6,18 +6,16 @@ frames to the parts, and calls `end` when a turn is over.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from math import inf
-from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.cluster.links.broadcast import Broadcasts, Common
-from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
 from trio_dynomite.cluster.replication.replica import Replica
-from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.adoption import Adoption
 from trio_dynomite.coordinator.all_keys.walk import Walker
 from trio_dynomite.coordinator.blocking.blocking import Blocking
@@ -44,21 +42,14 @@ from trio_dynomite.coordinator.replication.receiving import Receiver
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
-from trio_dynomite.coordinator.routing.lag import Lag
 from trio_dynomite.coordinator.routing.table import RouteTable
-from trio_dynomite.model import Node, NodeState
+from trio_dynomite.model import Node
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.acceptor import Acceptor
-    from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.own_state import OwnState
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.gate import WriteGate
-    from trio_dynomite.coordinator.requests.request import Caller
-    from trio_dynomite.data.effect import Flat
-    from trio_dynomite.data.uses import Uses
-    from trio_dynomite.protocol.messages import Accepts, Effects, Gap, GroupEntry, Report, RunEntry, Slots
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
 
@@ -76,6 +67,7 @@ class Engine:
     """The parts of one node's coordinator, and the order of their work in a turn."""
 
     roster: Roster
+    cluster: Cluster
     table: RouteTable
     deadlines: Deadlines
     load: Load
@@ -96,7 +88,6 @@ class Engine:
     calls: PeerCalls = field(init=False)
     receiver: Receiver = field(init=False)
     unsettled: WriteGate = field(init=False)
-    lag: Lag = field(init=False)
     sender: Sender = field(init=False)
     executor: Executor = field(init=False)
     forwarder: Forwarder = field(init=False)
@@ -137,17 +128,17 @@ class Engine:
         """Move the clocks on, and check whether this node is still primary. No request runs."""
         lapse_s, leap_ms = self.turn.begin(now_ms, mono_s)
         if leap_ms > LEAP_MS:
-            self.roster.clock_leapt()
+            self.cluster.timekeeper.clock_leapt()
         elif lapse_s > LAPSE_S:
-            self.roster.check_leases()
-        self.roster.advance_clock()
+            self.cluster.leases.check()
+        self.cluster.timekeeper.advance_clock()
 
     def keep_time(self) -> None:
         """Between two requests, move the time of commands on if the turn has become long.
 
         Otherwise, a lock that is taken behind a long script would have expired when its client gets it."""
         if (spent_s := self.read_mono_s() - self.turn.mono_s) > _LONG_TURN_S:
-            self.roster.spend(int(spent_s * 1000))
+            self.cluster.timekeeper.spend(int(spent_s * 1000))
 
     def update_time(self) -> None:
         """Bring the time up to date for a peer's requests. Its earlier frames may have had large values."""
@@ -157,7 +148,7 @@ class Engine:
     def was_late(self, late_s: float) -> None:
         """Extend the deadlines of peers and requests by a time in which this process did not run."""
         self.deadlines.lateness.add(late_s, self.turn.mono_s)
-        self.roster.extend_deadlines(late_s)
+        self.cluster.extend_deadlines(late_s)
 
     def end(self) -> None:
         """End the turn: write to storage and send what was collected."""
@@ -190,12 +181,12 @@ class Engine:
         self.disk.tick()
         self.eviction.tick()
         self.memory.tick()
-        self.roster.tick()
-        self.lag.tick()
-        # After the roster's tick, so that the former primary hears of it before the sync for a takeover.
+        self.cluster.tick()
+        self.cluster.lag.tick()
+        # After the cluster's tick, so that the former primary hears of it before the sync for a takeover.
         handicap = self.disk.handicap or self.memory.handicap
         self.roster.set_handicap(
-            handicap, is_copying=self.lag.is_lagging or self.failover.lets_others_write()
+            handicap, is_copying=self.own.data.is_lagging or self.failover.lets_others_write()
         )
         self.unsettled.tick()
         self.repair.tick()
@@ -223,7 +214,7 @@ class Engine:
             or self.read_your_writes.is_awaited
             or self.disk.is_troubled
             or self.memory.is_busy
-            or self.own.has_unlearned
+            or self.own.data.has_unlearned
             or self.own.is_copying
             or self.unsettled.is_busy
             or self.eviction.is_due
@@ -239,141 +230,3 @@ class Engine:
         if not self.store.expires_actively:
             return inf
         return self.turn.mono_s + (self.store.expiry_index.next_ms - self.turn.now_ms) / 1000
-
-    # FORWARDER: all from here to the end of the file
-
-    @property
-    def is_changing(self) -> bool:
-        """Forward."""  # FORWARDER: is_changing -> table.is_changing
-        return self.table.is_changing
-
-    def slots_held_by(self, peer: Peer) -> set[int]:
-        """Forward."""  # FORWARDER: slots_held_by -> table.slots_held_by
-        return self.table.slots_held_by(peer.name)
-
-    def needed_among(self, unread: list[Peer]) -> list[Peer]:
-        """Forward."""  # FORWARDER: needed_among -> table.needed_among
-        return self.table.needed_among(unread, self.roster.holdings.read)
-
-    def peer_heard(self, peer: Peer, report: Report) -> None:
-        """Forward."""  # FORWARDER: peer_heard -> lag.heard
-        self.lag.heard(peer, report)
-
-    def send_batches(self) -> None:
-        """Forward."""  # FORWARDER: send_batches -> sender.send_all
-        self.sender.send_all()
-
-    def unreplicated(self, effects: Flat, acks: int) -> None:
-        """Forward."""  # FORWARDER: unreplicated -> unsettled.spare
-        self.unsettled.spare(effects, acks)
-
-    def adopt(self, nodes: list[Node]) -> None:
-        """Forward."""  # FORWARDER: adopt -> adoption.adopt
-        self.adoption.adopt(nodes)
-
-    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        """Forward."""  # FORWARDER: submit -> router.submit
-        return self.router.submit(row, args, caller)
-
-    def routes_changed(self, peer: Peer | None = None) -> None:
-        """Forward."""  # FORWARDER: routes_changed -> failover.routes_changed
-        self.failover.routes_changed(peer)
-
-    def synced(self) -> None:
-        """Forward."""  # FORWARDER: synced -> failover.synced
-        self.failover.synced()
-
-    def accepts(self, peer: Peer) -> Accepts:
-        """Forward."""  # FORWARDER: accepts -> failover.accepts
-        return self.failover.accepts(peer)
-
-    def needs_agreement_of(self, peer: Peer) -> bool:
-        """Forward."""  # FORWARDER: needs_agreement_of -> failover.needs_agreement_of
-        return self.failover.needs_agreement_of(peer)
-
-    def set_state(self, state: NodeState) -> None:
-        """Forward."""  # FORWARDER: set_state -> failover.set_state
-        self.failover.set_state(state)
-
-    def peer_back(self, peer: Peer) -> None:
-        """Forward."""  # FORWARDER: peer_back -> link_events.peer_back
-        self.link_events.peer_back(peer)
-
-    def peer_gone(self, peer: Peer) -> None:
-        """Forward."""  # FORWARDER: peer_gone -> link_events.peer_gone
-        self.link_events.peer_gone(peer)
-
-    def caller_gone(self, acceptor: Acceptor) -> None:
-        """Forward."""  # FORWARDER: caller_gone -> link_events.caller_gone
-        self.link_events.caller_gone(acceptor)
-
-    def keys_to_fetch(self, groups: list[GroupEntry]) -> list[bytes]:
-        """Forward."""  # FORWARDER: keys_to_fetch -> serving.keys_to_fetch
-        return self.serving.keys_to_fetch(groups)
-
-    def uses_to_fetch(self, groups: list[GroupEntry]) -> Uses:
-        """Forward."""  # FORWARDER: uses_to_fetch -> serving.uses_to_fetch
-        return self.serving.uses_to_fetch(groups)
-
-    def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
-        """Forward."""  # FORWARDER: serve_groups -> serving.serve_groups
-        self.serving.serve_groups(acceptor, groups)
-
-    def serve(self, acceptor: Acceptor, asked: list[RunEntry]) -> None:
-        """Forward."""  # FORWARDER: serve -> calls.serve
-        self.calls.serve(acceptor, asked)
-
-    def lent_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]]) -> list[int]:
-        """Forward."""  # FORWARDER: lent_among -> calls.lent_among
-        return self.calls.lent_among(peer, questions)
-
-    def takes(self, size: int) -> bool:
-        """Forward."""  # FORWARDER: takes -> receiver.takes
-        return self.receiver.takes(size)
-
-    def counts(self, token: int, effects: Flat) -> bool:
-        """Forward."""  # FORWARDER: counts -> receiver.counts
-        return self.receiver.counts(token, effects)
-
-    def merged(self, origin: int, effects: Flat, token: int, *, relay: bool) -> None:
-        """Forward."""  # FORWARDER: merged -> receiver.merged
-        self.receiver.merged(origin, effects, token, relay=relay)
-
-    def accepted(self, peer: Peer, token: int, sent: Effects, *, has_gaps: bool) -> None:
-        """Forward."""  # FORWARDER: accepted -> receiver.accepted
-        self.receiver.accepted(peer, token, sent, has_gaps=has_gaps)
-
-    def accepted_unguarded(self, effects: Flat) -> None:
-        """Forward."""  # FORWARDER: accepted_unguarded -> receiver.accepted_unguarded
-        self.receiver.accepted_unguarded(effects)
-
-    def dropped(self, peer: Peer, effects: Flat) -> None:
-        """Forward."""  # FORWARDER: dropped -> unsettled.dropped
-        self.unsettled.dropped(peer, effects)
-
-    def fill_gaps(self, link: Link, gap: Gap) -> None:
-        """Forward."""  # FORWARDER: fill_gaps -> unsettled.fill_gaps
-        self.unsettled.fill_gaps(link, gap)
-
-    def hold_keys(self, keys: Sequence[bytes], send: Callable[[], None], again: Callable[[], None]) -> None:
-        """Forward."""  # FORWARDER: hold_keys -> unsettled.hold_keys
-        self.unsettled.hold_keys(keys, send, again)
-
-    def hold_page(self, peer: Peer, page: Slots, send: Callable[[], None], again: Callable[[], None]) -> None:
-        """Forward."""  # FORWARDER: hold_page -> unsettled.hold_page
-        self.unsettled.hold_page(peer, page, send, again)
-
-    @property
-    def doubts(self) -> Any:
-        """Forward."""  # FORWARDER: doubts.open -> unsettled.in_doubt
-        return SimpleNamespace(open=self.unsettled.in_doubt)
-
-    @property
-    def recalls(self) -> Any:
-        """Forward."""  # FORWARDER: recalls.loans -> store.hidden.loans
-        return self.store.hidden
-
-    @property
-    def spanning(self) -> Any:
-        """Forward."""  # FORWARDER: `spanning.is_possible = False` -> `router.loans = None`
-        return self.router

@@ -14,10 +14,10 @@ predecessor gets no more of them acknowledged.
 
 `Failover` has the steps in their order. When `a` fails, and `b` and `c` remain:
 
-1. Both notice it (`cluster/liveness/`), and choose `b`: the first replica of the range that can write and
-   does not lag (`Route.refresh`). Requests for the range are parked.
+1. Both notice it (`cluster/liveness/failure_detector.py`), and choose `b`: the first replica of the range
+   that can write and does not lag (`Route.refresh`). Requests for the range are parked.
 2. Both begin a new view, and report it.
-3. `b` syncs with `c` (`cluster/recovery/sync.py`), whose answer says that it accepts `b`.
+3. `b` syncs with `c` (`cluster/recovery/syncs.py`), whose answer says that it accepts `b`.
 4. `b` is ready (`Route.check_ready`), and the parked requests run.
 
 A drain, a full disk and the return of `a` take the same steps. `replication/doubts.py` decides about the
@@ -32,10 +32,11 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.recovery.syncs import Syncs
+from trio_dynomite.cluster.replica_state import RangeState
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.coordinator.routing.table import RouteTable
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.topology.spans import are_covered
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.own_state import OwnState
@@ -49,6 +50,9 @@ class Failover:
     """Keeps the primaries of one node's routes up to date."""
 
     roster: Roster
+    syncs: Syncs
+    state_changed: Callable[[], None]
+    """Tells the peers of this node's new state."""
     table: RouteTable
     unsettled: WriteGate
     retry_waiting: Callable[[], None]
@@ -96,15 +100,15 @@ class Failover:
             self.own.state, self.own.state_ms = state, self.roster.turn.now_ms
             self.roster.log("node.state", state=state.name)
             self.routes_changed()
-            self.roster.state_changed()
+            self.state_changed()
             self.on_state(state)
         if state is NodeState.NORMAL:
             self.on_serving()
 
     def lets_others_write(self) -> bool:
         """Whether others should be primary while it copies. If their quorums need it, writes better wait."""
-        if not (self.own.has_unlearned and self.roster.settings.writes_quorums):
-            return self.own.has_unlearned
+        if not (self.own.data.has_unlearned and self.roster.settings.writes_quorums):
+            return self.own.data.has_unlearned
         return all([route.has_quorum_of_others for route in self.table.routes if route.is_replica])
 
     # 2. End the agreements with the former primaries
@@ -125,7 +129,7 @@ class Failover:
             self.roster.report_state()
         for route, former in zip(self.table.routes, formers, strict=False):
             if route.is_primary and route.is_guarded and former in self.roster.peers:
-                self.roster.syncs.let_settle(self.roster.peers[former], route.spans)
+                self.syncs.let_settle(self.roster.peers[former], route.spans)
 
     def _ends_agreements(self, primaries: list[str]) -> bool:
         """Whether a node may rely on a primary that this node no longer accepts, or wait for a new one.
@@ -152,7 +156,7 @@ class Failover:
             return True  # even a drained peer may have hints, which come before its answer
         is_near = not self.roster.is_far(peer)
         return self.own.has_all_data and (
-            (is_near and self.roster.holdings.is_behind)
+            (is_near and self.roster.own.data.is_recovering)
             or any([peer in one.copies and one.lacks_serving for one in self.table.routes])
         )
 
@@ -174,8 +178,6 @@ class Failover:
         self.on_routes()
 
     def _lacks_keys(self, route: Route) -> bool:
-        holdings = self.roster.holdings
-        is_growing = self.roster.has_served and holdings.ring is not None and not self.own.has_all_data
-        if not (is_growing and route.is_replica and self.roster.store.capabilities.is_scannable):
-            return False
-        return not are_covered(holdings.lacking(route.spans, self.own.view), [holdings.found])
+        """A node that starts serves nothing anyway, and a store that cannot be scanned never copies."""
+        can_copy = self.roster.has_served and route.is_replica and self.roster.store.capabilities.is_scannable
+        return can_copy and self.own.state_of(route.spans) is RangeState.MISSING

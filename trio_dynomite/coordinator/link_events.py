@@ -13,7 +13,7 @@ from trio_dynomite.coordinator.failover import Failover
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.coordinator.replication.gate import WriteGate
     from trio_dynomite.turn import Turn
 

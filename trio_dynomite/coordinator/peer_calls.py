@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define
 
-from trio_dynomite.cluster.acceptor import Answer
+from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.links.broadcast import Broadcasts
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.coordinator.all_keys.walk import Walker
@@ -16,7 +16,7 @@ from trio_dynomite.protocol.calls import NodeCall, Survey, read_call
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.coordinator.replication.gate import WriteGate
     from trio_dynomite.protocol.messages import RunEntry
 
@@ -63,7 +63,6 @@ class PeerCalls:
 
     def _hear_settled(self, call: Answer, message: NodeCall) -> None:
         """Like `_hear`, for a call that writes nothing, and whose answer has records."""
-        assert call.acceptor.peer is not None
         self.broadcasts.hear(
             call.acceptor, message, partial(self.unsettled.hold_answer, call.acceptor.peer, call.done)
         )

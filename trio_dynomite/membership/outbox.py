@@ -18,7 +18,7 @@ class Outbox:
     head: bytes
     table: Table
     cluster: Callable[[], int] = lambda: 0
-    """Returns the number of this node's cluster (`map/identity.py`); 0 before it has one."""
+    """Returns the number of this node's cluster (`cluster/identity.py`); 0 before it has one."""
     run: Callable[[], int] = lambda: 0
     """Returns the id of its run."""
     datagrams: list[tuple[Address, bytes]] = field(factory=list)

@@ -21,7 +21,7 @@ class _Stored(msgspec.Struct, frozen=True):
     since_ms: int = 0
     """As in `Runs`, which is lost with the data."""
     saved_syncs: int = 0
-    """As in `Holdings`."""
+    """As in `DataRing`."""
 
 
 _decoder = msgspec.msgpack.Decoder(_Stored)

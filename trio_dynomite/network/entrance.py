@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
+from trio_dynomite.cluster.bootstrap.recognition import UNPROVEN
+from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.cluster.links.proof import MAGIC, Proof, ProofError
 from trio_dynomite.cluster.links.security import Security, why_not
-from trio_dynomite.cluster.map.identity import UNPROVEN
 from trio_dynomite.config.addresses import host_of
 from trio_dynomite.network.hub.channel import Channel
 from trio_dynomite.network.hub.handshakes import HANDSHAKE
@@ -22,7 +23,6 @@ from trio_dynomite.network.hub.tls import TlsPipe
 from trio_dynomite.protocol.messages import Refuse
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.network.certificates import Certificates
     from trio_dynomite.network.hub.handshakes import Handshakes
 
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 class Entrance:
     """Accepts the connections to a node's peer port."""
 
-    roster: Roster
+    cluster: Cluster
     security: Security
     certificates: Certificates | None
     handshakes: Handshakes
@@ -40,10 +40,10 @@ class Entrance:
         """Handle a new connection."""
         caller = host_of(address)
         if self.security.key is None and not self.security.uses_tls:
-            channel.open(self.roster.accept(channel, caller))
+            channel.open(self.cluster.callers.accept(channel, caller))
         else:
             visitor = Visitor(self, channel, caller)
-            self.roster.strangers.came(visitor, self.roster.turn.mono_s)
+            self.cluster.strangers.came(visitor, self.cluster.roster.turn.mono_s)
             channel.open(visitor)
 
 
@@ -81,7 +81,7 @@ class Visitor:
         """Continue inside TLS after the handshake."""
         entrance = self.entrance
         visitor = Visitor(entrance, pipe, self.caller)
-        entrance.roster.strangers.came(visitor, entrance.roster.turn.mono_s)
+        entrance.cluster.strangers.came(visitor, entrance.cluster.roster.turn.mono_s)
         pipe.open(visitor)
 
     def _go_on(self, data: bytes) -> None:
@@ -102,7 +102,7 @@ class Visitor:
         """Pass the connection to the handler of frames."""
         self._leave()
         certificate = self.pipe.certificate if isinstance(self.pipe, TlsPipe) else None
-        acceptor = self.entrance.roster.accept(self.pipe, self.caller)
+        acceptor = self.entrance.cluster.callers.accept(self.pipe, self.caller)
         acceptor.why_not = partial(self._why_not, certificate)
         self.pipe.handler = acceptor
         if data:
@@ -112,7 +112,7 @@ class Visitor:
         """Why the caller cannot be the node that it claims to be; None if it can."""
         if certificate is None:
             return self.entrance.security.why_plain_is_refused(place)
-        others = self.entrance.roster.members.known.keys() - {name}
+        others = self.entrance.cluster.members.table.known.keys() - {name}
         return why_not(certificate, (name, host), others)
 
     def _refuse(self, reason: str) -> None:
@@ -121,11 +121,11 @@ class Visitor:
         self.pipe.close_when_sent()
 
     def _log(self, reason: str) -> None:
-        refusals = self.entrance.roster.strangers.refusals
+        refusals = self.entrance.cluster.strangers.refusals
         refusals.log("peer.refused", peer="?", address=self.caller, reason=reason)
 
     def _leave(self) -> None:
-        self.entrance.roster.strangers.left(self)
+        self.entrance.cluster.strangers.left(self)
 
     def drained(self) -> None:
         """Do nothing: output is not limited here."""

@@ -1,8 +1,8 @@
 """A task per peer, which owns the connection and the cancel scope of all work with that peer.
 
-Connect, hand the socket to the hub, wait until the link ends, and again with back-off and jitter. The roster
-decides; when it declares the peer down it cancels the scope: the link closes in that turn, what was in
-flight is resolved, and unacknowledged writes become hints. The next round opens a new scope.
+Connect, hand the socket to the hub, wait until the link ends, and again with back-off and jitter.
+When the failure detector declares the peer down, it cancels the scope: the link closes in that turn, what was
+in flight is resolved, and unacknowledged writes become hints. The next round opens a new scope.
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ from functools import partial
 import trio
 from attrs import define, field
 
+from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.cluster.liveness.peer import Peer
-from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.network.calling import Caller, Line, UnprovenError
 from trio_dynomite.network.hub.connecting import connect, is_unknown_host
 
@@ -30,7 +30,7 @@ class Supervisor:
     """Keeps one peer connected, unless it sleeps."""
 
     caller: Caller
-    roster: Roster
+    cluster: Cluster
     peer: Peer
     wake: trio.Event = field(factory=trio.Event)
     """Set when there is a reason to connect at once: the peer has called us, or is needed again."""
@@ -52,26 +52,32 @@ class Supervisor:
         self._whole.cancel()
 
     async def _once(self) -> None:
-        if self.roster.members.is_displaced(self.peer):  # a HELLO there would replace the other node's link
+        if self.cluster.members.admission.is_displaced(
+            self.peer
+        ):  # a HELLO there would replace the other node's link
             reason = "another node has its address"
-            self._turn(lambda: self.roster.connect_failed(self.peer, reason, refused=True))
+            self._turn(lambda: self.cluster.detector.connect_failed(self.peer, reason, refused=True))
             return
         try:
             node = self.peer.node
             place, names = (node.datacenter, node.rack), (node.name, node.host)
-            others = self.roster.members.known.keys() - {node.name}
+            others = self.cluster.members.table.known.keys() - {node.name}
             line = await self.caller.call(self._connect, place, names, others)
         except trio.TooSlowError:
-            self._turn(lambda: self.roster.connect_failed(self.peer, "connecting timed out", refused=False))
+            self._turn(
+                lambda: self.cluster.detector.connect_failed(self.peer, "connecting timed out", refused=False)
+            )
             return
         except OSError as error:
             reason, refused = error.strerror or str(error), isinstance(error, ConnectionRefusedError)
             self.peer.hangs &= not isinstance(error, ConnectionError | UnprovenError)
             if isinstance(error, UnprovenError):
-                self._turn(lambda: self.roster.identity.unproven(self.peer, reason))
+                self._turn(lambda: self.cluster.recognition.unproven(self.peer, reason))
             unnamed = is_unknown_host(error)
             self._turn(
-                lambda: self.roster.connect_failed(self.peer, reason, refused=refused, unnamed=unnamed)
+                lambda: self.cluster.detector.connect_failed(
+                    self.peer, reason, refused=refused, unnamed=unnamed
+                )
             )
             return
         await self._serve(line)
@@ -93,7 +99,7 @@ class Supervisor:
         opened: list[Link] = []
 
         def open_link() -> None:
-            link = self.roster.open_link(self.peer, line.pipe)
+            link = self.cluster.dialer.open_link(self.peer, line.pipe)
             link.on_closed = ended.set
             line.open(link)
             opened.append(link)
@@ -121,20 +127,24 @@ class Supervisor:
 
 @define(eq=False)
 class Supervisors:
-    """Has a task for each peer, and carries out what the roster decides about them."""
+    """Has a task for each peer, and carries out what the failure detector decides about them."""
 
     caller: Caller
-    roster: Roster
+    cluster: Cluster
     of_peer: dict[str, Supervisor] = field(factory=dict)
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Keep all peers connected, also those that join later, until cancelled."""
-        roster, members = self.roster, self.roster.members
-        roster.on_down, roster.on_called, members.on_left = self._on_down, self._on_called, self._on_left
+        cluster, members = self.cluster, self.cluster.members
+        cluster.detector.on_down, cluster.roster.on_called, members.on_left = (
+            self._on_down,
+            self._on_called,
+            self._on_left,
+        )
         async with trio.open_nursery() as nursery:
             before, members.on_joined = members.on_joined, partial(self._supervise, nursery)
             try:
-                for peer in roster.peers.values():
+                for peer in cluster.roster.peers.values():
                     self._supervise(nursery, peer)
                 task_status.started()
                 await trio.sleep_forever()
@@ -142,7 +152,7 @@ class Supervisors:
                 members.on_joined = before
 
     def _supervise(self, nursery: trio.Nursery, peer: Peer) -> None:
-        self.of_peer[peer.name] = Supervisor(self.caller, self.roster, peer)
+        self.of_peer[peer.name] = Supervisor(self.caller, self.cluster, peer)
         nursery.start_soon(self.of_peer[peer.name].run, name=f"peer {peer.name}")
 
     def _on_down(self, peer: Peer) -> None:

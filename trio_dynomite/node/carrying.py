@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 def carry_over(before: NodeProcess, node: NodeProcess) -> None:
     """Give a node that has not started what clients and operators have changed in the run before it."""
-    old, has_caught_up = before.engine.store, before.engine.roster.holdings.has_caught_up
+    old, has_caught_up = before.engine.store, before.engine.own.data.has_recovered
     node.engine.store.start = old.start.next_run(
         old.witness, old.metadata.members, has_caught_up=has_caught_up
     )

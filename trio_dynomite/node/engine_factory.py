@@ -5,15 +5,14 @@ from functools import partial
 
 from attrs import evolve
 
+from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.cluster.hints.queue import HintBudget
 from trio_dynomite.cluster.links.broadcast import Broadcasts, Topic
 from trio_dynomite.cluster.liveness.neighbours import Neighbours
 from trio_dynomite.cluster.liveness.own_state import OwnState
 from trio_dynomite.cluster.liveness.peer import make_peer
 from trio_dynomite.cluster.liveness.settings import RosterSettings
-from trio_dynomite.cluster.map.members import Members
-from trio_dynomite.cluster.recovery.latecomers import LATECOMERS
-from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
+from trio_dynomite.cluster.recovery.horizon import LATECOMERS
 from trio_dynomite.cluster.replication.replica import Replica
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.commands.keyspace import Chance
@@ -98,17 +97,19 @@ def build_engine(
         Broadcasts(neighbours),
         log,
     )
-    engine = _make_engine(roster, settings)
     known = {member.name: Member.of(member, 0) for member in members}
     known[name] = Member.of(node, now_ms)
-    roster.members = Members(roster, known, engine.adoption.adopt, engine.moves.follow)
-    engine.common.topics[LATECOMERS] = Topic(roster.latecomers.entries, roster.latecomers.hear)
+    engine = _make_engine(roster, known, settings)
+    engine.common.topics[LATECOMERS] = Topic(engine.cluster.horizon.latecomers, engine.cluster.horizon.hear)
     engine.moves.learning.rate = settings.repair.move_rate
     engine.moves.proposals.weights = {one.name: one.weight for one in settings.nodes}
     if settings.cluster.seeds is not None:
-        roster.members.open(settings.timeouts.warm_up)
+        engine.cluster.members.discovery.open(settings.timeouts.warm_up)
     if store.capabilities.is_scannable:  # otherwise replicas cannot be compared
-        engine.repair.interval_s, engine.repair.rate = settings.repair.interval, settings.repair.rate
+        engine.repair.interval_s, engine.repair.repairing.rate = (
+            settings.repair.interval,
+            settings.repair.rate,
+        )
         engine.repair.tombstones.grace_s = settings.repair.tombstone_grace
     if settings.repair.read_chance and not store.capabilities.is_remote:
         engine.router.read_repair = ReadRepair(engine.quorums.comparing, rng, settings.repair.read_chance)
@@ -116,24 +117,23 @@ def build_engine(
     return engine
 
 
-def _make_engine(roster: Roster, settings: Settings) -> Engine:
+def _make_engine(roster: Roster, known: dict[str, Member], settings: Settings) -> Engine:
     """Make the engine, with the backend for its store. Each backend is imported only if it is needed."""
     store, able = roster.store, roster.store.capabilities
     make = partial(
         assemble_engine,
-        roster,
-        Deadlines(settings.timeouts.request, roster),
-        Load(settings.limits.requests_in_flight, settings.limits.request_bytes),
+        deadlines=Deadlines(settings.timeouts.request, roster.busy),
+        load=Load(settings.limits.requests_in_flight, settings.limits.request_bytes),
     )
     if not able.has_stamps:
         from trio_dynomite.node.passthrough.backend import NoRepair, PlainCache
         from trio_dynomite.node.passthrough.store import PassthroughStore
 
         assert isinstance(store, PassthroughStore)
-        engine = make(NoRepair(roster))
+        engine = make(Cluster(roster, known, NoRepair))
         engine.router.use(PlainCache(engine.router, engine, store))
         return engine
-    engine = make(AntiEntropy(roster))
+    engine = make(Cluster(roster, known))
     if able.is_remote:
         from trio_dynomite.coordinator.remote.backend import ServerBackend
         from trio_dynomite.storage.remote.store import RemoteStore

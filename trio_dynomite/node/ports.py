@@ -16,7 +16,7 @@ from typing import Any
 
 import trio
 
-from trio_dynomite.cluster.map.identity import UNPROVEN
+from trio_dynomite.cluster.bootstrap.recognition import UNPROVEN
 from trio_dynomite.config import Settings, kinds
 from trio_dynomite.errors import ProtocolError, TakenError
 from trio_dynomite.logs import get_logger

@@ -144,14 +144,14 @@ class NodeProcess:
         raw.ticker.set_alarm = self.alarm.set
         self.snapshots = store_factory.make_snapshotter(settings, engine, self.hub.turn)
         if self.snapshots is not None:
-            engine.roster.unsaved.save = self.snapshots.want
+            engine.cluster.unsaved.save = self.snapshots.want
         self.storage = self._make_storage()
         self.disk_tasks = store_factory.make_disk_tasks(settings, engine, self.hub.turn)
         self.backups = store_factory.make_backups(settings, engine, self.hub.turn)
         server.snapshots = self.backups or self.snapshots
-        engine.roster.unsaved.sync = self._how_to_sync()
+        engine.cluster.unsaved.sync = self._how_to_sync()
         self._make_connections()
-        raw.on_state, engine.roster.identity.on_taken = self._on_state, self._on_taken
+        raw.on_state, engine.cluster.recognition.on_taken = self._on_state, self._on_taken
         engine.moves.on_plan = self._on_plan
         self._make_gossip()
         observer = Observer(self.server, self._turn)
@@ -181,7 +181,7 @@ class NodeProcess:
             self.certificates = certificates = self.certificates or Certificates(settings.tls)
             server.certificate_days = certificates.days_left
             server.troubles.reasons["certificates_unused"] = lambda: certificates.failure
-        node, roster = self.engine.node, self.engine.roster
+        node, cluster = self.engine.node, self.engine.cluster
         security = Security(settings=settings.peers, place=(node.datacenter, node.rack))
         self.handshakes = Handshakes(self.hub)
         output_max = 2 * settings.limits.peer_output
@@ -193,13 +193,13 @@ class NodeProcess:
             output_max,
             settings.timeouts.connect,
         )
-        self.supervisors = Supervisors(self.caller, roster)
+        self.supervisors = Supervisors(self.caller, cluster)
         self.listeners = Listeners(
             server, self.raw.sentinel_port, self.hub, self.certificates, self.handshakes
         )
         # Strangers at the ports of clients take no places from peers.
         self.peer_handshakes = Handshakes(self.hub)
-        self.listeners.make(Entrance(roster, security, self.certificates, self.peer_handshakes))
+        self.listeners.make(Entrance(cluster, security, self.certificates, self.peer_handshakes))
 
     def _make_gossip(self) -> None:
         own, peers = self.settings.node(self.name), self.settings.peers
@@ -289,7 +289,7 @@ class NodeProcess:
             start_soon("certificates", self.certificates.run)
         if self.storage is not None:
             await start("storage connection", partial(self._keep_storage, self.storage))
-        last = self.engine.roster.members.last_ring
+        last = self.engine.cluster.members.stored.last_ring
         checks = {
             "cluster.seeds": last.why_no_seeds,
             "cluster.name": last.why_no_copy,
@@ -394,7 +394,7 @@ class NodeProcess:
                 await HintTask(self.keeper, roster.hint_queues, self.hub.turn).run()
             await trio.sleep_forever()
         finally:
-            roster.delivery.is_on = False
+            self.engine.cluster.delivery.is_on = False
 
     async def _repair_reads(self, repair: ReadRepair, *, task_status: trio.TaskStatus[None]) -> None:
         """Let turns compare replicas after reads, until cancelled. That ends the comparisons under way."""
@@ -411,8 +411,8 @@ class NodeProcess:
 
         assert self.settings.cluster.seeds is not None
         source = source_of(self.settings.cluster.seeds)
-        asking = Asking(self.caller, self.engine.roster.members, source)
-        self.engine.roster.members.seeds.silent = asking.silent
+        asking = Asking(self.caller, self.engine.cluster.members, self.engine.cluster.handshake, source)
+        self.engine.cluster.members.discovery.seeds.silent = asking.silent
         await asking.run(task_status=task_status)
 
     async def _drain(self) -> None:

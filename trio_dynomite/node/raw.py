@@ -4,7 +4,7 @@ This is the only place where a node is put together. The process (`process.py`) 
 (`testing/sim_node.py`) drive it in the same way:
 
 1. `begin` with the time;
-2. bytes for the handlers of connections (`open_session`, `Roster.accept`, `Roster.open_link`), and datagrams
+2. bytes for the handlers of connections (`open_session`, `Callers.accept`, `Dialer.open_link`), and datagrams
    for `gossip`;
 3. `end`, then send what was written to the connections, until nothing is left (`turn.end_turn`);
 4. `flushed`. If `has_more`, another turn follows; otherwise `ticker.look` sets the alarm.
@@ -64,7 +64,7 @@ class RawNode:
         self.ticker = Ticker(self._tick, lambda: self.server.due_s, self._beat, self._beat_due_s, _ignore)
         self.ticker.on_late = self.engine.was_late
         self.engine.failover.on_state = self._on_state
-        self.engine.roster.on_busy = self.gossip.say_busy
+        self.engine.roster.busy.on_busy = self.gossip.say_busy
         self.engine.disk.on_unstored = self.server.withhold
 
     def begin(self, now_ms: int, mono_s: float) -> None:
@@ -111,11 +111,11 @@ class RawNode:
         self.gossip.tick()
 
     def _beat(self) -> None:
-        self.engine.roster.tick()
+        self.engine.cluster.tick()
         self.gossip.tick()
 
     def _beat_due_s(self) -> float:
-        return min(self.engine.roster.due_s, self.gossip.due_s)
+        return min(self.engine.cluster.due_s, self.gossip.due_s)
 
     def _on_state(self, state: NodeState) -> None:
         if state is NodeState.JOINING:  # the store is open
@@ -143,7 +143,7 @@ def assemble(
     durable_nodes, settings = settings.durable_nodes, settings.of_node(name)
     engine = build_engine(settings, name, now_ms, log, rng, make_store)
     roster, limits = engine.roster, settings.limits
-    roster.identity.run, roster.identity.durable_nodes = int(run_id[:16], 16), durable_nodes
+    engine.cluster.identity.run, engine.cluster.identity.durable_nodes = int(run_id[:16], 16), durable_nodes
     server = Server(
         engine,
         settings,
@@ -176,7 +176,9 @@ def assemble(
         mono_s,
     )
     gossip.other_head = cluster_head(roster.settings.cluster, roster.settings.other_fingerprint)
-    roster.gossip_view = view = GossipView(roster, gossip)
+    engine.cluster.detector.gossip_view = view = GossipView(
+        roster, engine.cluster.identity, engine.cluster.members.table.known, gossip
+    )
     return RawNode(engine, server, Endpoint(gossip, lambda: engine.turn.mono_s, view.hear), view)
 
 

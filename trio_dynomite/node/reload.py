@@ -41,7 +41,7 @@ def apply(server: Server, before: Settings, now: Settings) -> list[tuple[Change,
     """Like `put_in_force`, and also take an edited `[[nodes]]`.
 
     Restarts in turn would do that, too. But beside a dead node, each would cost its keys their quorum."""
-    outcomes, members, nodes = put_in_force(server, before, now), server.engine.roster.members, now.members
+    outcomes, members, nodes = put_in_force(server, before, now), server.engine.cluster.members, now.members
     listed = members.table.listed
     if (
         members.table.has_seeds
@@ -57,7 +57,7 @@ def apply(server: Server, before: Settings, now: Settings) -> list[tuple[Change,
         members.table.relist(nodes)
         members.stored.keep()
         if server.engine.roster.has_served:  # or its store may be unread; the initial sync ends with this
-            server.engine.roster.identity.keep()
+            server.engine.cluster.keep()
         server.settings = evolve(server.settings, nodes=now.nodes)
     names = [node.name for node in nodes]
     parts = {f"{_NODES}.{name}{key}" for name in (*listed, *names) for key in ("", ".tokens")}

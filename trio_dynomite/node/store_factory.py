@@ -259,7 +259,7 @@ def make_snapshotter(
         node=engine.node.name,
         partitioner=engine.table.view.partitioner.fingerprint,
         every_s=settings.storage.snapshot_every,
-        is_catching_up=engine.roster.syncs.is_catching_up,
+        is_catching_up=engine.cluster.syncs.is_catching_up,
         turn=turn,
         log=log_event,
     )
@@ -328,7 +328,7 @@ def _series(
         "every_s": settings.rocksdb.backup_every or math.inf,
         "max_age_s": settings.rocksdb.backup_max_age,
         "is_complete": lambda: engine.roster.has_served and engine.own.has_all_data,
-        "ids": lambda: engine.roster.identity.ids,
+        "ids": lambda: engine.cluster.identity.ids,
         "turn": turn,
         "log": log_event,
     }

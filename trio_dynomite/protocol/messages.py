@@ -115,7 +115,7 @@ class Expectation(Fields):
 
 @frozen
 class Claim:
-    """The identity that a node sends (`map/identity.py`); the defaults mean that it has sent none."""
+    """The identity that a node sends (`cluster/identity.py`); the defaults mean that it has sent none."""
 
     run: int = 0
     data: int = 0
@@ -459,7 +459,7 @@ class Slots(Message):
     parts: tuple[tuple[int, int], ...] = ()
     """Named slots that are huge, with their numbers of parts. Needs `Ability.PARTS`."""
     latecomers: tuple[tuple[str, bytes], ...] = ()
-    """`unknown_until` of each member that has one (`recovery/latecomers.py`)."""
+    """`unknown_until` of each member that has one (`recovery/horizon.py`)."""
     equal_cutoffs: tuple[tuple[bytes, list[int]], ...] = ()
     """Packed cutoffs, each with the equal slots of this page that have it. Only after `wants_cutoffs`."""
     former_ranges: tuple[FormerRange, ...] = ()

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.links.broadcast import Entries, Topic
 
 if TYPE_CHECKING:
@@ -31,6 +32,7 @@ class Audience:
     """What one node knows of the subscribers of all."""
 
     roster: Roster
+    identity: Identity
     common: Common
     _is_listening: bool = False
     """What this node has told last."""
@@ -47,7 +49,7 @@ class Audience:
         self.common.topics[AUDIENCE] = Topic(self._entries, self._merge)
 
     def _entries(self) -> Entries:
-        return [self.roster.node.name, self.roster.identity.run, self._is_listening]
+        return [self.roster.node.name, self.identity.run, self._is_listening]
 
     def _merge(self, entries: Entries) -> int:
         name, run, is_listening = entries
@@ -99,7 +101,7 @@ class Audience:
         roster = self.roster
         listening = [roster.peers[name] for name in self.listening if name in roster.peers]
         peers = dict.fromkeys(filter(only, listening))
-        heard_s = roster.turn.mono_s - roster.rhythm.lease_s
+        heard_s = roster.turn.mono_s - roster.settings.lease_s
         for peer in filter(only, roster.awake):
             if self._deaf.get(peer.name) != peer.run:
                 peers[peer] = None

@@ -93,7 +93,7 @@ class CurrentFunctions:
     def _look(self, session: Session, level: Level, since_s: float) -> None:
         """Let a session go on if its level is reached, or its time is over."""
         engine, roster = self.engine, self.engine.roster
-        until_s = max(since_s, roster.busy_s, roster.peers_busy_s()) + engine.deadlines.patience_s
+        until_s = max(since_s, roster.busy.busy_s, roster.busy.peers_busy_s()) + engine.deadlines.patience_s
         if not self._is_current(level) and engine.turn.mono_s < until_s:
             route = self._route_for(level)
             for peer in () if route is None else route.everywhere():
@@ -130,12 +130,11 @@ class CurrentFunctions:
         return shortfall(level, route.racks, route.local, counts) is None
 
     def _is_informant(self, peer: Peer) -> bool:
-        acceptor = peer.common_on
-        if acceptor is None or acceptor.is_closed or not (peer.is_open and peer.grants_lease):
+        if peer.common_s == -inf or not (peer.is_open and peer.grants_lease):
             return False
         # After a partition, the peer may have left a connection whose end has not arrived here.
-        heard_s = max(acceptor.pinged_s, peer.common_s)
-        return self.engine.turn.mono_s - heard_s <= self.engine.roster.rhythm.lease_s
+        heard_s = max(peer.pinged_s, peer.common_s)
+        return self.engine.turn.mono_s - heard_s <= self.engine.roster.settings.lease_s
 
 
 def _level_of(session: Session, row: Row, args: list[bytes]) -> Level:

@@ -19,7 +19,7 @@ from trio_dynomite.server.modes import SUBSCRIBED
 from trio_dynomite.server.names import weight
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.cluster.links.broadcast import Reply
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.server.session import Session

@@ -35,5 +35,5 @@ class ScriptClock:
             self._due_s = self._turn_s + roster.settings.heartbeat_s
         if now_s >= self._due_s:
             self._due_s = now_s + roster.settings.heartbeat_s
-            roster.say_busy(now_s)
+            roster.busy.say_busy(now_s)
         return self.cpu_s()

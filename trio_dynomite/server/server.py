@@ -153,7 +153,7 @@ class Server:
         self.peer_users = PeerUsers(self.engine.roster, lambda: self.users)
         self.scripts, self.functions = host_scripts(self), CurrentFunctions(self.engine)
         self.pubsub.listen(self.engine)
-        self.audience = Audience(self.engine.roster, self.engine.common)
+        self.audience = Audience(self.engine.roster, self.engine.cluster.identity, self.engine.common)
         self.sentinel = Sentinel(self.engine, lambda: self.write_level, self.settings.sentinel.names)
         self.sentinel.audiences.append(self.pubsub.tell)
         self.shares = Shares(self.engine, is_cluster(self))
@@ -311,7 +311,7 @@ class Server:
 
     def tls_failed(self, address: str, reason: str) -> None:
         """A client could not agree on TLS."""
-        refusals = self.engine.roster.strangers.refusals
+        refusals = self.engine.cluster.strangers.refusals
         refusals.log("client.tls_failed", address=address, reason=reason)
 
     @property

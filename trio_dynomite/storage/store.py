@@ -104,7 +104,7 @@ class Store(Listing):
     absent_at: list[int] = field(init=False)
     """For each slot, the higher of floor and cutoff: unknown keys were absent at that time."""
     disputed_until: int = 0
-    """Cutoffs up to this timestamp may have been decided without some member (`recovery/latecomers.py`)."""
+    """Cutoffs up to this timestamp may have been decided without some member (`recovery/horizon.py`)."""
     early_cutoffs: dict[object, Callable[[int, bytes], int]] = field(factory=dict)
     """For each job that takes a huge slot's cutoff in steps: returns the cutoff that a key of a slot has got
     already, or 0. Otherwise an outdated replica could bring back what an earlier step has removed."""

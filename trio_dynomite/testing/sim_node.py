@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.connections.question import Question
 from trio_dynomite.cluster.liveness.peer import Peer
-from trio_dynomite.cluster.map.question import Question
 from trio_dynomite.cluster.map.seeds import Address
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.coordinator.engine import Engine
@@ -184,7 +184,7 @@ class SimNode:
         )
         self.engine, self.front, self._read = raw.engine, raw.server, self.settings
         # The settings name no engine here, so they cannot tell whose data outlives a crash.
-        self.engine.roster.identity.durable_nodes = self.settings.durable_nodes | self._listed_with_storage()
+        self.engine.cluster.identity.durable_nodes = self.settings.durable_nodes | self._listed_with_storage()
         self.engine.read_mono_s = lambda: self._now()[1]
         self.front.scripts.clock = count(step=_SCRIPT_LOOK_S).__next__
         self.front.scripts.quick_clock = lambda: 0.0  # commands take no time here
@@ -202,12 +202,12 @@ class SimNode:
             self.server.on_closed = self._begin_next_run
         if self.disk is not None:
             raw.keeper = self.disk.attach(self.engine, simulation.note(self.name))
-        self.engine.roster.on_down, self.engine.roster.on_called = self._on_down, self._on_called
+        self.engine.cluster.detector.on_down, self.engine.roster.on_called = self._on_down, self._on_called
         log = simulation.note(self.name)
-        self.engine.roster.identity.on_taken = lambda reason: log("node.name_taken", reason=reason)
+        self.engine.cluster.recognition.on_taken = lambda reason: log("node.name_taken", reason=reason)
         self._sleeping = set()
-        members = self.engine.roster.members
-        members.seeds.silent = self.silent = set()
+        members = self.engine.cluster.members
+        members.discovery.seeds.silent = self.silent = set()
         members.on_joined = lambda peer: self._connect_later(peer, 0.001)
         store = self.engine.store
         if isinstance(store, RemoteStore):
@@ -226,7 +226,7 @@ class SimNode:
 
     def _open(self) -> None:
         """Join the cluster, after the storage was read."""
-        simulation, members = self.simulation, self.engine.roster.members
+        simulation, members = self.simulation, self.engine.cluster.members
         self.is_open = True
         self._note_run()
         self.engine.keyspace.clock.observe(self.engine.store.newest)
@@ -237,7 +237,7 @@ class SimNode:
         simulation.timeline.after(simulation.rng.uniform(0, TICK_S), begin_ticks)
         for peer in self.engine.roster.peers.values():
             self._connect_later(peer, simulation.rng.uniform(0, 0.02))
-        if members.has_seeds:
+        if members.table.has_seeds:
             simulation.timeline.after(simulation.rng.uniform(0, 0.02), lambda: self._ask_seeds(run_number))
 
     def _store_maker(self) -> Callable[[Partitioner], Store]:
@@ -281,7 +281,7 @@ class SimNode:
 
     def _begin_next_run(self) -> None:
         """Begin a new run in the same process, since the connection to the server has ended."""
-        old, has_caught_up = self.engine.store, self.engine.roster.holdings.has_caught_up
+        old, has_caught_up = self.engine.store, self.engine.own.data.has_recovered
         self.crash()
         self.start()
         self.engine.store.start = old.start.next_run(
@@ -443,7 +443,7 @@ class SimNode:
             self._sleeping.add(peer)
         elif peer.link is not None:
             self._connect_later(peer, _RETRY_S)
-        elif peer.node.host in simulation.hosts and self.engine.roster.members.is_displaced(peer):
+        elif peer.node.host in simulation.hosts and self.engine.cluster.members.admission.is_displaced(peer):
             self._failed(peer, run_number, refused=True)
         elif simulation.network.is_apart(self.name, callee):
             simulation.timeline.after(
@@ -461,7 +461,9 @@ class SimNode:
 
     def _failed(self, peer: Peer, run_number: int, *, refused: bool) -> None:
         if self.is_up and self.run_number == run_number:
-            self.turn(lambda: self.engine.roster.connect_failed(peer, "not reached", refused=refused))
+            self.turn(
+                lambda: self.engine.cluster.detector.connect_failed(peer, "not reached", refused=refused)
+            )
             self._connect_later(peer, _RETRY_S)
 
     def _dial(self, peer: Peer, callee: str) -> bool:
@@ -473,10 +475,10 @@ class SimNode:
 
         def accept() -> None:
             far.gate = other.engine.store.peer_gate
-            far.handler = other.engine.roster.accept(far)
+            far.handler = other.engine.cluster.callers.accept(far)
 
         def open_link() -> None:
-            link = self.engine.roster.open_link(peer, near)
+            link = self.engine.cluster.dialer.open_link(peer, near)
             near.handler = link
 
         other.turn(accept)
@@ -501,11 +503,13 @@ def _without_core(partitioner: Partitioner) -> Store:
 def ask_seeds(node: SimNode, turn: Turn) -> None:
     """Ask every seed that is reachable, in a turn of `node`."""
     simulation, network = node.simulation, node.simulation.network
-    members = node.engine.roster.members
+    members = node.engine.cluster.members
     listed = [] if node.is_list_empty else [(host, PEER_PORT) for host in node.seeds]
-    to_ask = members.to_ask(None if node.is_list_empty and not members.needs_no_seeds else listed)
+    to_ask = members.discovery.to_ask(
+        None if node.is_list_empty and not members.discovery.needs_no_seeds else listed
+    )
     node.silent.intersection_update(to_ask)
-    members.seeds.hanging = hanging = set[Address]()
+    members.discovery.seeds.hanging = hanging = set[Address]()
     for address in to_ask:
         callee = simulation.hosts.get(address[0], address[0])
         other = simulation.nodes.get(callee)
@@ -521,14 +525,14 @@ def ask_seeds(node: SimNode, turn: Turn) -> None:
 
 def _ask(node: SimNode, turn: Turn, address: tuple[str, int], other: SimNode) -> None:
     near, far = node.simulation.network.pair(node.name, other.name, turn, other.run_turn())
-    near.handler = question = Question(node.engine.roster, address, near)
+    near.handler = question = Question(node.engine.cluster.handshake, address, near)
     silent = node.silent
     question.on_closed = lambda: silent.discard(address) if question.is_answered else None
     if other.is_paused:
         silent.add(address)
 
     def accept() -> None:
-        far.handler = other.engine.roster.accept(far)
+        far.handler = other.engine.cluster.callers.accept(far)
 
     other.turn(accept)
     question.start()

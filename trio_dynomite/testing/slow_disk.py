@@ -95,7 +95,7 @@ class SlowDisk(SimDisk):
         return store
 
     def _sync(self, store: RocksStore) -> None:
-        number, turn, took_s = store.unsynced(), self.node.run_turn(), self.rng.choice(_READS_S)
+        number, turn, took_s = store.begin_sync(), self.node.run_turn(), self.rng.choice(_READS_S)
         if number is not None:
             self.timeline.after(took_s, lambda: turn(lambda: store.synced(number, took_s, None)))
 

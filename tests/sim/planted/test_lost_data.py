@@ -5,8 +5,8 @@ from collections.abc import Callable
 import pytest
 
 from tests.sim.planted.planting import find
+from trio_dynomite.cluster.bootstrap.quorum_check import QuorumCheck
 from trio_dynomite.cluster.map.discovery import Discovery
-from trio_dynomite.cluster.recovery import initial_sync
 from trio_dynomite.storage.metadata import Metadata
 
 
@@ -18,7 +18,7 @@ def store_no_members(patch: pytest.MonkeyPatch) -> None:
 
 def count_for_quorums_at_once(patch: pytest.MonkeyPatch) -> None:
     """A replica that has lost writes makes a quorum with one that has missed them."""
-    patch.setattr(initial_sync, "_may_have_lost_writes", lambda roster, read: "")
+    patch.setattr(QuorumCheck, "_may_have_lost_writes", lambda self, read: "")
 
 
 @pytest.mark.parametrize(

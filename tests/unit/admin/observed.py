@@ -15,7 +15,7 @@ def agree(subject: Subject) -> None:
     """The peers that can be reached let this node lead."""
     for peer in subject.engine.roster.peers.values():
         peer.leased_s, peer.grants_lease, peer.synced = subject.engine.turn.mono_s, True, peer.is_open
-    subject.engine.synced()
+    subject.engine.failover.synced()
 
 
 def observer_of(subject: Subject) -> Observer:

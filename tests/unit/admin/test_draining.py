@@ -68,7 +68,7 @@ def test_a_node_in_memory_repairs_a_peer_also_if_the_hints_of_the_comparison_ove
 def test_a_node_in_memory_is_not_drained_while_hints_in_files_wait_for_their_rate():
     cluster = SimCluster.started("a1 x1", storage="disk", settings={"hints.rate": 30_000})
     engine = cluster._node("a1").engine
-    engine.roster.identity.durable_nodes = ()  # the disk has only its hints
+    engine.cluster.identity.durable_nodes = ()  # the disk has only its hints
     cluster.isolate("x1")
     cluster.wait(4)
     pairs = [word for number in range(2 * HINTS_A_FRAME) for word in (number, bytes(100))]
@@ -79,7 +79,7 @@ def test_a_node_in_memory_is_not_drained_while_hints_in_files_wait_for_their_rat
     cluster.heal()
     peer = engine.roster.peers["x1"]
     cluster.wait_until(lambda: peer.is_open)
-    engine.set_state(NodeState.STANDBY)
+    engine.failover.set_state(NodeState.STANDBY)
     cluster.wait(0.2)
     assert peer.hints
     assert not peer.link.unacked_bytes

@@ -48,7 +48,11 @@ def send_item(simulation: Simulation, name: str, row: Row, *args: bytes) -> None
     """Send a command of memcached for the key k."""
     request = [row.name.encode(), b"k", *args]
     simulation._submit(
-        name, Level.DC_ONE, lambda _: None, lambda engine, client: engine.submit(row, request, client), None
+        name,
+        Level.DC_ONE,
+        lambda _: None,
+        lambda engine, client: engine.router.submit(row, request, client),
+        None,
     )
 
 

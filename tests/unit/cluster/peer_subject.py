@@ -8,12 +8,15 @@ from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.acceptor import Acceptor
+from tests.serving import serve_at_once
+from trio_dynomite.cluster.connections.incoming import Incoming
+from trio_dynomite.cluster.connections.outgoing import Outgoing
 from trio_dynomite.cluster.links.link import Link
+from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.model import Level, NodeState
+from trio_dynomite.model import Level
 from trio_dynomite.node.engine_factory import build_engine
 from trio_dynomite.protocol.frames import FrameReader
 from trio_dynomite.testing.client import Client
@@ -77,7 +80,7 @@ class Wire:
     """The opener's end."""
     far: Pipe
     link: Link
-    acceptor: Acceptor
+    incoming: Incoming
 
 
 @define(eq=False)
@@ -100,10 +103,10 @@ class Pair:
         """One node opens a connection to the other."""
         near, far = Pipe(), Pipe()
         near.far, far.far = far, near
-        acceptor = far.handler = self.engines[other].roster.accept(far)
+        incoming = far.handler = self.engines[other].cluster.callers.accept(far)
         engine = self.engines[opener]
-        link = near.handler = engine.roster.open_link(engine.roster.peers[other], near)
-        wire = Wire(near, far, link, acceptor)
+        link = near.handler = engine.cluster.dialer.open_link(engine.roster.peers[other], near)
+        wire = Wire(near, far, link, incoming)
         self.wires.append(wire)
         if settle:
             self.settle()
@@ -125,7 +128,7 @@ class Pair:
         client = Client(level, level, found.append)
 
         def submit() -> None:
-            reply = self.engines[name].submit(lookup(list(args)), list(args), client)
+            reply = self.engines[name].router.submit(lookup(list(args)), list(args), client)
             if reply is not None:
                 found.append(reply)
 
@@ -160,7 +163,7 @@ def make_pair(settings: Settings | None = None, other: Settings | None = None) -
         notes,
     )
     for name, engine in pair.engines.items():
-        pair.turn(name, lambda engine=engine: engine.set_state(NodeState.NORMAL))  # type: ignore[misc]
+        pair.turn(name, lambda engine=engine: serve_at_once(engine))  # type: ignore[misc]
     return pair
 
 
@@ -185,5 +188,14 @@ def said_to(data: bytes) -> tuple[Pair, list[tuple[int, list[object]]], str | No
     """What B answers to somebody who says this, and why it closed the connection."""
     pair = make_pair()
     wire = pair.connect(A, B, settle=False)
-    wire.acceptor.received(data)
+    wire.incoming.received(data)
     return pair, FrameReader().feed(wire.far.said), wire.far.closed_for
+
+
+def open_link(engine: Engine, peer: Peer, pipe: Any) -> Link:
+    """A link that is open without a handshake."""
+    roster = engine.roster
+    owner = Outgoing(engine.cluster.dialer, roster, peer)
+    here = roster.turn, roster.store, roster.replica.digest_of, roster.unflushed_links
+    owner.link = Link(owner, peer.node, pipe, *here, peer.clock, is_open=True, heard_s=roster.turn.mono_s)
+    return owner.link

@@ -7,9 +7,10 @@ import hiredis
 from attrs import define
 
 from tests.engines import MakeStore
+from tests.serving import serve_at_once
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.model import Level, NodeState
+from trio_dynomite.model import Level
 from trio_dynomite.node.engine_factory import build_engine
 from trio_dynomite.storage.memory import memory_store
 from trio_dynomite.testing.client import Client
@@ -64,7 +65,7 @@ def lone_node(partitioner: str = "slots", make_store: MakeStore = memory_store) 
         lambda ring: make_store(ring.slot),
     )
     engine.begin(EPOCH_MS, 0.0)
-    engine.failover.set_state(NodeState.NORMAL)
+    serve_at_once(engine)
     lone = Lone(engine)
     lone.turn()
     return lone

@@ -83,7 +83,9 @@ def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() ->
     network.delay_min_s = network.delay_max_s = 0.04
     client.send(CLEAN)
     cluster.run_until(lambda: cluster.count("borrowed") > 2 * JOBS - WINDOW)
-    (acceptor,) = [one for one in node.engine.roster.acceptors if one.name == client.connection.node.name]
+    (acceptor,) = [
+        one for one in node.engine.roster.acceptors if one.peer.name == client.connection.node.name
+    ]
     node.turn(lambda: acceptor.pipe.close("for the test"))
 
     cluster.run_until(lambda: not cluster.has_loans, 15)

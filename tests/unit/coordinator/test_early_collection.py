@@ -6,7 +6,7 @@ import pytest
 from attrs import evolve
 
 from tests.unit.simulated.spanning import Cluster
-from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
+from trio_dynomite.cluster.recovery.collector import Collector
 from trio_dynomite.config.settings import Limits, Repair
 from trio_dynomite.coordinator.limits.garbage import EarlyCollection
 from trio_dynomite.coordinator.loans import trails
@@ -44,7 +44,7 @@ def ask(made: Simulation, name: str, request: str, level: Level = QUORUM) -> byt
 
 
 @pytest.mark.parametrize(
-    ("owner", "step", "count"), [(EarlyCollection, "_step", 300), (TombstoneCollection, "_go_on", 1100)]
+    ("owner", "step", "count"), [(EarlyCollection, "_step", 300), (Collector, "_go_on", 1100)]
 )
 def test_early_tombstone_collection_keeps_increments_of_a_key_that_is_locked_meanwhile(
     owner: type, step: str, count: int, monkeypatch: pytest.MonkeyPatch
@@ -87,10 +87,10 @@ def test_replica_that_collects_tombstones_first_keeps_new_increments(
         client("MULTI", ["HSET", "{t}", "kept", "1", *sorted(2 * names)], ["HDEL", "{t}", *names], "EXEC")
         client("SET {t}gone 1", "DEL {t}gone")
         made.run_for(0.5)  # so that the cutoff is after these tombstones
-    work, slow = TombstoneCollection._work, made.nodes[first].engine.repair.tombstones
-    monkeypatch.setattr(TombstoneCollection, "_work", lambda self: self is slow or work(self))
-    monkeypatch.setattr(TombstoneCollection, "_hurry", lambda self: None)
-    cluster.run_until(lambda: replica.repair.tombstones.collected >= len(names))
+    work, slow = Collector.work, made.nodes[first].engine.cluster.horizon.collector
+    monkeypatch.setattr(Collector, "work", lambda self: self is slow or work(self))
+    monkeypatch.setattr(Collector, "_hurry", lambda self: None)
+    cluster.run_until(lambda: replica.repair.horizon.collector.collected >= len(names))
     assert client.all(f"HINCRBY {{t}} {names[0]} 1", "INCR {t}gone") == [1, 1]
     made.crash(first)
     made.run_for(3.0)
@@ -153,9 +153,9 @@ def test_tombstone_collection_by_an_isolated_primary_deletes_no_new_counter(
     first, second, third = made.nodes[A].engine.table.of_key(b"{t}").local_names
     if successor == "on a server":
         made = cache(3, "volatile-lru", on_server=second)
-    store, adopt_all = made.nodes[first].engine.store, TombstoneCollection.adopt_all
+    store, adopt_all = made.nodes[first].engine.store, Collector.collect
 
-    def cut_off(self: TombstoneCollection, slots: list[int], cutoff: int) -> None:
+    def cut_off(self: Collector, slots: list[int], cutoff: int) -> None:
         made.isolate([first])
         adopt_all(self, slots, cutoff)
 
@@ -164,11 +164,11 @@ def test_tombstone_collection_by_an_isolated_primary_deletes_no_new_counter(
     made.crash(third)
     made.run_for(3.0)
     ask(made, first, "DEL {t}deleted")
-    monkeypatch.setattr(TombstoneCollection, "adopt_all", cut_off)
+    monkeypatch.setattr(Collector, "collect", cut_off)
     for number in range(400):
         made.call(first, ONE, [b"SET", b"{t}%d" % number, b"v", b"PX", b"20"], lambda reply: None)
     made.run_for(3.0)
-    monkeypatch.setattr(TombstoneCollection, "adopt_all", adopt_all)
+    monkeypatch.setattr(Collector, "collect", adopt_all)
     slot = store.slot_of(b"{t}")
     assert is_partial(store.cutoffs[slot])
     assert not made.nodes[second].engine.store.cutoffs[slot]

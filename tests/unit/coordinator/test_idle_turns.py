@@ -33,7 +33,7 @@ def test_idle_nodes_send_their_heartbeats_in_time_and_together(monkeypatch):
     cluster, asked_s, ping = idle(), defaultdict(list), Link.ping
 
     def noted(link):
-        asked_s[link.roster.node.name, link.peer.name].append(cluster.now_s)
+        asked_s[link.owner.roster.node.name, link.node.name].append(cluster.now_s)
         ping(link)
 
     monkeypatch.setattr(Link, "ping", noted)

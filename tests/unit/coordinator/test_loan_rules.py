@@ -137,7 +137,7 @@ def test_replica_confirms_an_unlocked_key_only_to_its_primary() -> None:
 
     replica = cluster.simulation.nodes[cluster.borrower].engine
     for name, peer in replica.roster.peers.items():
-        assert replica.lent_among(peer, [key]) == ([] if name == cluster.primary(key) else [0])
+        assert replica.calls.lent_among(peer, [key]) == ([] if name == cluster.primary(key) else [0])
 
 
 def test_locking_a_key_first_copies_its_value_to_a_majority() -> None:

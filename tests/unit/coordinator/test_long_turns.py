@@ -81,4 +81,4 @@ def test_script_clock_sends_a_heartbeat_immediately_after_a_long_loop_iteration(
 
     node.turn(ScriptClock(roster, mono_s=lambda: now_s).read)
 
-    assert roster.busy_s == now_s
+    assert roster.busy.busy_s == now_s

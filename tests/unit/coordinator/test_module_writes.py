@@ -10,12 +10,13 @@ from typing import Any
 import pytest
 
 from tests.servers import connected, started
+from tests.serving import serve_at_once
 from tests.unit.coordinator.lone_node import Lone, decoded
 from tests.unit.storage.redis.sync_connection import SyncConnection
 from trio_dynomite.commands.module_rows import rows_of
 from trio_dynomite.commands.table import learn, lookup
 from trio_dynomite.data.record import EXPIRES, VALUE, Record
-from trio_dynomite.model import Level, NodeState
+from trio_dynomite.model import Level
 from trio_dynomite.node.engine_factory import build_engine
 from trio_dynomite.storage.redis.driver import RedisDriver
 from trio_dynomite.storage.redis.library import load_step
@@ -103,7 +104,7 @@ class Node:
             ]
         )
         self.store.module_commands = frozenset([row.name for row in learn(rows)])
-        self.engine.failover.set_state(NodeState.NORMAL)
+        serve_at_once(self.engine)
         self.lone.turn()
 
     def submit(self, *args: bytes, resp: int = 2, level: Level = Level.DC_QUORUM) -> list[bytes]:

@@ -78,7 +78,9 @@ def forget_a_replica(cluster: Cluster) -> None:
     simulation, (_, second, third) = cluster.simulation, cluster.names
     simulation.crash(third)
     simulation.run_for(1.5)
-    simulation.nodes[second].turn(lambda: simulation.nodes[second].engine.roster.members.forget(third))
+    simulation.nodes[second].turn(
+        lambda: simulation.nodes[second].engine.cluster.members.admission.forget(third)
+    )
     del simulation.nodes[third]
 
 

@@ -60,7 +60,7 @@ def held(cluster, node):
 def test_rack_switches_only_when_the_joining_node_has_written_a_snapshot():
     cluster, wanted = with_keys("a1"), []
     learner = join(cluster, "a2")
-    learner.engine.roster.unsaved.save = wanted.append
+    learner.engine.cluster.unsaved.save = wanted.append
 
     cluster.wait_until(lambda: wanted)
     learner.turn(lambda: wanted.pop()("the disk is full"))
@@ -77,7 +77,7 @@ def test_rack_switches_only_when_the_joining_node_has_written_a_snapshot():
 def test_a_former_owner_waits_for_the_snapshot_of_a_node_with_tokens():
     cluster, wanted = with_keys("a1", {"nodes.a1.tokens": (20,)}), []
     taker = join(cluster, "a2", tokens=(50,))
-    taker.engine.roster.unsaved.save = wanted.append
+    taker.engine.cluster.unsaved.save = wanted.append
 
     for failure in (None, "the disk is full", None):  # the first is made before it owns the keys
         cluster.wait_until(lambda: wanted)
@@ -136,7 +136,7 @@ def test_a_cancelled_replacement_begins_again_if_the_command_is_repeated():
 def test_gossip_of_another_rack_takes_no_share_away():
     cluster = planned()
     plan, node = plan_of(cluster), cluster._node("a1")
-    members = node.engine.roster.members
+    members = node.engine.cluster.members
     cluster.kill("c1")
     moved = evolve(
         members.table.known["c1"], rack="other", incarnation=members.table.known["c1"].incarnation + 1
@@ -150,7 +150,7 @@ def test_gossip_of_another_rack_takes_no_share_away():
 
 
 def test_a_stored_plan_rules_out_another_rack():
-    members = planned()._node("c1").engine.roster.members
+    members = planned()._node("c1").engine.cluster.members
     assert not members.stored.last_ring.why_not_listed()
 
     members.table.known["c1"] = evolve(members.table.own, rack="other")
@@ -159,7 +159,7 @@ def test_a_stored_plan_rules_out_another_rack():
 
 
 def test_a_file_without_seeds_must_list_the_nodes_of_the_stored_plan():
-    members = planned()._node("c1").engine.roster.members
+    members = planned()._node("c1").engine.cluster.members
     members.table.has_seeds, members.table.listed = (
         False,
         {name: one.node for name, one in members.table.known.items()},
@@ -178,7 +178,7 @@ def test_pipelines_keep_their_order_if_their_node_hears_of_new_primaries_only_wh
     cluster = SimCluster.started(seeds="a1 b1", settings={"cluster.primaries": "one rack"}, seed=0)
     settle(cluster)
     late, sent, held_back = cluster._node("c1"), [], []
-    members = late.engine.roster.members
+    members = late.engine.cluster.members
     adopt, members.table.adopt = members.table.adopt, held_back.append
     change(cluster, primaries="spread")
     cluster.wait(0.2)
@@ -211,7 +211,7 @@ def test_successor_of_a_forgotten_node_is_no_primary_while_it_copies(nodes, monk
             cluster.after(4.0, partial(heir.turn, partial(start, sync)))
 
     monkeypatch.setattr(Sync, "start", slowly)
-    heir.turn(lambda: heir.engine.roster.members.admission.forget("a2"))
+    heir.turn(lambda: heir.engine.cluster.members.admission.forget("a2"))
     cluster.wait(0.3)
 
     for node, key in zip(cycle(["a1", "b1"]), KEYS[:20]):
@@ -227,16 +227,16 @@ def test_successor_of_a_forgotten_node_stays_primary_if_quorums_need_it():
     cluster.wait(3)
     heir = cluster._node("a1")
 
-    heir.turn(lambda: heir.engine.roster.members.admission.forget("a2"))
+    heir.turn(lambda: heir.engine.cluster.members.admission.forget("a2"))
     heir.turn(heir.engine.tick)
 
-    assert (heir.engine.own.has_unlearned, heir.engine.own.is_copying) == (True, False)
+    assert (heir.engine.own.data.has_unlearned, heir.engine.own.is_copying) == (True, False)
 
 
 def test_joining_node_never_reports_uncopied_slots_when_it_becomes_their_owner(monkeypatch):
     cluster, seen, report = with_keys(), set(), OwnState.report
     monkeypatch.setattr(
-        OwnState, "report", lambda own, turn: seen.add(own.has_unlearned) or report(own, turn)
+        OwnState, "report", lambda own, turn: seen.add(own.data.has_unlearned) or report(own, turn)
     )
 
     join(cluster, "a2")

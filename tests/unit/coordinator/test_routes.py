@@ -5,7 +5,8 @@ from random import Random
 import pytest
 from attrs import define, field
 
-from trio_dynomite.cluster.links.link import Link
+from tests.serving import serve_at_once
+from tests.unit.cluster.peer_subject import open_link
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.routing.levels import UNREACHABLE, VERIFIED
@@ -41,7 +42,7 @@ class Cluster:
     def __attrs_post_init__(self) -> None:
         self.engine = build_engine(layout(*self.racks), ME, EPOCH_MS, lambda event, **facts: None, Random(1))
         self.engine.begin(EPOCH_MS, 100.0)
-        self.engine.failover.set_state(NodeState.NORMAL)
+        serve_at_once(self.engine)
         for name in self.engine.roster.peers:
             self.up(name)
         self.agree()
@@ -52,7 +53,7 @@ class Cluster:
     def up(self, name: str, state: NodeState = NodeState.NORMAL) -> None:
         peer = self.peer(name)
         peer.liveness, peer.state = Liveness.UP, state
-        peer.link = Link(self.engine.roster, peer, Silence(), is_open=True)
+        peer.link = open_link(self.engine, peer, Silence())
         self.engine.failover.routes_changed()
 
     def away(self, name: str, liveness: Liveness) -> None:
@@ -148,7 +149,7 @@ def report_view(cluster: Cluster, view_number: int, accepts: Accepts) -> None:
     for peer in engine.roster.peers.values():
         peer.token, peer.ring = 5, engine.own.view.ring
         report = Report(NodeState.NORMAL, EPOCH_MS, view_number, peer.ring, has_all_data=True)
-        engine.roster.peer_reported(peer, report, accepts)
+        engine.cluster.heartbeats.hear(peer, report, accepts)
 
 
 @pytest.mark.parametrize(("since", "is_ready"), [(4, True), (5, True), (7, False), (None, False)])

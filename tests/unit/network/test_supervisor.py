@@ -23,13 +23,13 @@ class NoNames(trio.abc.HostnameResolver):
 
 async def test_unresolvable_peer_is_called_at_its_source_address() -> None:
     trio.socket.set_custom_hostname_resolver(NoNames())
-    roster = make_pair().engines[A].roster
-    peer = roster.peers[B]
+    cluster = make_pair().engines[A].cluster
+    peer = cluster.roster.peers[B]
     (listener,) = await trio.open_tcp_listeners(0, host="127.0.0.1")
     async with listener:
         port = listener.socket.getsockname()[1]
         peer.node = evolve(peer.node, host="db2.test", peer_port=port)
-        supervisor = Supervisor(None, roster, peer)  # type: ignore[arg-type]  # it opens no channel
+        supervisor = Supervisor(None, cluster, peer)  # type: ignore[arg-type]  # it opens no channel
         with pytest.raises(socket.gaierror):
             await supervisor._connect(5.0)
 

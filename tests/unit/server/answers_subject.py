@@ -7,8 +7,9 @@ from unittest.mock import Mock
 import hiredis
 from attrs import define, field
 
+from tests.serving import serve_at_once
+from tests.unit.cluster.peer_subject import open_link
 from trio_dynomite.access.users import Users
-from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Cluster, Settings
@@ -112,7 +113,7 @@ class Subject:
             peer = self.peer(name)
             peer.liveness, peer.state, peer.synced = Liveness.UP, NodeState.NORMAL, True
             peer.agreed = everything
-            peer.link = Link(self.engine.roster, peer, Wire(), is_open=True, heard_s=self.engine.turn.mono_s)
+            peer.link = open_link(self.engine, peer, Wire())
         self.engine.failover.routes_changed()
 
     def down(self, *names: str) -> None:
@@ -154,7 +155,7 @@ def make_subject(
     server.native = None  # these tests look at the queues of the Python code
     server.peer_users = without_peers(server.users)  # those of a subject never answer
     subject = Subject(server)
-    engine.failover.set_state(NodeState.NORMAL)
+    serve_at_once(engine)
     subject.up(*engine.roster.peers)
     return subject
 

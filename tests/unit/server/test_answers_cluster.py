@@ -69,7 +69,7 @@ def test_cluster_slots_keeps_a_disconnected_primary_until_it_is_down(
 ) -> None:
     before = primaries(client)
     subject.peer("n2").liveness, subject.peer("n2").link = Liveness.LIMBO, None
-    subject.engine.routes_changed()
+    subject.engine.failover.routes_changed()
     assert primaries(client) == before
 
 
@@ -77,7 +77,7 @@ def test_cluster_slots_covers_all_slots_before_any_peer_is_connected() -> None:
     subject = make_subject()
     for peer in subject.engine.roster.peers.values():
         peer.liveness, peer.state, peer.link = Liveness.LIMBO, NodeState.UNKNOWN, None
-    subject.engine.set_state(NodeState.JOINING)
+    subject.engine.failover.set_state(NodeState.JOINING)
     assert len(primaries(subject.client())) == 16384
 
 
@@ -122,7 +122,7 @@ def test_cluster_shards_has_one_master_per_shard_and_each_nodes_health(
     assert slots == 16384
     subject.down("n2")
     subject.peer("n3").state = NodeState.JOINING
-    subject.engine.routes_changed()
+    subject.engine.failover.routes_changed()
     assert health(client) == {7001: b"online", 7002: b"fail", 7003: b"loading"}
 
 

@@ -24,7 +24,9 @@ def kinds(subject: Subject) -> list[str]:
 def test_two_nodes_with_one_name_are_a_problem(event: EventKind, kind: str) -> None:
     subject = make_subject(hosts=("127.0.0.1",))
     roster = subject.engine.roster
-    roster.gossip_view = view = GossipView(roster, Mock())
+    subject.engine.cluster.detector.gossip_view = view = GossipView(
+        roster, subject.engine.cluster.identity, {}, Mock()
+    )
     view.hear([Event(event, Mock(), "10.0.0.9:7101")])
     assert kinds(subject) == [kind]
 

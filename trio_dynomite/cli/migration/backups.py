@@ -108,7 +108,7 @@ def _opened(path: Path, stack: ExitStack) -> _Backup:
         raise MigrationError(f"the backup {path} cannot be read: {why}") from None
     identity = msgspec.msgpack.decode(store.metadata.identity) if store.metadata.identity else {}
     holdings = identity.get("holdings")
-    if holdings is None or "ring" not in holdings:  # as `cluster/recovery/holdings.py` stores them
+    if holdings is None or "ring" not in holdings:  # as `cluster/recovery/data_ring.py` stores them
         return _Backup(path, store, fingerprint, identity, None if holdings is None else set(), None)
     nodes = [decode_member(packed).node for packed in holdings["ring"]]
     ring = View.of(nodes, partitioner.make(*fingerprint.split("/", 1)))

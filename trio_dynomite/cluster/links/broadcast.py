@@ -17,7 +17,7 @@ from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.protocol.calls import AllShared, NodeCall, Share
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.cluster.liveness.neighbours import Neighbours
     from trio_dynomite.cluster.liveness.peer import Peer
 
@@ -201,6 +201,5 @@ class Common:
         return 1
 
     def _heard_all(self, acceptor: Acceptor, call: AllShared, answer: Reply) -> None:
-        assert acceptor.peer is not None
-        acceptor.peer.common_on, acceptor.peer.common_s = acceptor, self.broadcasts.neighbours.turn.mono_s
+        acceptor.peer.has_sent_common, acceptor.peer.common_s = True, self.broadcasts.neighbours.turn.mono_s
         answer(1)

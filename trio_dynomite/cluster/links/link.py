@@ -1,6 +1,6 @@
 """A link: this node's requests and effects to one peer, and the peer's answers. No sockets, no clock.
 
-The opening node sends HELLO and then requests; the other end (`acceptor`) answers. Requests are pipelined.
+The opening node sends HELLO and then requests; the other end (`acceptor.py`) answers. Requests are pipelined.
 Each turn sends at most one frame of each kind. Effects are acknowledged by a running count of frames, so the
 oldest unacknowledged batch is always acknowledged first. When the link ends, everything pending is resolved
 in the same turn: requests fail, effects become hints.
@@ -10,29 +10,22 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from math import inf
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from attrs import define, field
 from msgspec import Raw
-from msgspec.structs import asdict
 
 from trio_dynomite.cluster.links.clocks import Offset
 from trio_dynomite.cluster.links.frame_queue import FrameQueue
 from trio_dynomite.cluster.links.long_frames import reader_in_steps
-from trio_dynomite.cluster.links.outbox import Heartbeat, Outbox
+from trio_dynomite.cluster.links.outbox import Outbox
 from trio_dynomite.cluster.links.packed import entries_reader, raw
-from trio_dynomite.cluster.links.versions import why_too_old
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.membership.member import encode_member
-from trio_dynomite.model import Level
+from trio_dynomite.model import Level, Node
 from trio_dynomite.protocol.calls import Call
 from trio_dynomite.protocol.frames import (
-    GUARDED,
     MISTAKES,
-    NOT_AGREED,
-    PROTOCOL,
     FrameReader,
     Kind,
     effects_head,
@@ -41,39 +34,28 @@ from trio_dynomite.protocol.messages import (
     Ack,
     AnswerEntry,
     Answers,
-    Busy,
-    Claim,
     Digest,
     Digests,
     Fetch,
     Fields,
-    Gap,
-    Goodbye,
     GroupEntry,
     Groups,
-    Hello,
     KnownKeys,
     Lack,
-    Ping,
-    Pong,
     Records,
-    Refuse,
-    Report,
     Results,
     Run,
     RunEntry,
     Slots,
     SyncSlots,
-    Welcome,
     read_answer,
-    report_in,
 )
+from trio_dynomite.storage.store import Store
+from trio_dynomite.turn import Turn
 from trio_dynomite.wording import reason_of
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.replication.batch import Batch
-    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.protocol.pipe import LinkPipe
 
 _LONG_BYTES = 1 << 20
@@ -123,21 +105,50 @@ class Questions:
     """The callbacks have been called with LATE."""
 
 
+class LinkOwner(Protocol):
+    """Knows the peer of a link, and what its events mean (`connections/outgoing.py`)."""
+
+    def ping(self) -> None:
+        """Send a heartbeat."""
+
+    def handle(self, message: Fields) -> None:
+        """Process a frame that answers no request."""
+
+    def rejected(self, effects: Flat, token: int) -> None:
+        """The peer does not accept this node as the primary of these effects."""
+
+    def closed(self, reason: str) -> None:
+        """The link has ended. The next two calls follow."""
+
+    def unacknowledged(self, batch: Batch, effects: Flat, origin: int, token: int) -> None:
+        """These effects may not have reached the peer."""
+
+    def unanswered(self, asked: list[Asked]) -> None:
+        """The peer may still execute these requests."""
+
+
 @define(eq=False, repr=False)
 class Link:
     """The opening end of a connection to a peer."""
 
-    roster: Roster
-    peer: Peer
+    owner: LinkOwner
+    node: Node
+    """The peer."""
     pipe: LinkPipe
+    turn: Turn
+    store: Store
+    digest_of: Callable[[Any], int]
+    """Returns this node's digest of some keys."""
+    unflushed: list[Link]
+    """The roster's."""
+    clock: Offset = field(factory=Offset)
+    """The peer's monotonic clock, in which deadlines for its requests are given."""
     is_open: bool = False
     """The peer has accepted this node."""
     is_closed: bool = False
     was_welcome: bool = False
     on_closed: Callable[[], None] = lambda: None
     """Called when everything pending is resolved."""
-    told: object = None
-    """`Identity.changing` as last sent on this link."""
     heard_s: float = 0.0
     """Monotonic time at which the peer last sent anything, or read a part of a long frame."""
     ponged_s: float = 0.0
@@ -146,8 +157,6 @@ class Link:
     received_bytes: int = 0
     _room_made: int = 0
     """Its value at the last check."""
-    _asked_s: deque[tuple[float, float]] = field(factory=deque)
-    """When the unanswered HELLO and pings were sent, and when this node had last said that it is busy."""
     _reader: FrameReader = field(init=False)
     _unacked: deque[tuple[Batch, Flat, int, int, float, int]] = field(factory=deque)
     """(batch, effects, origin, bytes, monotonic time, token) of unacknowledged frames."""
@@ -165,28 +174,10 @@ class Link:
     outbox: Outbox = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        store = self.roster.store
+        store = self.store
         self.outbox = Outbox(self.pipe, store.gate)
-        self._line = FrameQueue(store, self.roster.turn, self.pipe, read_answer, self._handle, self._broke)
+        self._line = FrameQueue(store, self.turn, self.pipe, read_answer, self._handle, self._broke)
         self._reader = FrameReader(read_entries=entries_reader(), read_in_steps=reader_in_steps(store))
-
-    def start(self) -> None:
-        """Send HELLO."""
-        roster, node = self.roster, self.roster.node
-        self.heard_s, self.told = roster.turn.mono_s, roster.identity.changing
-        self._asked_s.append((roster.turn.mono_s, -inf))
-        hello = Hello(
-            PROTOCOL,
-            roster.settings.cluster,
-            roster.settings.fingerprint,
-            node.name,
-            node.datacenter,
-            node.rack,
-            member=encode_member(roster.members.own),
-            identity=roster.identity.claim(callee=self.peer.name),
-            **asdict(roster.report(self.peer)),
-        )
-        self.outbox.write(hello.encoded())
 
     # Requests
 
@@ -200,14 +191,14 @@ class Link:
             self.outbox.write(body)
         else:
             self.outbox.write(head + body)
-        self._unacked.append((batch, effects, origin, len(body), self.roster.turn.mono_s, token))
+        self._unacked.append((batch, effects, origin, len(body), self.turn.mono_s, token))
         self.unacked_bytes += len(body)
         batch.outstanding += 1
 
     def wait_for_storage(self) -> None:
         """Send the next frames only when this node has stored all its writes so far."""
-        if not self.roster.store.capabilities.is_in_memory and self.outbox.hold():
-            self.roster.unflushed_links.append(self)
+        if not self.store.capabilities.is_in_memory and self.outbox.hold():
+            self.unflushed.append(self)
 
     def withhold(self) -> None:
         """End the link if it has frames whose writes storage may have refused."""
@@ -242,7 +233,7 @@ class Link:
         """Count reading a long frame as a heartbeat, since pings wait behind that frame."""
         if self.pipe.room_made != self._room_made:
             self._room_made = self.pipe.room_made
-            self.heard_s = self.roster.turn.mono_s
+            self.heard_s = self.turn.mono_s
 
     def serve(
         self,
@@ -259,20 +250,20 @@ class Link:
         `writes`: one of them is a write."""
         (read_level, write_level, resp), (lane, again, may_wait) = options, place
         number = self._ask(Asked(answer, until_s if writes else 0.0, may_wait))
-        until_ms = self.peer.clock.at(until_s)
+        until_ms = self.clock.at(until_s)
         self._groups.append(
             GroupEntry(
                 number, until_ms, read_level, write_level, resp, 0, raw(requests), lane, again, may_wait
             )
         )
-        self.roster.unflushed_links.append(self)
+        self.unflushed.append(self)
 
     def ask(self, call: Call, answer: Answer, until_s: float = 0.0) -> None:
         """Have the peer serve a call.
 
         `until_s` is the monotonic time until which it may be executed; 0: no limit."""
         self._runs.append(call.entry(self._ask(Asked(answer, until_s, call=type(call)))))
-        self.roster.unflushed_links.append(self)
+        self.unflushed.append(self)
 
     def ask_ahead(self, call: Call, answer: Answer) -> None:
         """Like `ask`, before the requests and the other calls of this turn."""
@@ -285,10 +276,10 @@ class Link:
 
         `ours` is this node's digest at the end of this turn, if known."""
         if self.is_closed:
-            self.roster.turn.soon(lambda: answer(None, 0))
+            self.turn.soon(lambda: answer(None, 0))
             return
         self._questions.append((keys, answer, ours))
-        self.roster.unflushed_links.append(self)
+        self.unflushed.append(self)
 
     def fetch(self, keys: list[bytes], answer: Answer, lacks: tuple[Lack, ...] = ()) -> None:
         """Ask for the peer's records of some keys, and for the deltas of others."""
@@ -316,12 +307,7 @@ class Link:
 
     def ping(self) -> None:
         """Send a heartbeat with this node's report."""
-        if self._asked_s and self.roster.turn.mono_s - self._asked_s[0][0] > LATE_S:
-            self.outbox.pass_heartbeats()  # or a node with slow storage would take its peers for silent
-        self._asked_s.append((self.roster.turn.mono_s, self.roster.busy_s))
-        news, stamp_ms = self.roster.identity.news(self), self.roster.stamp_ms_for(self.peer)
-        report, accepts = self.roster.report(self.peer), self.roster.coordinator.accepts(self.peer)
-        self.outbox.write(Heartbeat(Ping.of(report, news, stamp_ms, accepts).encoded()))
+        self.owner.ping()
 
     def flush(self) -> None:
         """Send what the turn collected."""
@@ -338,15 +324,15 @@ class Link:
         questions, self._questions = self._questions, []
         self.outbox.write(Digest([keys for keys, _, _ in questions], is_mixed=True).encoded())
         # This turn's effects were sent before, so the peer's digests will include them, too.
-        digest_of = self.roster.replica.digest_of
+        digest_of = self.digest_of
         ours = [digest_of(keys) if known is None else known for keys, _, known in questions]
-        self._digests.append(Questions([answer for _, answer, _ in questions], ours, self.roster.turn.mono_s))
+        self._digests.append(Questions([answer for _, answer, _ in questions], ours, self.turn.mono_s))
 
     def _ask(self, asked: Asked) -> int:
         number = self._next_id
         self._next_id = number + 1
         if self.is_closed:  # it has ended since the last answer
-            self.roster.turn.soon(lambda: asked.answer(LOST))
+            self.turn.soon(lambda: asked.answer(LOST))
         else:
             self._asked[number] = asked
         return number
@@ -355,7 +341,7 @@ class Link:
 
     def received(self, data: bytes) -> None:
         """Process bytes from the peer."""
-        self.heard_s = self.roster.turn.mono_s
+        self.heard_s = self.turn.mono_s
         self.received_bytes += len(data)
         try:
             for kind, fields in self._reader.feed(data):
@@ -365,12 +351,15 @@ class Link:
             self._broke(error)
 
     def _broke(self, mistake: Exception) -> None:
-        self.close(f"{self.peer.name} broke the peer protocol: {reason_of(mistake)}")
+        self.close(f"{self.node.name} broke the peer protocol: {reason_of(mistake)}")
 
     def _handle(self, message: Fields) -> None:
-        handle = _HANDLERS.get(type(message))
-        if handle is not None and not self.is_closed:
+        if self.is_closed:
+            return
+        if (handle := _HANDLERS.get(type(message))) is not None:
             handle(self, message)
+        else:
+            self.owner.handle(message)
 
     def _on_answers(self, answers: Answers) -> None:
         # Requests that were not executed come first: later ones on the same lane must not overtake them.
@@ -392,57 +381,11 @@ class Link:
         try:
             self._asked.pop(answered.number, _NOBODY).answer(answered)
         except UnreadableError as error:  # the question is gone, so whoever has asked would wait for ever
-            self.roster.store.abandon_turn(error)
-
-    def _on_gap(self, gap: Gap) -> None:
-        self.roster.coordinator.fill_gaps(self, gap)
+            self.store.abandon_turn(error)
 
     def again(self, message: Fields) -> None:
         """Process a frame once more, later than it has come."""
         self._line.take(message)
-
-    def _on_pong(self, pong: Pong) -> None:
-        self.ponged_s = self.roster.turn.mono_s
-        asked_s, self.peer.heard_busy_s = self._asked_s.popleft()
-        if pong.view_number != self.peer.token:  # it is equal after a long script: nobody has taken over
-            self.roster.coordinator.peer_heard(self.peer, pong)
-        self.roster.renew_lease(self.peer, asked_s)
-        self.roster.peer_reported(self.peer, pong, pong.accepts, asked_s=asked_s)
-
-    def _on_busy(self, busy: Busy) -> None:
-        self.peer.busy_s = self.roster.turn.mono_s
-
-    def _on_report(self, report: Report) -> None:
-        self.roster.peer_reported(self.peer, report)
-
-    def _on_end(self, end: Refuse | Goodbye) -> None:
-        if isinstance(end, Refuse):
-            self.roster.identity.refused(self.peer, end)
-        elif not self.was_welcome:
-            self.peer.reason = end.reason
-        self.close(f"{self.peer.name} said: {end.reason}")
-
-    def _on_welcome(self, welcome: Welcome) -> None:
-        if welcome.name != self.peer.name:
-            self.peer.reason = f"its address leads to {welcome.name}"
-            self.close(f"expected {self.peer.name} there, found {welcome.name}")
-            return
-        roster, claim = self.roster, Claim.read(welcome.identity)
-        if reason := why_too_old(welcome):  # it takes any newer caller
-            roster.identity.refused(self.peer, Refuse(reason))
-        elif reason := roster.identity.why_foreign(claim):
-            roster.identity.met_foreign(self.peer, claim)
-        if reason:
-            self.close(reason)
-            return
-        roster.coordinator.peer_heard(self.peer, report_in(welcome))
-        self.is_open = self.was_welcome = True
-        self.peer.clock = Offset()  # it may be another process
-        asked_s, _ = self._asked_s.popleft()
-        roster.renew_lease(self.peer, asked_s)
-        roster.peer_reported(self.peer, report_in(welcome), asked_s=asked_s)
-        roster.link_opened(self.peer)
-        roster.identity.met(self.peer, claim)
 
     def _on_ack(self, ack: Ack) -> None:
         while self._acked < ack.frames:
@@ -450,13 +393,10 @@ class Link:
             batch, effects, _, size, _, token = self._unacked.popleft()
             self.unacked_bytes -= size
             if self._acked in ack.rejected:
-                # It may have followed another primary that did not have them.
-                if GUARDED <= token < NOT_AGREED:
-                    self.roster.coordinator.dropped(self.peer, effects)
-                self.roster.disagree(self.peer)
+                self.owner.rejected(effects, token)
                 batch.lost()
             else:
-                batch.acked(self.peer.node.datacenter)
+                batch.acked(self.node.datacenter)
 
     def give_up_waiting(self) -> None:
         """Report an unknown outcome to all requests that wait for this peer's acknowledgement."""
@@ -479,32 +419,26 @@ class Link:
         self.is_closed, self.is_open = True, False
         self._line.stop()
         self.outbox.clear()
-        self.roster.link_lost(self.peer, self, reason)
+        self.owner.closed(reason)
         lost = list(self._unacked)
         self._unacked.clear()
         for batch, effects, origin, _, _, token in lost:
-            if token and batch.effects and not batch.guarded:
-                self.roster.coordinator.unreplicated(effects, batch.acks)
-            if not batch.is_hinted:
-                self.peer.hints.append(origin, effects)
+            self.owner.unacknowledged(batch, effects, origin, token)
             batch.lost()
         asked, self._asked = self._asked, {}
-        for one in asked.values():  # a busy peer extends their deadlines
-            one.until_s = one.until_s and max(one.until_s, self.peer.busy_s + self.roster.settings.request_s)
-        self.peer.unanswered += asked.values()
-        self.peer.fail_unanswered(self.roster.turn.mono_s)
+        self.owner.unanswered(list(asked.values()))
         self.forget_digests()
         self.on_closed()
 
     @property
     def is_late(self) -> bool:
         """Whether a digest is overdue, because the peer or the network is slow."""
-        return bool(self._digests) and self.roster.turn.mono_s - self._digests[0].asked_s > LATE_S
+        return bool(self._digests) and self.turn.mono_s - self._digests[0].asked_s > LATE_S
 
     def look_at_digests(self) -> None:
         """Call the callbacks of overdue digests with LATE."""
         for asked in list(self._digests) if self.is_late else ():
-            if not asked.is_late and self.roster.turn.mono_s - asked.asked_s > LATE_S:
+            if not asked.is_late and self.turn.mono_s - asked.asked_s > LATE_S:
                 asked.is_late = True
                 for answer in asked.answers:
                     answer(LATE, 0)
@@ -527,13 +461,6 @@ _HANDLERS: dict[type[Fields], Callable[[Link, Any], None]] = {
     Digests: Link._on_digests,
     Records: Link._on_records,
     Slots: Link._on_records,
-    Gap: Link._on_gap,
-    Pong: Link._on_pong,
-    Busy: Link._on_busy,
-    Report: Link._on_report,
-    Welcome: Link._on_welcome,
-    Refuse: Link._on_end,
-    Goodbye: Link._on_end,
 }
 
 

@@ -1,4 +1,4 @@
-"""What the roster learns from gossip.
+"""What the failure detector learns from gossip.
 
 Links decide: a peer that sent anything on its link within `down_after` is up, whatever gossip says, because a
 primary's lease depends on it. Gossip adds three things. A peer with a silent link that answers datagrams
@@ -11,11 +11,12 @@ of its death makes this node call it. So only a peer that gossip hears may sleep
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from attrs import define, evolve, field
 
+from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.membership.events import Event, EventKind
 from trio_dynomite.membership.gossip import Gossip
@@ -32,7 +33,7 @@ FRESH = 0.5
 
 
 class NoGossip:
-    """For a roster whose node is not assembled yet."""
+    """For a node that is not assembled yet."""
 
     name_conflicts: int = 0
     """How often two nodes were found to have one name."""
@@ -66,6 +67,8 @@ class GossipView(NoGossip):
     """Connects one node's gossip with its roster."""
 
     roster: Roster
+    identity: Identity
+    members: Mapping[str, Member]
     gossip: Gossip
     name_conflicts: int = 0
     is_name_taken: bool = False
@@ -77,8 +80,8 @@ class GossipView(NoGossip):
         self.gossip.prober.is_busy = self._is_busy
         self.gossip.on_busy = self._on_busy
         self.gossip.is_admitted = self._is_admitted
-        self.gossip.outbox.cluster = lambda: self.roster.identity.cluster
-        self.gossip.outbox.run = lambda: self.roster.identity.run
+        self.gossip.outbox.cluster = lambda: self.identity.cluster
+        self.gossip.outbox.run = lambda: self.identity.run
 
     def _is_admitted(self, name: str, run: int) -> bool:
         """Whether a handshake has accepted this run of a peer. One that sleeps may never have had any."""
@@ -94,7 +97,7 @@ class GossipView(NoGossip):
         if peer is None or peer.liveness is Liveness.DOWN:
             return
         if peer.is_asleep:
-            self.roster.sleeper_busy_s = now_s
+            self.roster.busy.sleeper_busy_s = now_s
         if peer.link is None or not peer.is_open or not peer.link.ponged_s:
             peer.busy_s = peer.since_s = now_s
             if peer.link is not None:
@@ -140,7 +143,7 @@ class GossipView(NoGossip):
             self.gossip.check(peer.name)
         known = self.gossip.table.get(peer.name)
         if known is None or not known.incarnation:
-            tokens = self.roster.members.known[peer.name].tokens  # a plan's tokens may not fit a datagram
+            tokens = self.members[peer.name].tokens  # a plan's tokens may not fit a datagram
             self.gossip.add(Member.of(evolve(peer.node, tokens=tokens), 0), self.roster.turn.mono_s)
 
     def keep_step(self) -> None:
@@ -174,7 +177,7 @@ class GossipView(NoGossip):
             self.roster.neighbours.wake(peer)
         elif member.state not in (peer.state, NodeState.UNKNOWN):
             self.roster.note_state(peer, member.state)
-            self.roster.coordinator.routes_changed(peer)
+            self.roster.coordinator.failover.routes_changed(peer)
 
     def _move(self, peer: Peer, host: str, port: int) -> None:
         """Connect to the peer at the address that it announces.

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from attrs import define, field
 
+from trio_dynomite.cluster.replica_state import RangeState, ReplicaState
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import BASELINE, Ability
 from trio_dynomite.protocol.messages import Report
+from trio_dynomite.topology.spans import Spans, common, union
 from trio_dynomite.topology.view import View
 from trio_dynomite.turn import Turn
 
@@ -20,24 +22,34 @@ class OwnState:
     state: NodeState = NodeState.INIT
     state_ms: int = 0
     """Wall-clock time at which the node entered `state`."""
-    has_all_data: bool = False
-    """Initial sync is complete for the slots that this node has in the current ring."""
-    no_quorum: str | None = None
-    """Why this node does not count for quorums, and refuses these levels for its ranges."""
+    data: ReplicaState = field(factory=ReplicaState)
     handicap: int = 0
     """The `HANDICAPS` that this node reports, so that another replica is primary."""
-    has_unlearned: bool = False
-    """Since it last had all data, it has got slots without copying them first."""
     is_copying: bool = False
-    """It reports that, or that it lags (`routing/lag.py`), so that another replica is primary."""
-    is_catching_up: bool = False
-    """It will count when it has read the peers that are connected now."""
+    """It reports that it lags or copies new slots, so that another replica is primary."""
     view_number: int = 1
     """Grows whenever this node sees another primary on any route. 0 is never used."""
     primaries: list[str] = field(factory=list)
     """The name of each route's primary, as this node sees it."""
     abilities: int = BASELINE | Ability.ONLY_QUORUMS
     """The bits that this node reports, beside those that follow from other fields."""
+
+    @property
+    def has_all_data(self) -> bool:
+        """As in `Peer`."""
+        return self.data.is_complete
+
+    def state_of(self, spans: Spans) -> RangeState:
+        """Return the lowest state of the ranges at these positions."""
+        return self.data.of(self._missing_slots(spans))
+
+    def has_synced(self, spans: Spans) -> bool:
+        """Whether an initial sync has ended for those of these positions of which this node is a replica."""
+        return not self._missing_slots(spans)
+
+    def _missing_slots(self, spans: Spans) -> Spans:
+        slot_of, missing = self.view.partitioner.slot_of_position, self.data.missing
+        return missing and common(missing, union([(slot_of(first), slot_of(last)) for first, last in spans]))
 
     @property
     def rank(self) -> int:
@@ -48,8 +60,8 @@ class OwnState:
         """Return what every heartbeat has."""
         report = Report(self.state, turn.now_ms, self.view_number, self.view.ring, self.has_all_data)
         report.abilities, report.steady_ms = self.abilities | self.rank, int(turn.steady_ms)
-        if self.no_quorum:
+        if self.data.no_quorum:
             report.abilities |= int(Ability.NO_QUORUM)
-        if self.is_catching_up:
+        if self.data.will_count_soon:
             report.abilities |= int(Ability.CATCHING_UP)
         return report

@@ -19,11 +19,6 @@ from trio_dynomite.protocol.frames import HANDICAPS, Ability
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from trio_dynomite.cluster.acceptor import Acceptor
-
-NOT_YET = "not connected yet"
-"""The reason for a missing link right after the start."""
-
 
 class Liveness(enum.Enum):
     """Whether a peer is up."""
@@ -71,10 +66,10 @@ class Peer(Contact):
     """The monotonic time since which it reports `Ability.LACKS_WRITES`."""
     was_learned: bool = False
     """This node has completed a sync with it since the start."""
-    common_on: Acceptor | None = None
-    """The connection on which it last sent all cluster-wide data (users, scripts)."""
+    has_sent_common: bool = False
+    """This node has received the cluster-wide data (users, scripts) from it."""
     common_s: float = -inf
-    """Monotonic time at which that arrived."""
+    """Monotonic time at which that arrived on its connection to this node; -inf without one."""
     lacks_libraries: bool = False
     """It has missed a change of functions that this node has."""
     token: int = 0
@@ -112,13 +107,13 @@ class Peer(Contact):
     abilities: int = 0
     """The bits of its last report (`frames.Ability`); 0 before the first."""
     clock: Offset = field(factory=Offset)
-    """Its monotonic clock, in which deadlines for its requests are given."""
+    """Its monotonic clock, as in its last link that has opened."""
     unanswered: list[Asked] = field(factory=list)
     """Requests that it may still execute although their link has ended."""
-    reason: str = NOT_YET
+    reason: str = "not connected yet"
     """Why its link ended last."""
     run: int = 0
-    """The id of its process run (`map/identity.py`); 0 before it has answered."""
+    """The id of its process run (`cluster/identity.py`); 0 before it has answered."""
     data: int = 0
     """The id of its data."""
     rival: int = 0
@@ -141,11 +136,6 @@ class Peer(Contact):
                     one.answer(LOST)
                 else:
                     self.unanswered.append(one)
-
-    @property
-    def has_sent_common(self) -> bool:
-        """Whether this node has ever received the cluster-wide data from it."""
-        return self.common_on is not None
 
     @property
     def takes_any_groups(self) -> bool:

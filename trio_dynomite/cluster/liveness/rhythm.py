@@ -1,4 +1,4 @@
-"""When the roster sends heartbeats and when it needs to run at all.
+"""When a node sends heartbeats and when it needs to run at all.
 
 Each node pings on all links once per heartbeat interval, and an idle node does little else. To wake up less
 often, nodes synchronise: a node that is pinged after half of its own interval pings immediately. So all nodes
@@ -11,8 +11,6 @@ from attrs import define
 
 from trio_dynomite.cluster.liveness.settings import RosterSettings
 
-LEASE_SHARE = 0.6
-"""The length of a primary's lease as a part of `down_after_s`."""
 MERGED_A_SECOND = 16 << 20
 """The bytes that a node merges in a second, even if its machine is busy."""
 _DOUBLINGS_MAX = 6
@@ -31,11 +29,6 @@ class Rhythm:
     _asked_s: float = 0.0
     _ask_s: float = 0.0
     """When the next heartbeat is due."""
-
-    @property
-    def lease_s(self) -> float:
-        """How long a replica's answer allows a primary to act."""
-        return LEASE_SHARE * self.settings.down_after_s
 
     def silence_s(self, longest_bytes: int, attempts: int) -> float:
         """How long a peer may be silent: it does nothing else while it merges a long frame.
@@ -68,4 +61,4 @@ class Rhythm:
         """When an idle node needs its next tick, if its oldest lease began at `leased_s`."""
         # Frequent ticks show whether this node itself was paused, before it declares peers down.
         tick_s = self._ticked_s + self.settings.down_after_s / 4
-        return min(tick_s, self._next_s(now_s), leased_s + self.lease_s)
+        return min(tick_s, self._next_s(now_s), leased_s + self.settings.lease_s)

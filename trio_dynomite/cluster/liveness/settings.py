@@ -4,6 +4,9 @@ from attrs import define
 
 from trio_dynomite.model import Node
 
+LEASE_SHARE = 0.6
+"""The length of a primary's lease as a part of `down_after_s`."""
+
 
 @define(kw_only=True)
 class RosterSettings:
@@ -45,3 +48,8 @@ class RosterSettings:
     hints_per_peer_max: int
     hints_rate: int
     """Bytes of hints a second that are delivered, to all peers together."""
+
+    @property
+    def lease_s(self) -> float:
+        """How long a replica's answer allows a primary to act."""
+        return LEASE_SHARE * self.down_after_s

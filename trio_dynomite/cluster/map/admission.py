@@ -1,4 +1,4 @@
-"""Who may be a member. `identity.py` has checked before that a caller is of this cluster.
+"""Who may be a member. `bootstrap/recognition.py` has checked before that a caller is of this cluster.
 
 1. A member has this node's protocol, cluster name and partitioner.
 2. Without seeds, no caller adds itself.
@@ -14,7 +14,10 @@ from typing import TYPE_CHECKING
 
 from attrs import define, evolve
 
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.cluster.map.seeds import address_of
+from trio_dynomite.cluster.recovery.sources import Sources
+from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member, Status, decode_member, encode_member
 from trio_dynomite.membership.ring import why_not_beside
 from trio_dynomite.model import NodeState
@@ -27,10 +30,8 @@ from trio_dynomite.protocol.frames import PROTOCOL
 if TYPE_CHECKING:
     from trio_dynomite.cluster.map.exchanges import Exchanges
     from trio_dynomite.cluster.map.founding import Founding
-    from trio_dynomite.cluster.map.registry import Peer, Roster
     from trio_dynomite.cluster.map.stored import StoredMembers
     from trio_dynomite.cluster.map.table import MemberTable
-    from trio_dynomite.cluster.recovery.holdings import Holdings
 
 
 def unknown_peer(name: str) -> str:
@@ -47,8 +48,7 @@ class Admission:
     founding: Founding
     stored: StoredMembers
     exchanges: Exchanges
-    holdings: Holdings
-    is_down: Callable[[str], bool]
+    sources: Sources
 
     def __attrs_post_init__(self) -> None:
         self.roster.broadcasts.listen(Forgetting, self._on_forgetting)
@@ -135,7 +135,7 @@ class Admission:
         peer = self.roster.peers.get(name)
         if peer is not None:
             peer.use()  # if it sleeps, a call shows sooner than gossip whether it runs
-        is_down = peer is None or self.is_down(name)
+        is_down = peer is None or peer.liveness is Liveness.DOWN
         return None if is_down else f"{name} is not known to be down: stop it first"
 
     def forget(self, name: str, then: Callable[[str | None], None] = lambda refusal: None) -> None:
@@ -159,5 +159,5 @@ class Admission:
         running = [
             peer.name for peer in self.roster.peers.values() if peer.is_up and peer.name != call.member
         ]
-        self.holdings.give_up(call.member, [self.table.own.name, *running], self.roster.own.view)
+        self.sources.give_up(call.member, [self.table.own.name, *running], self.roster.own.view)
         return 1

@@ -16,15 +16,15 @@ from attrs import define, field
 
 from trio_dynomite.cluster.map.founding import FIRST_S
 from trio_dynomite.cluster.map.seeds import SOURCE, Address, Seeds, address_of
+from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import decode_member, encode_member
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.map.exchanges import Exchanges
     from trio_dynomite.cluster.map.founding import Founding
-    from trio_dynomite.cluster.map.registry import Roster
     from trio_dynomite.cluster.map.stored import StoredMembers
     from trio_dynomite.cluster.map.table import MemberTable
-    from trio_dynomite.cluster.recovery.holdings import Holdings
+    from trio_dynomite.cluster.recovery.data_ring import DataRing
 
 UNKNOWN_CLUSTER = (
     "needs the other nodes, which this node's data of an older version does not name: start one of them, or"
@@ -45,7 +45,7 @@ class Discovery:
     founding: Founding
     stored: StoredMembers
     exchanges: Exchanges
-    holdings: Holdings
+    data_ring: DataRing
     keep_seeds: Callable[[], None]
     """Stores who has answered at which address."""
     seeds: Seeds = field(factory=Seeds)
@@ -122,7 +122,7 @@ class Discovery:
         """Take an unknown caller's cluster if the seeds have had their time, or else delay the start for it.
 
         They may all have been replaced. A node that began empty would then serve a second, empty cluster."""
-        if self.roster.store.is_restored and not self.table.is_store_empty:
+        if self.roster.store.is_restored and not self.roster.replica.is_empty:
             return False
         if self._waited_s > self.wait_s:
             return True
@@ -182,7 +182,7 @@ class Discovery:
         if table.does_any_serve:
             return not table.may_be_owner  # one that serves decides if this node is new
         # A node that was stopped while it was refused has a snapshot, but no range.
-        is_still_refused = self.seeds.refusals and self.holdings.ring is None
+        is_still_refused = self.seeds.refusals and self.data_ring.ring is None
         if self.roster.store.is_restored and not (table.may_be_owner or is_still_refused):
             return True
         return not self.seeds.may_know_more(silent, table.known)
@@ -210,7 +210,7 @@ class Discovery:
 
         A refused connection and a missing list count as answers."""
         # A node that was stopped while it waited has a snapshot, but no range and no other member.
-        is_new = self.holdings.ring is None and len(self.table.known) == 1
+        is_new = self.data_ring.ring is None and len(self.table.known) == 1
         return bool(self.seeds.silent) and (is_new or not self.roster.store.is_restored)
 
     @property
@@ -219,7 +219,7 @@ class Discovery:
         roster, now_s = self.roster, self.roster.turn.mono_s
         is_new = (
             roster.store.capabilities.is_scannable
-            and self.holdings.ring is None
+            and self.data_ring.ring is None
             and not self.stored.was_alone
         )
         return (is_new and self._waited_s < min(FIRST_S, self.wait_s)) or now_s - self._stranger_s < FIRST_S
@@ -246,14 +246,14 @@ class Discovery:
     @property
     def no_quorum(self) -> str | None:
         """Why there is no quorum while this node cannot count its replicas."""
-        if self.holdings.is_guess:
+        if self.data_ring.is_guess:
             return UNANSWERED_SEEDS
         return UNKNOWN_CLUSTER if self.table.old.lacks_members and self.may_lack_others else None
 
     @property
     def _is_sure_of_ring(self) -> bool:
         """Whether this node's data has a ring that is no guess."""
-        return self.holdings.ring is not None and not self.holdings.is_guess
+        return self.data_ring.ring is not None and not self.data_ring.is_guess
 
     @property
     def is_finding_members(self) -> bool:
@@ -263,7 +263,7 @@ class Discovery:
     @property
     def needs_no_seeds(self) -> bool:
         """Whether its data names the cluster. A backup, or data of an older version, may name too few."""
-        knows_others = len(self.table.known) > 1 and not self.holdings.may_predate_moves
+        knows_others = len(self.table.known) > 1 and not self.data_ring.may_predate_moves
         return self._is_sure_of_ring and (knows_others or self.stored.was_alone)
 
     @property

@@ -19,6 +19,9 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define
 
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member, Status, decode_member, encode_member
 from trio_dynomite.membership.ring import is_on_ring
 from trio_dynomite.protocol.calls import (
@@ -30,11 +33,9 @@ from trio_dynomite.protocol.calls import (
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.map.founding import Founding
-    from trio_dynomite.cluster.map.newcomers import Newcomers
-    from trio_dynomite.cluster.map.registry import Peer, Roster
     from trio_dynomite.cluster.map.stored import StoredMembers
     from trio_dynomite.cluster.map.table import MemberTable
-    from trio_dynomite.cluster.recovery.holdings import Holdings
+    from trio_dynomite.cluster.recovery.data_ring import DataRing
 
 EXCHANGE_S = 2.0
 """Between two exchanges with a random peer."""
@@ -50,8 +51,8 @@ class Exchanges:
     table: MemberTable
     founding: Founding
     stored: StoredMembers
-    newcomers: Newcomers
-    holdings: Holdings
+    horizon: Horizon
+    data_ring: DataRing
     _exchanged_s: float = 0.0
     _refuted_s: float = -inf
 
@@ -157,7 +158,7 @@ class Exchanges:
         newcomers = [member.name for member in news if member.name not in table.known]
         for member in news:
             table.put(member)
-        is_new_plan = table.plans.take(plan, table.known, self.holdings.former_nodes)
+        is_new_plan = table.plans.take(plan, table.known, self.data_ring.former_nodes)
         if self.founding.settle_tokens(members):
             news.append(table.own)
         for member in members:
@@ -167,9 +168,10 @@ class Exchanges:
             self.stored.keep()
             table.update_ring()
             if newcomers:
-                self.newcomers.note_newcomers(newcomers)
-                self.newcomers.note_own_data(newcomers)
-                self.newcomers.spread_latecomers()
+                was_alone = table.known.keys() <= {table.own.name, *newcomers}
+                self.horizon.note_newcomers(
+                    newcomers, was_alone=was_alone, may_have_known=table.old.lacks_members
+                )
         if news:  # as they are now, or two nodes would keep sending each other a dropped guess
             self._spread([table.known[member.name] for member in news])
         if is_new_plan:

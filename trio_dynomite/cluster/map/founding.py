@@ -20,15 +20,15 @@ from typing import TYPE_CHECKING
 
 from attrs import define, evolve
 
-from trio_dynomite.cluster.map.legacy import names_no_members
+from trio_dynomite.cluster.legacy import names_no_members
+from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member, Status
 from trio_dynomite.membership.ring import as_owner, is_token_taken, overruled, why_not_beside
 from trio_dynomite.model import NodeState
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.map.registry import Roster
     from trio_dynomite.cluster.map.table import MemberTable
-    from trio_dynomite.cluster.recovery.holdings import Holdings
+    from trio_dynomite.cluster.recovery.data_ring import DataRing
 
 FIRST_S = 2.5
 """How long a node waits for connections from nodes that know it, before it begins a cluster."""
@@ -40,7 +40,7 @@ class Founding:
 
     roster: Roster
     table: MemberTable
-    holdings: Holdings
+    data_ring: DataRing
     _was_learner: bool = False
     """Its data shows that it was new in a running cluster."""
     _withheld_s: float = 0.0
@@ -75,7 +75,7 @@ class Founding:
     @property
     def _is_unused(self) -> bool:
         """Whether this node is alone and empty."""
-        return len(self.table.known) == 1 and self.table.plans.plan is None and self.table.is_store_empty
+        return len(self.table.known) == 1 and self.table.plans.plan is None and self.roster.replica.is_empty
 
     @property
     def waits_for_owners(self) -> bool:
@@ -104,7 +104,7 @@ class Founding:
         if not (teller.state is NodeState.NORMAL or (teller.tokens and teller.incarnation)):
             return False
         is_new = not us.tokens or us.status is Status.FORGOTTEN
-        if is_new and (not self.roster.has_served or table.is_store_empty):
+        if is_new and (not self.roster.has_served or self.roster.replica.is_empty):
             table.put(evolve(table.own, pending=()) if self.why_taken() else table.own)
             table.announce(table.own.tokens)
         else:
@@ -117,7 +117,7 @@ class Founding:
         Return the changed entries."""
         table = self.table
         has_owner = any([one.tokens and one.incarnation for one in table.known.values()])
-        is_first = not (has_owner or table.does_any_serve or self.holdings.ring)
+        is_first = not (has_owner or table.does_any_serve or self.data_ring.ring)
         others = [one for one in table.unheard() if is_first and one.name != table.own.name]
         for member in others:
             table.put(member)
@@ -203,7 +203,7 @@ class Founding:
             or roster.settings.has_tokens
         ):
             return False
-        is_new = not (roster.has_served or self.holdings.ring) or self._is_unused  # its seeds may be late
+        is_new = not (roster.has_served or self.data_ring.ring) or self._is_unused  # its seeds may be late
         if is_new or table.plans.plan is not None:  # a node that has missed the plan still compares tokens
             table.put(as_owner(own))
             table.announce(())

@@ -9,7 +9,7 @@ import msgspec
 from attrs import evolve, frozen
 
 from trio_dynomite.cluster.map.known_plan import KnownPlan
-from trio_dynomite.cluster.recovery.holdings import has_other_slots, members_of
+from trio_dynomite.cluster.recovery.data_ring import has_other_slots, members_of
 from trio_dynomite.membership.member import Member, Status
 from trio_dynomite.membership.ring import is_on_ring
 from trio_dynomite.membership.stored import decode_members, plan_of_other_cluster

@@ -7,13 +7,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from attrs import define, evolve
 
+from trio_dynomite.cluster.identity import Identity
+from trio_dynomite.cluster.legacy import OldData, is_of_old_release
 from trio_dynomite.cluster.map.last_ring import LastRing
-from trio_dynomite.cluster.map.legacy import OldData, is_of_old_release
+from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member, Status
 from trio_dynomite.membership.ring import is_on_ring, why_not_beside
 from trio_dynomite.membership.stored import decode_members, encode_members, is_beside_disks
@@ -21,22 +23,9 @@ from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.map.founding import Founding
-    from trio_dynomite.cluster.map.newcomers import Newcomers
-    from trio_dynomite.cluster.map.registry import Roster
     from trio_dynomite.cluster.map.table import MemberTable
-    from trio_dynomite.cluster.recovery.holdings import Holdings
+    from trio_dynomite.cluster.recovery.data_ring import DataRing
     from trio_dynomite.cluster.recovery.runs import Runs
-
-
-class ClusterFacts(Protocol):
-    """The part of `Identity` that goes with the members."""
-
-    founders: frozenset[int]
-    durable_nodes: Collection[str]
-
-    @property
-    def is_durable(self) -> bool:
-        """Whether this node's records are there when it starts again."""
 
 
 @define(eq=False)
@@ -46,9 +35,9 @@ class StoredMembers:
     roster: Roster
     table: MemberTable
     founding: Founding
-    newcomers: Newcomers
-    identity: ClusterFacts
-    holdings: Holdings
+    horizon: Horizon
+    identity: Identity
+    data_ring: DataRing
     runs: Runs
     _has_begun: bool = False
     _kept_since_ms: int | None = None
@@ -71,7 +60,7 @@ class StoredMembers:
     def begin(self, *, had_no_seeds: bool) -> None:
         """Read the members from the open store.
 
-        They are not stored yet, since the holdings may need the former ones."""
+        They are not stored yet, since the data's ring may need the former ones."""
         table = self.table
         is_first, self._has_begun = not self._has_begun, True
         table.put(evolve(table.own, is_durable=self.identity.is_durable))
@@ -96,9 +85,7 @@ class StoredMembers:
     def _recall(self, owner: str, stored: list[Member], plan: bytes) -> None:
         table = self.table
         table.plans.recall(plan, is_own=owner == table.own.name)
-        self.newcomers.note_newcomers(
-            table.known.keys() - {table.own.name, *[member.name for member in stored]}
-        )
+        self.horizon.note_listed(table.known.keys() - {table.own.name, *[member.name for member in stored]})
         for member in stored:
             is_renamed = member.name == owner and why_not_beside(member, [table.own], table.ring_size)
             if member.name != table.own.name and not is_renamed and is_on_ring(member, table.ring_size):
@@ -125,7 +112,7 @@ class StoredMembers:
     @property
     def was_alone(self) -> bool:
         """Whether its data shows that no node will call. A run that has not served has not found that out."""
-        has_served = self.holdings.ring is not None
+        has_served = self.data_ring.ring is not None
         return self._recalled == [] or (self._recalled == [self.table.own.name] and has_served)
 
     def keep(self) -> None:
@@ -146,7 +133,7 @@ class StoredMembers:
                 self.identity.founders,
                 is_beside_disks=has_lost or self._is_beside_disks,
                 since_ms=self.runs.since_ms,
-                saved_syncs=self.holdings.saved_syncs,
+                saved_syncs=self.data_ring.saved_syncs,
             )
             roster.store.metadata.keep_members(members)
 

@@ -18,8 +18,10 @@ from typing import TYPE_CHECKING
 import xxhash
 from attrs import define, evolve, field
 
+from trio_dynomite.cluster.legacy import OldData
+from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.cluster.map.known_plan import KnownPlan
-from trio_dynomite.cluster.map.legacy import OldData
+from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member, Status, after, encode_member
 from trio_dynomite.membership.ring import as_owner, is_on_ring
 from trio_dynomite.model import Node, NodeState
@@ -27,8 +29,7 @@ from trio_dynomite.topology.listed import digest_of, renamed_places
 from trio_dynomite.topology.plan import Plan
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.map.registry import Roster
-    from trio_dynomite.cluster.recovery.holdings import Holdings
+    from trio_dynomite.cluster.recovery.data_ring import DataRing
 
 
 @define(eq=False)
@@ -36,14 +37,12 @@ class MemberTable:
     """All members that one node knows, including itself."""
 
     roster: Roster
-    holdings: Holdings
+    data_ring: DataRing
     known: dict[str, Member]
-    adopt: Callable[[list[Node]], None]
+    adopt: Callable[[list[Node]], None] = field(init=False)
     """Called with the new nodes when the ring must be rebuilt."""
-    on_plan: Callable[[], None]
+    on_plan: Callable[[], None] = field(init=False)
     """Called after that, and after any other change of the members or the plan."""
-    may_run: Callable[[str], bool]
-    """Whether a peer is up, or has yet to be called."""
     plans: KnownPlan = field(init=False)
     listed: dict[str, Node] = field(init=False)
     """The nodes of its file."""
@@ -101,12 +100,6 @@ class MemberTable:
         """The number of positions on the ring."""
         return self.roster.own.view.partitioner.ring_size
 
-    @property
-    def is_store_empty(self) -> bool:
-        """Whether this node is known to have no records."""
-        store = self.roster.store
-        return store.capabilities.is_scannable and not any(len(records) for records in store.records)
-
     def state_of(self, member: Member) -> NodeState:
         """A member's state: as it reported to this node, or as others say."""
         peer = self.roster.peers.get(member.name)
@@ -147,7 +140,7 @@ class MemberTable:
         unheard = [one for one in self.unheard() if one.name == self.own.name or not self.is_introduced]
         known = (
             self.known
-            if self.holdings.ring and not self.roster.has_served
+            if self.data_ring.ring and not self.roster.has_served
             else self.known | {one.name: one for one in unheard}
         )
         nodes, plan, settings = self.plans.nodes(known), self.plans.plan, self.roster.settings
@@ -206,7 +199,7 @@ class MemberTable:
     def _may_forward(self, member: Member) -> bool:
         """Whether a node that has left may still run. After a restart, this node has yet to call it."""
         if member.name in self.roster.peers:
-            return self.may_run(member.name)
+            return self.roster.peers[member.name].liveness is not Liveness.DOWN
         return self.plans.plan is not None and member.status is not Status.FORGOTTEN
 
     @property
@@ -227,7 +220,7 @@ class MemberTable:
     @property
     def has_only_file(self) -> bool:
         """Whether nothing but the file tells this node of the ring."""
-        if self.plans.plan is not None or self.holdings.ring is not None:
+        if self.plans.plan is not None or self.data_ring.ring is not None:
             return False
         return digest_of(self.roster.own.view.nodes.values()) == digest_of(self.listed.values())
 

@@ -9,9 +9,10 @@ from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.recovery.holdings import Missing
+from trio_dynomite.cluster.recovery.data_ring import Missing
 from trio_dynomite.cluster.recovery.returns import Returns
 from trio_dynomite.cluster.recovery.runs import Runs
+from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.protocol.messages import History, LostRange
 from trio_dynomite.storage.contract import SLOTS
 
@@ -38,12 +39,12 @@ class LostRanges:
         """What must outlive this run."""
         return {"lost_ranges": self.known, "returned": self.returns.stored(peers)}
 
-    def begin_serving(self, runs: Runs, missing: list[Missing], now_ms: int) -> None:
+    def begin_serving(self, sources: Sources, runs: Runs, missing: list[Missing], now_ms: int) -> None:
         """Note a loss if this node has had data, and found no other with the keys of some part."""
-        holdings, lost = runs.holdings, []
-        if holdings.ring is None and (holdings.is_wiped or holdings.is_emptied):
+        lost = []
+        if sources.data_ring.ring is None and (sources.is_wiped or sources.is_emptied):
             # A wiped peer may have copied the keys of its other ranges already.
-            survivors = (holdings.seen_with_keys - runs.were_behind) | runs.saw_later_run
+            survivors = (sources.seen_with_keys - runs.were_recovering) | runs.saw_later_run
             lost = [one for one in missing if not survivors & one.replicas]
         self.is_in_this_run |= bool(lost)
         self.hear([(part.slots[0], part.slots[-1], now_ms) for part in lost], has_served=True)

@@ -1,7 +1,7 @@
-"""Runs: when a node's data has been in use, and what peers conclude from that for its `Holdings`.
+"""Runs: when a node's data has been in use, and what peers conclude from that.
 
 Nodes tell each other when their runs began, and store that. A node whose data does not know a run that a peer
-has met has gone back in time: it is behind.
+has met has gone back in time: it is RECOVERING (`replica_state.py`).
 """
 
 from collections.abc import Collection, Mapping
@@ -9,8 +9,7 @@ from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.recovery.holdings import Holdings
-from trio_dynomite.data.stamp import cutoff_at
+from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.model import Node
 from trio_dynomite.protocol.messages import History
 
@@ -29,14 +28,13 @@ def was_wiped_without(own: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
 class Runs:
     """The runs of one node, and the last one of each peer."""
 
-    holdings: Holdings
-    were_behind: set[str] = field(factory=set)
+    were_recovering: set[str] = field(factory=set)
     """Peers that, at some time in this run, may have lacked writes that they had acknowledged."""
     saw_later_run: set[str] = field(factory=set)
     """Peers that have met a run of this node which its data does not know."""
     since_ms: int = 0
     """As in `History`."""
-    _restored_ms: int = 0
+    restored_ms: int = 0
     """When this run began, if it found data."""
     _runs_ms: tuple[int, ...] = ()
     """As in `History`; empty until the store is open. New data begins with 0."""
@@ -50,7 +48,7 @@ class Runs:
         """Add this run. It begins after the earlier ones, whatever the clock says."""
         earlier_ms = stored.get("runs_ms", [0]) if is_own else [0]
         self._runs_ms = (*earlier_ms, max(now_ms, earlier_ms[-1] + 1))[-_RUNS_MAX:]
-        self._restored_ms = now_ms if is_restored else 0
+        self.restored_ms = now_ms if is_restored else 0
         self.since_ms = stored.get("since_ms", 0) if stored or is_restored else now_ms
         self._met_ms = dict(stored.get("peers_started_ms", {}))
         self._lost_ms = dict(stored.get("peers_lost_ms", {}))
@@ -66,39 +64,25 @@ class Runs:
         """Forget the runs under a name, which a new member has now."""
         self._met_ms.pop(name, None)
         self._lost_ms.pop(name, None)
-        self.were_behind.discard(name)
+        self.were_recovering.discard(name)
         self.saw_later_run.discard(name)
 
-    def has_met(self, name: str) -> bool:
-        """Whether this node's data knows a run of a peer."""
-        return name in self._met_ms
+    def has_met(self, peer: Peer) -> bool:
+        """Whether a peer has accepted this node's data at some time."""
+        return peer.was_learned or peer.name in self._met_ms
 
-    def may_have_missed(self, cutoff: int) -> bool:
-        """Whether a cutoff may have been decided without this node's data, which may have the deleted keys.
-
-        That holds whoever passes it on, also a peer that was read before it had that cutoff."""
-        return cutoff <= cutoff_at(self._restored_ms)
-
-    def caught_up(self) -> None:
+    def recovered(self) -> None:
         """Note that the data has the writes of all earlier runs, also of those that it does not know."""
         self._runs_ms = self._runs_ms[-1:]
 
     def history(self, caller: Node | None) -> History:
         """This node's history; for a caller, also what this node knows of that one."""
-        history = History(self._runs_ms, self.holdings.is_behind, is_emptied=self.holdings.is_emptied)
-        history.since_ms = self.since_ms
+        history = History(self._runs_ms, since_ms=self.since_ms)
         if caller is not None:
             history.saw_later_run = caller.name in self._lost_ms
         return history
 
-    def hear(self, name: str, history: History) -> bool:
-        """Note a peer's history, and what it knows of this node. Return whether anything must be stored."""
-        before = self._known_of(name)
-        self._note_runs(name, history)
-        self.holdings.note_history(saw_later_run=history.saw_later_run, is_emptied=history.is_emptied)
-        return before != self._known_of(name)
-
-    def _note_runs(self, name: str, history: History) -> None:
+    def hear(self, name: str, history: History) -> None:
         """Note a peer's last run, and which of the two has gone back in time."""
         if self._runs_ms and (runs_ms := history.runs_ms):
             met = self._met_ms.get(name, 0), self._lost_ms.pop(name, 0)
@@ -106,7 +90,7 @@ class Runs:
                 self._lost_ms[name] = max(lost)
             self._met_ms[name] = runs_ms[-1]
         if history.is_behind or name in self._lost_ms:
-            self.were_behind.add(name)
+            self.were_recovering.add(name)
         if history.saw_later_run:
             self.saw_later_run.add(name)
 
@@ -117,7 +101,3 @@ class Runs:
             (peer, history.runs_ms, peer.name in self._lost_ms),
         )
         return [(node, runs[1]) for node, runs, has_lost in both if has_lost and runs[1:] and not runs[0]]
-
-    def _known_of(self, name: str) -> object:
-        holdings, met = self.holdings, (self._met_ms.get(name), self._lost_ms.get(name))
-        return met, holdings.is_behind, holdings.is_emptied

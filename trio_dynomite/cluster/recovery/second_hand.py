@@ -6,11 +6,11 @@ from functools import partial
 from attrs import frozen
 
 from trio_dynomite.cluster.liveness.own_state import OwnState
-from trio_dynomite.cluster.recovery.holdings import Holdings
+from trio_dynomite.cluster.recovery.data_ring import DataRing
 from trio_dynomite.cluster.recovery.runs import Runs
+from trio_dynomite.cluster.replication.replica import Replica
 from trio_dynomite.data.effect import FIELDS, Flat, selected
 from trio_dynomite.data.stamp import is_partial
-from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.divided import holds, is_divided, is_second_hand, part_ends
 from trio_dynomite.topology.view import View
 
@@ -27,34 +27,37 @@ class SecondHand:
     """The rules for one peer. They change nothing in a slot that is not divided."""
 
     own: OwnState
-    holdings: Holdings
+    data_ring: DataRing
     runs: Runs
-    store: Store
+    replica: Replica
     peer: str
-    beside: set[int]
-    """The slots of which the peer holds only other parts."""
     served: View | None
     """The present ring, if the peer had all its parts of it when the sync began."""
+
+    @property
+    def beside(self) -> set[int]:
+        """The slots of which the peer holds only other parts."""
+        return self.replica.beside.get(self.peer, set())
 
     @property
     def _ring(self) -> View | None:
         """The ring whose parts this node knows better than the holders of other parts do.
 
         It has none with another node's data."""
-        holdings = self.holdings
-        return holdings.ring if holdings.owner == holdings.me else None
+        data_ring = self.data_ring
+        return data_ring.ring if data_ring.owner == data_ring.me else None
 
     def _is_copy(self, ring: View, key: bytes) -> bool:
         """Whether the peer has a key second-hand. It may have taken that part over since `ring`."""
         is_new_owner = holds(self.served, self.peer, ring.partitioner.position(key))
-        return not is_new_owner and is_second_hand(ring, key, self.peer, self.holdings.me)
+        return not is_new_owner and is_second_hand(ring, key, self.peer, self.data_ring.me)
 
     def wanted(self, effects: Flat, *, is_changing: bool) -> Flat:
         """Leave out the peer's copies of this node's parts, unless it may be their former owner."""
-        if self.holdings.ring is None:
+        if self.data_ring.ring is None:
             is_wiped = self.peer in self.runs.saw_later_run and not is_changing
-            is_stale = is_wiped and self.beside
-            return selected(effects, lambda one: one[1] not in self.beside) if is_stale else effects
+            beside = self.beside if is_wiped else ()
+            return selected(effects, lambda one: one[1] not in beside) if beside else effects
         if (ring := self._ring) is None:
             return effects
         return first_hand(effects, ring, partial(self._is_copy, ring))
@@ -63,14 +66,14 @@ class SecondHand:
         """Return the keys to which the peer's cutoff applies. None stands for all of the slot."""
         if (ring := self._ring) is None or not is_divided(ring, slot):
             return keys
-        known = self.store.records[slot] if keys is None else keys
+        known = self.replica.store.records[slot] if keys is None else keys
         return [key for key in known if not self._is_copy(ring, key)]
 
     def has_unchecked_part(self, slot: int, was_read: Callable[[str], bool]) -> bool:
         """Whether a part that the peer does not hold may still have deleted keys: no replica was read.
 
         One that has given the part up may not have counted (`lacking`)."""
-        ring, me = self._ring, self.holdings.me
+        ring, me = self._ring, self.data_ring.me
         if ring is None or not is_divided(ring, slot):
             return False
         now, peer = self.own.view, self.peer
@@ -84,23 +87,17 @@ class SecondHand:
         """The slots of which the peer holds only other parts, while this node may lack keys of its own.
 
         With the peer's cutoff, it would take them for deleted if their replicas have a lower one."""
-        may_lack_keys = not self.own.has_all_data or self.holdings.is_behind
+        may_lack_keys = not self.own.has_all_data or self.own.data.is_recovering
         return self.beside if may_lack_keys else set()
 
-    def cutoffs(self, slots: Iterable[int], told: dict[int, int]) -> dict[int, int]:
-        """Return the cutoffs for merging the peer's records of these slots."""
-        told, own = told | dict.fromkeys(self.lacking, 0), self.store.cutoffs
-        gained = () if self.own.has_all_data else filter(self._gains_part, set(slots))
-        return told | {slot: max(told.get(slot, 0), own[slot]) for slot in gained}
-
-    def _gains_part(self, slot: int) -> bool:
+    def gains_part(self, slot: int) -> bool:
         """Whether this node takes over another part of a slot, of which the peer was an up-to-date replica.
 
         An older version has decided this node's cutoff without that part, so it shows no deletions there."""
-        before, now, me = self.holdings.ring, self.own.view, self.holdings.me
+        before, now, me = self.data_ring.ring, self.own.view, self.data_ring.me
         if before is None or not is_divided(before, slot):
             return False
-        if self.peer in self.runs.were_behind or is_partial(self.store.cutoffs[slot]):
+        if self.peer in self.runs.were_recovering or is_partial(self.replica.store.cutoffs[slot]):
             return False
         new = [end for end in part_ends([before, now], slot) if not holds(before, me, end)]
         return any([holds(now, me, end) and holds(before, self.peer, end) for end in new])

@@ -154,7 +154,7 @@ class SyncPage:
         page.named = tuple(named)
         return page
 
-    def equal_cutoffs(self, compared: int, lacking: set[int]) -> tuple[tuple[bytes, list[int]], ...]:
+    def equal_cutoffs(self, compared: int, lacking: frozenset[int]) -> tuple[tuple[bytes, list[int]], ...]:
         """Return the cutoffs of the first slots that are equal, each with its slots.
 
         A cutoff proves nothing without the slot's records, so the slots that may lack some are left out."""

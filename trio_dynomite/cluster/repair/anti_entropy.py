@@ -17,12 +17,21 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field, frozen
 
+from trio_dynomite.cluster.recovery.horizon import Horizon
 from trio_dynomite.cluster.recovery.page_slots import PageSlots
 from trio_dynomite.cluster.recovery.parts import Parts, parts_for
 from trio_dynomite.cluster.recovery.sync_pages import SYNC_PAGE_KEYS
-from trio_dynomite.cluster.repair.comparison import SLOTS_A_BRANCH, Branches, Comparison, key_digests
+from trio_dynomite.cluster.recovery.syncs import Syncs
+from trio_dynomite.cluster.repair.comparison import (
+    SLOTS_A_BRANCH,
+    Branches,
+    Comparison,
+    Repairing,
+    key_digests,
+)
 from trio_dynomite.cluster.repair.handoff import Handoff
 from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
+from trio_dynomite.cluster.replication.delivery import Delivery
 from trio_dynomite.data.effect import Flat, offer_effect, record_effect
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import (
@@ -43,7 +52,7 @@ from trio_dynomite.storage.sizes import is_divisible, weight_of_any
 from trio_dynomite.storage.verify import Verifier, complete_sums
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.roster import Roster
 
@@ -70,10 +79,14 @@ class AntiEntropy:
     """The comparisons of one node, and its answers to those of others."""
 
     roster: Roster
+    horizon: Horizon
+    syncs: Syncs
+    delivery: Delivery
+    tombstones: TombstoneCollection
+    keep: Callable[[], None]
+    """Stores the ring of the node's data."""
     interval_s: float = 0.0
     """Time between two comparisons; 0: none are made."""
-    rate: int = 16 << 20
-    """Approximate bytes a second that repair may send and receive."""
     comparison: Comparison | None = None
     """The comparison under way."""
     compared: int = 0
@@ -96,15 +109,15 @@ class AntiEntropy:
     drifted: int = 0
     """Slots whose digest did not match their records: a bug, or faulty memory."""
     branches: Branches = field(init=False)
-    tombstones: TombstoneCollection = field(init=False)
+    repairing: Repairing = field(init=False)
     handoff: Handoff = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         self.branches = Branches(self.roster.store)
         self.verifier = Verifier(self.roster.store)
-        self.tombstones = TombstoneCollection(self.roster)
-        self.handoff = Handoff(self)
-        self.roster.compare, self.roster.raise_cutoff = self.hurry, self.tombstones.adopt
+        self.repairing = Repairing(self.roster, self.horizon, self.syncs, self.delivery)
+        self.handoff = Handoff(self.repairing, self.keep)
+        self.delivery.compare = self.hurry
         broadcasts = self.roster.broadcasts
         broadcasts.listen(Repair, self._on_repair)
         for branches, slots in (
@@ -127,7 +140,7 @@ class AntiEntropy:
             return True
         if self.urgent and any([one.peer.is_serving and one.peer.synced for one in self.urgent.values()]):
             return True
-        is_busy = self.tombstones.is_busy or self.handoff.is_busy or self._may_complete_sums
+        is_busy = self.horizon.collector.is_busy or self.handoff.is_busy or self._may_complete_sums
         return self.comparison is not None or is_busy
 
     def tick(self) -> None:
@@ -143,7 +156,7 @@ class AntiEntropy:
             self._parts = {name: one for name, one in self._parts.items() if one.used_s > now_s - _PARTS_S}
         if self.comparison is not None:
             self.comparison.go_on()
-        elif not self.tombstones.is_busy:
+        elif not self.horizon.collector.is_busy:
             wanted = self._next_wanted(now_s)
             if wanted is not None:
                 self.urgent.pop(wanted.peer.name, None)
@@ -180,16 +193,16 @@ class AntiEntropy:
         slots, now_s = self.roster.replica.slots_shared_with(peer), self.roster.turn.mono_s
         if some is None:
             self._asked_s[peer.name], self._refused = now_s, peer.hints.refused
-            self.comparison = Comparison(self, peer, peer.link, slots, now_s)
+            self.comparison = Comparison(self.repairing, self, peer, peer.link, slots, now_s)
             self.comparison.start(self.branches)
         else:
             slots = [slot for slot in slots if slot in some]
-            self.comparison = Comparison(self, peer, peer.link, slots, now_s, is_whole=False)
+            self.comparison = Comparison(self.repairing, self, peer, peer.link, slots, now_s, is_whole=False)
             self.comparison.start()
 
     def take_cutoff(self, slot: int, cutoff: int) -> None:
         """Apply the cutoff of another replica."""
-        self.tombstones.adopt(slot, cutoff)
+        self.horizon.adopt(slot, cutoff)
 
     def ended(self, comparison: Comparison) -> None:
         """Count a comparison that has ended."""
@@ -239,7 +252,6 @@ class AntiEntropy:
 
     def _on_branches(self, acceptor: Acceptor, call: CompareBranches, answer: Callable[[Any], None]) -> None:
         """Return the number of each group that differs, with the digests of its slots."""
-        assert acceptor.peer is not None
         if not acceptor.peer.has_same_ring:
             answer(None)  # by its ring we share other slots
             return
@@ -259,7 +271,7 @@ class AntiEntropy:
         name = (acceptor, call.comparison, one.slot)
         parts = self._parts.setdefault(name, Parts(store, one.slot, call.parts))
         parts.used_s = self.roster.turn.mono_s
-        if self.tombstones.is_busy or not parts.sort():
+        if self.horizon.collector.is_busy or not parts.sort():
             answer([SlotDifference(one.slot, one.floor, one.cutoff, [], 0, [], is_complete=False)])
             return
         if call.part == call.parts - 1:
@@ -276,7 +288,7 @@ class AntiEntropy:
         """Compare keys. First read the slots that a late member hands over: it would drop what is older than
         their cutoffs, and so would this node if that came as hints."""
         peer, store = acceptor.peer, self.roster.store
-        is_far = peer is not None and self.roster.is_far(peer)
+        is_far = self.roster.is_far(peer)
         page = PageSlots(store, lambda: [one.slot for one in call.slots], SYNC_PAGE_KEYS, is_far)
 
         def compare(slots: list[int]) -> None:
@@ -290,16 +302,11 @@ class AntiEntropy:
                 answer(None)
 
         is_first = not (isinstance(call, ComparePart) and call.part)
-        if peer is not None and is_first and (slots := self._collected_without(peer, call)):
-            self.roster.syncs.copy_again(peer, slots, copied)
+        told = {one.slot: unpack(one.cutoff) for one in call.slots}
+        if is_first and (slots := self.horizon.collected_without(peer, told)):
+            self.syncs.copy_again(peer, slots, copied)
         else:
             page.open(compare)
-
-    def _collected_without(self, peer: Peer, call: CompareKeys) -> list[int]:
-        """Return the slots that a peer hands over, and whose cutoffs are from before it was met."""
-        until, own = self.roster.latecomers.until(peer.name), self.roster.store.cutoffs
-        slots = {one.slot for one in call.slots if 0 < max(own[one.slot], unpack(one.cutoff)) <= until}
-        return list(slots.difference(self.roster.replica.slots_shared_with(peer))) if slots else []
 
     def _compare_keys(
         self,
@@ -319,21 +326,20 @@ class AntiEntropy:
         store, replica = self.roster.store, self.roster.replica
         # Only neighbours are synced with. Any other node hands its slots over.
         if (
-            self.tombstones.is_busy
+            self.horizon.collector.is_busy
             or self.roster.is_building
-            or not acceptor.peer
             or (acceptor.peer.is_neighbour and not acceptor.peer.synced)
         ):
             answer(None)
             return
-        if any([self.tombstones.was_left_out(one.slot, unpack(one.cutoff)) for one in page]):
-            self.roster.syncs.copy_again(acceptor.peer, [one.slot for one in page])
+        if any([self.horizon.was_left_out(one.slot, unpack(one.cutoff)) for one in page]):
+            self.syncs.copy_again(acceptor.peer, [one.slot for one in page])
             answer(None)
             return
         replica.merge_floors([(one.slot, unpack(one.floor)) for one in page])
         for one in page:
             slot, cutoff = one.slot, unpack(one.cutoff)
-            self.tombstones.adopt(slot, cutoff)
+            self.horizon.adopt(slot, cutoff)
             limits = (slot, pack(store.floors[slot]), pack(store.cutoffs[slot]))
             if store.cutoffs[slot] > cutoff:
                 answers.append(SlotDifference(*limits, [], 0, [], is_complete=False))

@@ -11,15 +11,19 @@ import struct
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import takewhile
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from attrs import define, field
 
 from trio_dynomite.cluster.links.link import LOST
+from trio_dynomite.cluster.recovery.horizon import Horizon
 from trio_dynomite.cluster.recovery.page_slots import PageSlots
 from trio_dynomite.cluster.recovery.parts import Parts, parts_for
 from trio_dynomite.cluster.recovery.second_hand import first_hand
+from trio_dynomite.cluster.recovery.syncs import Syncs
+from trio_dynomite.cluster.replication.delivery import Delivery
 from trio_dynomite.cluster.replication.pull import Pull
+from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.data.digests import digests_of, joint
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.record import Record, newest
@@ -44,8 +48,6 @@ from trio_dynomite.topology.divided import holds, is_divided, is_second_hand
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.peer import Peer
-    from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
-    from trio_dynomite.cluster.repair.handoff import Handoff
 
 
 SLOTS_A_BRANCH = 128
@@ -104,10 +106,33 @@ comparison, and reading their keys must not take all of the node's time."""
 
 
 @define(eq=False)
+class Repairing:
+    """What all comparisons of a node use."""
+
+    roster: Roster
+    horizon: Horizon
+    syncs: Syncs
+    delivery: Delivery
+    rate: int = 16 << 20
+    """Approximate bytes a second that repair may send and receive."""
+
+
+class Comparer(Protocol):
+    """Who has begun a comparison."""
+
+    def take_cutoff(self, slot: int, cutoff: int) -> None:
+        """Apply the peer's cutoff."""
+
+    def ended(self, comparison: Comparison) -> None:
+        """Note that it is over."""
+
+
+@define(eq=False)
 class Comparison:
     """A comparison with one peer."""
 
-    whole: AntiEntropy | Handoff
+    repairing: Repairing
+    comparer: Comparer
     peer: Peer
     link: Link
     slots: list[int]
@@ -140,7 +165,7 @@ class Comparison:
 
     def start(self, branches: Branches | None = None) -> None:
         """Compare the digests of these groups, or those of the slots directly."""
-        self._is_mixed = self.whole.roster.replica.mixes_slots_with(self.peer)
+        self._is_mixed = self.repairing.roster.replica.mixes_slots_with(self.peer)
         if branches is None:
             self._suspects = self.slots
             self.go_on()
@@ -156,9 +181,9 @@ class Comparison:
 
     def go_on(self) -> None:
         """Take the next step if it is due."""
-        if self._is_waiting or self.is_over or self.whole.roster.turn.mono_s < self._next_s:
+        if self._is_waiting or self.is_over or self.repairing.roster.turn.mono_s < self._next_s:
             return
-        if self.whole.tombstones.is_busy:
+        if self.repairing.horizon.collector.is_busy:
             if self._parts is None:  # or a huge slot might never get to its end
                 self._end()  # what the peer may have forgotten, and we have not yet, is no difference
             return
@@ -174,15 +199,15 @@ class Comparison:
 
     def _read(self, step: Callable[[], None]) -> None:
         """Take a step that reads records. A damaged one ends the comparison."""
-        with self.whole.roster.store.beside_damage(self._end):
+        with self.repairing.roster.store.beside_damage(self._end):
             step()
 
     def _end(self) -> None:
         self.is_over = True
-        self.whole.ended(self)
+        self.comparer.ended(self)
 
     def _digests(self, slots: list[int]) -> list[int]:
-        return self.whole.roster.store.slot_digests(slots, is_mixed=self._is_mixed)
+        return self.repairing.roster.store.slot_digests(slots, is_mixed=self._is_mixed)
 
     def _ask(self, call: NodeCall, then: Callable[[Any], None]) -> None:
         self._is_waiting = True
@@ -193,10 +218,10 @@ class Comparison:
                 self._end()
             else:
                 then(answer)
-                self.whole.roster.turn.soon(self.go_on)
+                self.repairing.roster.turn.soon(self.go_on)
 
         if self.peer.link is self.link and self.peer.is_open:
-            self.whole.roster.broadcasts.send(self.peer, call, answered)
+            self.repairing.roster.broadcasts.send(self.peer, call, answered)
         else:
             self._end()
 
@@ -205,18 +230,18 @@ class Comparison:
             slots = self.slots[branch.number * SLOTS_A_BRANCH : (branch.number + 1) * SLOTS_A_BRANCH]
             self._suspects += _unequal(slots, self._digests(slots), branch.digests)
         if self._suspects:
-            self._next_s = self.whole.roster.turn.mono_s + RECHECK_S
+            self._next_s = self.repairing.roster.turn.mono_s + RECHECK_S
 
     def _slots(self, slots: list[int], theirs: list[int]) -> None:
         self.left = _unequal(slots, self._digests(slots), theirs)
         self.differing = [*self.left]
         if self.peer.compares_parts:
-            store = self.whole.roster.store
+            store = self.repairing.roster.store
             self.huge = {slot: count for slot in self.left if (count := parts_for(store, slot))}
 
     def _compare_keys(self) -> None:
         """Send the digests of the keys in some slots, one page."""
-        roster = self.whole.roster
+        roster = self.repairing.roster
         if self._parts is None and (count := self.huge.get(self.left[-1])):
             self._parts = Parts(roster.store, self.left[-1], count)
         if self._parts is not None:
@@ -230,14 +255,14 @@ class Comparison:
     def _send_part(self, parts: Parts) -> None:
         self._is_waiting = True
         if not parts.sort():
-            self.whole.roster.turn.soon(lambda: self._read(lambda: self._send_part(parts)))
+            self.repairing.roster.turn.soon(lambda: self._read(lambda: self._send_part(parts)))
             return
         keys = self._slot_keys(parts.slot, parts.digests(self._part))
         self._pace((len(keys.digests) // 2 + 1) * _COSTLY_KEY_BYTES)
         self._ask(ComparePart([keys], int(self.began_s * 1e6), self._part, parts.count), self._keys)
 
     def _slot_keys(self, slot: int, totals: Iterable[tuple[bytes, int]]) -> SlotKeys:
-        store, known = self.whole.roster.store, list[int]()
+        store, known = self.repairing.roster.store, list[int]()
         for key, found in key_digests(totals).items():
             known += (hash_of(key), found)
         return SlotKeys(slot, pack(store.floors[slot]), pack(store.cutoffs[slot]), known)
@@ -245,16 +270,16 @@ class Comparison:
     def _send_keys(self, slots: list[int]) -> None:
         if self.is_over:
             return
-        store = self.whole.roster.store
+        store = self.repairing.roster.store
         page = [self._slot_keys(slot, store.digests(slot)) for slot in slots]
         size = sum([len(one.digests) // 2 for one in page])
         self._pace(size * (_COSTLY_KEY_BYTES if store.capabilities.is_on_disk else _KEY_BYTES))
         self._ask(CompareKeys(page), self._keys)
 
     def _keys(self, answer: list[SlotDifference]) -> None:
-        roster = self.whole.roster
-        if any([self.whole.tombstones.was_left_out(part.slot, unpack(part.cutoff)) for part in answer]):
-            roster.syncs.copy_again(self.peer, self.left)
+        roster = self.repairing.roster
+        if any([self.repairing.horizon.was_left_out(part.slot, unpack(part.cutoff)) for part in answer]):
+            self.repairing.syncs.copy_again(self.peer, self.left)
             self._end()
             return
         if roster.is_building:  # it would fetch the same collection again
@@ -271,7 +296,7 @@ class Comparison:
 
     def _learn(self, answer: list[SlotDifference], keys: list[bytes]) -> None:
         """Merge the answer: all records that it is about are in memory."""
-        roster, offered = self.whole.roster, []
+        roster, offered = self.repairing.roster, []
         if not self.is_over:
             self._merge(answer)
             offered = [key for part in answer for key in roster.replica.offered(part.effects)]
@@ -285,15 +310,15 @@ class Comparison:
         self._pace(pull.cost)
         if not pull.is_complete and not self.is_over:
             self._end()
-        self.whole.roster.turn.soon(self.go_on)
+        self.repairing.roster.turn.soon(self.go_on)
 
     def _merge(self, answer: list[SlotDifference]) -> None:
-        replica, view = self.whole.roster.replica, self.whole.roster.own.view
+        replica, view = self.repairing.roster.replica, self.repairing.roster.own.view
         is_copy = partial(is_second_hand, view, sender=self.peer.name, receiver=replica.node.name)
         replica.merge_floors([(part.slot, unpack(part.floor)) for part in answer])
         for part in answer:
             slot, cutoff = part.slot, unpack(part.cutoff)
-            self.whole.take_cutoff(slot, cutoff)
+            self.comparer.take_cutoff(slot, cutoff)
             part.effects = first_hand(part.effects, view, is_copy)
             self.records += replica.merge_records(part.effects, {slot: cutoff})
             self._pace(part.weight)
@@ -314,7 +339,12 @@ class Comparison:
 
     def _send_records(self, part: SlotDifference) -> None:
         """Send the peer the records that it lacks, as hints. Second-hand ones are outdated instead."""
-        roster, store, parts, slot = self.whole.roster, self.whole.roster.store, self._parts, part.slot
+        roster, store, parts, slot = (
+            self.repairing.roster,
+            self.repairing.roster.store,
+            self._parts,
+            part.slot,
+        )
         wanted, outdated = set(part.wanted), set[bytes]()
         may_be_copies = is_divided(roster.own.view, slot) and self.peer.has_all_data
         for key, record in store.walk(slot) if parts is None else store.found(slot, parts.keys(self._part)):
@@ -328,19 +358,21 @@ class Comparison:
                 self._pace(weight_of_any(key, record))
         for key in sorted(outdated.difference(part.effects[2::FIELDS])):
             store.forget(slot, key)
-        roster.delivery.deliver(self.peer)
+        self.repairing.delivery.deliver(self.peer)
 
     def _is_copy(self, slot: int, key: bytes, record: Record) -> bool:
         """Whether a record is second-hand, and none of the last writes of this node as its former owner."""
-        roster, me = self.whole.roster, self.whole.roster.node.name
+        roster, me = self.repairing.roster, self.repairing.roster.node.name
         view = roster.own.view
-        was_owner = holds(roster.holdings.former_ring, me, view.partitioner.position(key))
+        was_owner = holds(
+            self.repairing.syncs.sources.data_ring.former_ring, me, view.partitioner.position(key)
+        )
         may_be_news = was_owner and newest(record) > roster.store.cutoffs[slot]
         return is_second_hand(view, key, me, self.peer.name) and not may_be_news
 
     def _pace(self, size: int) -> None:
         """Wait until this many bytes are repair's share of the network."""
-        self._next_s = max(self._next_s, self.whole.roster.turn.mono_s) + size / self.whole.rate
+        self._next_s = max(self._next_s, self.repairing.roster.turn.mono_s) + size / self.repairing.rate
 
 
 def _unequal(slots: list[int], ours: list[int], theirs: list[int]) -> list[int]:

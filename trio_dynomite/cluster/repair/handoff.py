@@ -4,28 +4,26 @@ Slots are handed over when all their replicas serve them, and have stored them i
 nodes do not matter. They are compared with one replica, as in anti-entropy. The replica gets the records that
 it lacks as hints. When it has them all, they are removed here without tombstones. So is the slot's cutoff,
 which would tell peers that all older keys were deleted. From the comparison on, the node no longer tells that
-it has the range completely (`Holdings.held`), so that a new owner that goes back to a backup waits.
+it has the range completely (`DataRing.held`), so that a new owner that goes back to a backup waits.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.repair.comparison import Comparison
+from trio_dynomite.cluster.repair.comparison import Comparison, Repairing
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.storage.tombstones import Sweep, drop_until
+from trio_dynomite.storage.tombstones import Sweep
 from trio_dynomite.topology.spans import common
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
-    from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
-    from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
     from trio_dynomite.cluster.roster import Roster
 
 EVERY_S, _AGAIN_S = 5.0, 0.5
@@ -39,7 +37,9 @@ _RECORDS_A_TURN = 5000
 class Handoff:
     """The slots that one node has to hand over."""
 
-    repair: AntiEntropy
+    repairing: Repairing
+    keep: Callable[[], None]
+    """Stores the ring of the node's data."""
     handed_over: int = 0
     """Number of records that were handed over."""
     obstacle: str = ""
@@ -73,38 +73,26 @@ class Handoff:
     @property
     def roster(self) -> Roster:
         """The node's roster."""
-        return self.repair.roster
-
-    @property
-    def rate(self) -> int:
-        """Bytes a second."""
-        return self.repair.rate
-
-    @property
-    def tombstones(self) -> TombstoneCollection:
-        """The node's tombstone collection."""
-        return self.repair.tombstones
+        return self.repairing.roster
 
     def take_cutoff(self, slot: int, cutoff: int) -> None:
-        """Apply a cutoff that was decided without this node. What is as old here may have been deleted.
-
-        With the same cutoff as the replicas, it would count as valid if the slot came back to this node."""
+        """Apply a cutoff that was decided without this node."""
         store = self.roster.store
         if cutoff <= store.cutoffs[slot]:
             return
         if not store.is_huge(slot):
-            drop_until(store, slot, cutoff)
-            self.tombstones.adopt(slot, cutoff)
+            self.repairing.horizon.drop_handed_over(slot, cutoff)
+            self.repairing.horizon.adopt(slot, cutoff)
         elif self._dropping is None:
             self._dropping = Sweep(slot, cutoff, store.keys(slot))
             store.early_cutoffs[self] = lambda one, key: cutoff if one == slot else 0
 
     def _drop(self, left: Sweep) -> None:
         if keys := list(islice(left.keys, _RECORDS_A_TURN)):
-            drop_until(self.roster.store, left.slot, left.cutoff, keys)
+            self.repairing.horizon.drop_handed_over(left.slot, left.cutoff, keys)
         else:
             self._stop_dropping()
-            self.tombstones.adopt(left.slot, left.cutoff)
+            self.repairing.horizon.adopt(left.slot, left.cutoff)
 
     def _stop_dropping(self) -> None:
         self._dropping = None
@@ -155,7 +143,7 @@ class Handoff:
         """Iterate over the ranges of other nodes of which this one has anything: their whole slots, those
         with records or a cutoff here, and their replicas."""
         roster, view = self.roster, self.roster.own.view
-        records, cutoffs, learned = roster.store.records, roster.store.cutoffs, roster.replica.learned
+        records, cutoffs, learned = roster.store.records, roster.store.cutoffs, roster.own.data.learned
         size = view.partitioner.ring_size // SLOTS
         for part in view.ranges:
             if roster.node.name not in part.placement.all:
@@ -167,13 +155,13 @@ class Handoff:
                     yield whole, slots, [roster.peers[name] for name in part.placement.all]
 
     def _holds(self, slots: range) -> bool:
-        return bool(common(self.roster.holdings.held, ((slots.start, slots.stop - 1),)))
+        return bool(common(self.repairing.syncs.sources.data_ring.held, ((slots.start, slots.stop - 1),)))
 
     def _release(self, slots: range) -> None:
         """Store that these slots are not complete here, before any of their records is removed."""
         if self._holds(slots):
-            self.roster.holdings.release(slots)
-            self.roster.identity.keep()
+            self.repairing.syncs.sources.data_ring.release(slots)
+            self.keep()
 
     def _lagging(self, holders: Iterable[Peer]) -> list[str]:
         """Return the replicas that do not serve all their slots in this ring, or have not saved them."""
@@ -207,9 +195,11 @@ class Handoff:
                 break
         self._hold_links()
         if peer is not None and peer.link is not None:
-            roster.members.tell_latecomers(peer)
+            self.repairing.horizon.tell_latecomers(peer)
             self._refused = peer.hints.refused
-            self._comparison = Comparison(self, peer, peer.link, slots[:_SLOTS_MAX], now_s, is_whole=False)
+            self._comparison = Comparison(
+                self.repairing, self, peer, peer.link, slots[:_SLOTS_MAX], now_s, is_whole=False
+            )
             self._comparison.start()
 
     def _clear_empty(self, slots: list[int]) -> list[int]:
@@ -220,7 +210,7 @@ class Handoff:
             if len(store.records[slot]):
                 filled.append(slot)
             else:
-                store.set_cutoff(slot, 0)
+                self.repairing.horizon.clear(slot)
         return filled
 
     def _wait_for(self, compared: Comparison) -> None:
@@ -241,8 +231,7 @@ class Handoff:
                 break
             self._is_opening = False
             slot = self._leaving[-1]
-            if store.cutoffs[slot]:
-                store.set_cutoff(slot, 0)
+            self.repairing.horizon.clear(slot)
             if self._keys is None and store.is_huge(slot):
                 self._keys = store.keys(slot)
             if self._keys is None:

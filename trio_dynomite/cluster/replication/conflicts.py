@@ -81,7 +81,7 @@ class Conflicts:
     had_minority: Callable[[int], bool] = lambda node: True
     """Whether this node or the one with this id has `Ability.WAS_ALONE`."""
     alone_until: Callable[[str], int] = lambda name: 0
-    """The timestamp until which a member knew no other (`recovery/latecomers.py`)."""
+    """The timestamp until which a member knew no other (`recovery/horizon.py`)."""
     keep: Callable[[], None] = lambda: None
     """Called when `stored` has changed."""
     _wiped: dict[int, tuple[str, int]] = field(factory=dict)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.cluster.links.packed import encode_effects
 from trio_dynomite.cluster.replication.batch import Batch
@@ -36,6 +37,9 @@ class Delivery:
     """Delivers the hints of one node."""
 
     roster: Roster
+    identity: Identity
+    compare: Callable[[Peer], None] = lambda peer: None
+    """Called with a peer that has missed more than its hints cover."""
     is_on: bool = True
     """While it is off, hints are kept and expire, but none is sent."""
     sent_bytes: int = 0
@@ -52,7 +56,7 @@ class Delivery:
         for peer in peers:
             if 0 < peer.expected_until_s <= self.roster.turn.mono_s:
                 peer.expected_until_s = 0.0
-                self.roster.coordinator.synced()
+                self.roster.coordinator.failover.synced()
             hints = peer.hints
             if peer.is_open:
                 self.deliver(peer)
@@ -100,7 +104,7 @@ class Delivery:
         """Begin delivery to a peer whose link has opened."""
         peer.hints.returned()
         if peer.hints.is_incomplete:
-            self.roster.compare(peer)
+            self.compare(peer)
         self.deliver(peer)
 
     def deliver(self, peer: Peer) -> None:
@@ -113,7 +117,7 @@ class Delivery:
         link, hints, replica = peer.link, peer.hints, self.roster.replica
         peer.is_delivering = True
         for origin, effects in hints.take_flushes():
-            self._send(link, origin, effects, Batch(is_hinted=True))
+            self._send(peer, link, origin, effects, Batch(is_hinted=True))
         keys = hints.take(HINTS_A_FRAME, PAGE_BYTES, replica.weight_of)
         effects = as_partial(replica.records_of(keys, hints.part_of, may_offer=True))
 
@@ -122,14 +126,14 @@ class Delivery:
                 again()
             else:
                 batch = Batch(is_hinted=True, on_done=lambda _: self._done(peer, link))
-                self._send(link, self.roster.node.id, effects, batch)
+                self._send(peer, link, self.roster.node.id, effects, batch)
 
         def again() -> None:
             peer.is_delivering = False
             hints.give_back()
             self.deliver(peer)
 
-        self.roster.coordinator.hold_keys(keys, send, again)
+        self.roster.coordinator.unsettled.hold_keys(keys, send, again)
 
     def pass_on(self, sender: Peer, key: bytes) -> None:
         """Offer a record to this datacenter's other replicas, if its delta came from another datacenter.
@@ -146,7 +150,7 @@ class Delivery:
 
     def outlasts_stop(self, peer: Peer) -> bool:
         """Whether a peer's hints can be delivered after a restart. Their files have only the keys."""
-        return peer.hints.is_logged and self.roster.identity.is_durable
+        return peer.hints.is_logged and self.identity.is_durable
 
     def _may_send(self, peer: Peer) -> bool:
         assert peer.link is not None
@@ -162,10 +166,10 @@ class Delivery:
             return False
         return True
 
-    def _send(self, link: Link, origin: int, effects: Flat, batch: Batch) -> None:
+    def _send(self, peer: Peer, link: Link, origin: int, effects: Flat, batch: Batch) -> None:
         batch.effects = effects
         body = encode_effects(origin, effects)
-        self.count(link.peer, len(body))
+        self.count(peer, len(body))
         link.send_effects(body, batch, origin, effects)
 
     def count(self, peer: Peer, size: int) -> None:

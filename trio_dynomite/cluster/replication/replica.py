@@ -25,7 +25,7 @@ from trio_dynomite.data.effect import (
     unpack_record,
 )
 from trio_dynomite.data.record import ABSENT, COUNTS, Record, digest, tombstone
-from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, is_partial, milliseconds
+from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, milliseconds
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import Deltas, Gap
@@ -59,13 +59,17 @@ class Replica:
     _shared: dict[str, list[int]] = field(factory=dict)
     """For each peer, the slots of which both nodes have copies."""
     _beside: dict[str, set[int]] | None = None
-    regained: set[int] = field(factory=set)
-    """Slots that became ours with the last change of the ring. Old records here may be outdated until the
-    initial sync is complete."""
-    learned: frozenset[int] = frozenset()
-    """Slots that this node copies before it owns them (`coordinator/moves/learning.py`)."""
-    unread_until: Callable[[], int] = lambda: 0
-    """Returns the time until which cutoffs were decided without a replica that this node has yet to read."""
+    proves_deletion: Callable[[bytes, int], bool] = lambda key, cutoff: True
+    """Whether an unknown key counts as deleted at the cutoff of its slot (`recovery/horizon.py`)."""
+    on_offer_taken: Callable[[Peer, int], None] = lambda peer, size: None
+    """Called with the real size of hints: those of large records are only offers."""
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether the store is known to have no records."""
+        return self.store.capabilities.is_scannable and not any(
+            len(records) for records in self.store.records
+        )
 
     @property
     def store(self) -> Store:
@@ -130,18 +134,12 @@ class Replica:
         ]
 
     def record_of(self, key: bytes) -> Record:
-        """Return a key's record for a peer.
-
-        An unknown key counts as deleted at the cutoff, unless that could delete it on an unread replica, or
-        this node is no replica: a hint can outlast the handoff of its key."""
-        store, view = self.store, self.own.view
+        """Return a key's record for a peer."""
+        store = self.store
         slot = store.slot_of(key)
         if (record := store.records[slot].get(key)) is not None:
             return record
-        if (cutoff := store.cutoffs[slot]) and (
-            (not is_partial(cutoff) and cutoff <= self.unread_until())
-            or self.node.name not in view.range_at(view.partitioner.position(key)).placement.all
-        ):
+        if (cutoff := store.cutoffs[slot]) and not self.proves_deletion(key, cutoff):
             return tombstone(store.floors[slot]) if store.floors[slot] else ABSENT
         return store.absent(slot)
 
@@ -176,9 +174,9 @@ class Replica:
         body = store.get(store.slot_of(key), key)[COUNTS]
         return isinstance(body, Cells) and body.live > _LARGE
 
-    def filling(self, link: Link, gap: Gap) -> Callable[[], None]:
+    def filling(self, peer: Peer, link: Link, gap: Gap) -> Callable[[], None]:
         """Read the records, or the parts of them, that a replica lacks. Return what sends them."""
-        effects, origin, peer = self.records_of(gap.keys), self.node.id, link.peer
+        effects, origin = self.records_of(gap.keys), self.node.id
         body = encode_effects(origin, effects) if gap.keys else b""
         answers = deltas_for(self.store, gap.lacks, self.record_of)
         deltas = Deltas(list(answers)).encoded() if answers else b""
@@ -192,8 +190,8 @@ class Replica:
             if deltas:
                 link.outbox.write(deltas)
             self.gaps_filled += len(gap.keys) + len(gap.lacks)
-            if peer.is_delivering:  # hints of large records are offers, so this is their real size
-                link.roster.delivery.count(peer, len(body) + len(deltas))
+            if peer.is_delivering:
+                self.on_offer_taken(peer, len(body) + len(deltas))
 
         return send
 

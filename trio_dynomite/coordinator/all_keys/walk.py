@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, evolve, field, frozen
 
-from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.cluster.replication.batch import Waiter, nothing_done, partly_done
 from trio_dynomite.coordinator.all_keys import survey
@@ -183,15 +182,15 @@ class Walk:
             survey.perform(self.walker.surveyor, request, self._surveyed_here)
             return
         stretch.route.use()
-        link = self._find(stretch.route)
-        if link is None and self._may_wait(stretch.route):
+        peer = self._find(stretch.route)
+        if peer is None and self._may_wait(stretch.route):
             self.walker.parking.call(self._again)
             return
-        if link is None:
+        if peer is None:
             self._end(self._refusal(stretch))
             return
         groups = self.walker.groups
-        group = Group(groups, stretch.route, link.peer, self._surveyed, self._failed)
+        group = Group(groups, stretch.route, peer, self._surveyed, self._failed)
         groups.send_call(group, request, self.until_ms)
 
     def _cut_again(self, stretch: Stretch) -> None:
@@ -214,7 +213,7 @@ class Walk:
         shortfall = stretch.route.read_shortfall[self.read_level]
         return error(f"NOREPLICAS {shortfall or no_list(self.read_level, positions)}")
 
-    def _find(self, route: Route) -> Link | None:
+    def _find(self, route: Route) -> Peer | None:
         peers = [route.primary] if route.primary is not None and route.primary.is_open else []
         if self.read_level:  # the others pass it on
             peers += route.readers()
@@ -224,7 +223,7 @@ class Walk:
         if not peers:
             return None
         self.tried.append(peers[0])
-        return peers[0].link
+        return peers[0]
 
     def _surveyed_here(self, value: Any) -> None:
         # In the next turn, so that a long walk lets others work in between.

@@ -44,7 +44,7 @@ from trio_dynomite.protocol.calls import Block, Leave, Queued, Ready
 from trio_dynomite.protocol.replies import NULL_ARRAY, error, is_error
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.cluster.links.broadcast import Broadcasts
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.replication.batch import Waiter

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.bootstrap.initial_sync import InitialSync
 from trio_dynomite.cluster.links.link import NO_LANE, LanePlace
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.cluster.replication.batch import nothing_done
@@ -26,7 +27,6 @@ from trio_dynomite.coordinator.requests.request import Inner, Request, options_o
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.recovery.holdings import Holdings
     from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.forwarding.group import GroupSender
@@ -249,8 +249,8 @@ class Forward(Request):
         shortfall = (
             route.write_shortfall[self.write_level] if writes else route.read_shortfall[self.read_level]
         )
-        if route.is_replica and not route.serves and self.forwarder.holdings.waits_for:
-            return self.forwarder.holdings.waits_for
+        if route.is_replica and not route.serves and self.forwarder.initial_sync.waits_for:
+            return self.forwarder.initial_sync.waits_for
         if not route.has_left:  # it has waited for former replicas
             return shortfall
         if route.is_retired:
@@ -315,7 +315,7 @@ class Forwarder:
     """Runs a request that was held, and reports its writes as those of its client."""
     on_read_elsewhere: Callable[[Row, list[bytes]], None]
     """Called with a read that another replica answers, although this node has a copy."""
-    holdings: Holdings
+    initial_sync: InitialSync
     _lanes: int = 0
     """The last number that was given to a lane."""
 

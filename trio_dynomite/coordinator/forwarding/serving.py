@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define
 
-from trio_dynomite.cluster.acceptor import Answer
+from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import QUICK, find
@@ -21,7 +21,7 @@ from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.forwarding.bundles import Bundles
@@ -82,6 +82,7 @@ class Serving:
     """Runs the requests of other nodes."""
 
     router: Router
+    roster: Roster
     turn: Turn
     counters: Counters
     name: str
@@ -115,7 +116,7 @@ class Serving:
             options = (group.read_level, group.write_level, group.resp)
             answer = Served(acceptor, group.number, lane=lane, again=again)
             late_ms = self.turn.steady_ms - until_ms
-            if 0 <= late_ms < _JUST_MS and not _was_busy(acceptor.roster):
+            if 0 <= late_ms < _JUST_MS and not _was_busy(self.roster):
                 # An answer, and no refusal, which would hold up those behind it until they are late as well.
                 reason = f"the request reached {self.name} too late"
                 answer.have(0, [undone(args, reason) for args in requests])
@@ -236,7 +237,7 @@ def _may_have_hints(peer: Peer | None) -> bool:
 
 def _was_busy(roster: Roster) -> bool:
     """Whether a long script has just ended here. Peers then send their late requests again."""
-    return roster.turn.mono_s - roster.busy_s < roster.settings.down_after_s
+    return roster.turn.mono_s - roster.busy.busy_s < roster.settings.down_after_s
 
 
 def _lanes_of(acceptor: Acceptor, lane: int, *, stays: bool) -> Lanes:

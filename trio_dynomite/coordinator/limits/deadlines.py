@@ -33,7 +33,7 @@ class Operation(Protocol):
 
 
 class Scripts(Protocol):
-    """What deadlines need of the `Roster`."""
+    """What deadlines need of `LongScripts`."""
 
     busy_s: float
 

@@ -30,17 +30,18 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.repair.tombstones import RECORDS_A_TURN
+from trio_dynomite.cluster.links.clocks import Clocks
+from trio_dynomite.cluster.recovery.collector import RECORDS_A_TURN
+from trio_dynomite.cluster.recovery.horizon import Horizon
 from trio_dynomite.data.stamp import (
     MAJORITY,
     MINORITY,
     cutoff_at,
     is_partial,
     milliseconds,
-    pack,
     partial_cutoff,
 )
-from trio_dynomite.protocol.calls import AskMixedSlotDigests, RaiseCutoff
+from trio_dynomite.protocol.calls import AskMixedSlotDigests
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.tombstones import slots_with_garbage
 from trio_dynomite.storage.usage import NO_EVICTION
@@ -92,6 +93,8 @@ class EarlyCollection:
     """The early rounds of one node."""
 
     roster: Roster
+    horizon: Horizon
+    clocks: Clocks
     table: RouteTable
     tombstones: TombstoneCollection
     overrule: Callable[[Route], None]
@@ -113,7 +116,7 @@ class EarlyCollection:
 
     def __attrs_post_init__(self) -> None:
         self._hints_max, self.measure = self.roster.hints.bytes_max, self._in_memory
-        self.tombstones.on_partial = self._expect_partial
+        self.horizon.on_partial = self._expect_partial
 
     def _in_memory(self) -> tuple[int, int]:
         usage = self.roster.store.usage
@@ -121,7 +124,7 @@ class EarlyCollection:
 
     def configure(self, limit: int, policy: str) -> None:
         """Follow `maxmemory` and its policy."""
-        self.limit, self.policy, self.tombstones.is_hurried = limit, policy, limit > 0
+        self.limit, self.policy, self.horizon.collector.is_hurried = limit, policy, limit > 0
         is_shared = limit and self.roster.store.capabilities.is_in_memory
         share = max(limit // _PARTS, _HINTS_LEAST) if is_shared else self._hints_max
         self.roster.hints.bytes_max = min(self._hints_max, share)
@@ -156,14 +159,14 @@ class EarlyCollection:
         _, garbage = self.measure()
         self._least = min(self._least, garbage)
         is_due = garbage > bound and (garbage > self._least + bound // 2 or now_s >= self._again_s)
-        if is_due and self.tombstones.may_begin and not self.tombstones.is_busy:
+        if is_due and self.tombstones.may_begin and not self.horizon.collector.is_busy:
             self._least, self._again_s = garbage, now_s + _AGAIN_S
             self._begin(may_leave_out=garbage > 2 * bound)
 
     def _begin(self, *, may_leave_out: bool) -> None:
         roster, store = self.roster, self.roster.store
         connected = [peer.name for peer in roster.peers.values() if peer.is_open]
-        cutoff_ms = roster.clocks.slowest_ms(connected, roster.turn.now_ms, roster.turn.mono_s)
+        cutoff_ms = self.clocks.slowest_ms(connected, roster.turn.now_ms, roster.turn.mono_s)
         cutoff_ms -= _EXPIRY_MS if len(store.expiry_index) else 0
         roster.coordinator.sender.send_all()
         garbage, hidden = slots_with_garbage(store), store.hidden
@@ -233,8 +236,8 @@ class EarlyCollection:
             self._expect_partial()
         for peer, link in question.links.items():
             if leaves_out:
-                roster.broadcasts.send(peer, RaiseCutoff(pack(question.partial_cutoff), []))
-            roster.broadcasts.send(peer, RaiseCutoff(pack(cutoff), []))
+                self.horizon.announce(peer, question.partial_cutoff, [])
+            self.horizon.announce(peer, cutoff, [])
             answered = partial(self._answered, question, cutoff, ours, peer)
             roster.broadcasts.send(peer, AskMixedSlotDigests(question.slots), answered)
             link.flush()  # before further effects
@@ -280,12 +283,11 @@ class EarlyCollection:
         is_valid, lent = question.is_valid, self.roster.store.hidden.slots if is_partial(cutoff) else ()
         slots = [slot for slot in opened if slot not in lent]
         if is_valid and slots:
-            self.tombstones.adopt_all(slots, cutoff)
+            self.horizon.collector.collect(slots, cutoff)
             self.roster.coordinator.sender.send_all()
             for peer, equal in question.equal.items():
                 if peer.link is question.links[peer]:
-                    call = RaiseCutoff(pack(cutoff), list(filter(equal.__contains__, slots)))
-                    self.roster.broadcasts.send(peer, call)
+                    self.horizon.announce(peer, cutoff, list(filter(equal.__contains__, slots)))
         if not (left and is_valid):
             self._steps.popleft()
         if self._steps:

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, evolve, field
 
-from trio_dynomite.cluster.acceptor import Answer
+from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.links.clocks import PROMPT_S
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.coordinator.limits.eviction import refusal_when_full
@@ -135,7 +135,7 @@ class Job(Request):
 
         The client's node waits beyond the first deadline only while it hears that this node is busy."""
         roster, sender = self.post.roster, self._sender
-        now_s = max(roster.turn.mono_s, roster.busy_s)  # this turn may have had a long script
+        now_s = max(roster.turn.mono_s, roster.busy.busy_s)  # this turn may have had a long script
         if sender is None or (not self.is_extended and now_s < self.deadline_s):
             return True
         is_in_time = roster.turn.steady_ms + 1000 * (now_s - roster.turn.mono_s) < self._last_ms

@@ -99,14 +99,14 @@ class Post:
 
     def note_progress(self, since_s: float) -> None:
         """Note that work on very many keys has advanced. It may now stand still as long as it has lasted."""
-        now_s = max(self.roster.turn.mono_s, self.roster.busy_s)  # this turn may have had a long script
+        now_s = max(self.roster.turn.mono_s, self.roster.busy.busy_s)  # this turn may have had a long script
         self._busy_s = max(self._busy_s, now_s + min(now_s - since_s, _STALL * self.deadlines.patience_s))
 
     def say_busy(self) -> None:
         """Have all nodes extend their deadlines while such work advances."""
         roster = self.roster
-        if roster.busy_s + roster.settings.heartbeat_s <= roster.turn.mono_s < self._busy_s:
-            roster.say_busy(roster.turn.mono_s)
+        if roster.busy.busy_s + roster.settings.heartbeat_s <= roster.turn.mono_s < self._busy_s:
+            roster.busy.say_busy(roster.turn.mono_s)
 
     def by_route(self, keys: Iterable[bytes]) -> dict[Route, list[bytes]]:
         """Group keys by route."""

@@ -203,7 +203,7 @@ class Joint(Request):
         may_repeat = turn.mono_s < self.repeats_until_s
         if not (may_repeat and post.deadlines.may_repeat(self.since_s, self.until_ms, turn)):
             return False
-        borrower = post.table.of_key(post.journal).primary or post.roster
+        borrower = post.table.of_key(post.journal).primary or post.roster.busy
         script_s = 0.0 if borrower.busy_s > self.since_s else post.roster.keyspace.scripts.time_max_s
         self.repeats_until_s = min(self.repeats_until_s, turn.mono_s + script_s)
         return True

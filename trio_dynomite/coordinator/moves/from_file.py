@@ -21,6 +21,8 @@ from msgspec.structs import replace
 
 from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.cluster.map.discovery import UNANSWERED_SEEDS
+from trio_dynomite.cluster.map.members import Members
+from trio_dynomite.cluster.recovery.data_ring import DataRing
 from trio_dynomite.coordinator.moves.last_copy import why_needed
 from trio_dynomite.coordinator.moves.lost import force
 from trio_dynomite.coordinator.moves.proposals import Proposal
@@ -42,6 +44,8 @@ class FromFile:
     """The change that one node's file asks for."""
 
     roster: Roster
+    members: Members
+    data_ring: DataRing
     table: RouteTable
     proposals: Proposals
     is_wanted: bool = False
@@ -60,7 +64,7 @@ class FromFile:
     @property
     def decides(self) -> bool:
         """Whether the file says which slots this node has, and not the planner."""
-        roster, members = self.roster, self.roster.members
+        roster, members = self.roster, self.members
         if not members.table.has_seeds:
             return True
         if members.table.plans.plan is not None and not members.table.plans.plan.follows_files:
@@ -76,9 +80,9 @@ class FromFile:
     @property
     def is_deleted(self) -> bool:
         """Whether the lists of the other nodes have deleted this one."""
-        plans = self.roster.members.table.plans
+        plans = self.members.table.plans
         share = plans.plan and plans.plan.share(plans.me)
-        return not self.roster.members.table.has_seeds and (share.is_leaving if share else plans.has_left)
+        return not self.members.table.has_seeds and (share.is_leaving if share else plans.has_left)
 
     @property
     def is_busy(self) -> bool:
@@ -88,12 +92,12 @@ class FromFile:
     @property
     def node_list(self) -> int:
         """As in `Progress`."""
-        members = self.roster.members
+        members = self.members
         return 0 if members.table.has_seeds else digest_of(members.table.listed.values())
 
     def follow(self) -> None:
         """Compare the file with a new plan or ring."""
-        members, plan = self.roster.members, self.roster.members.table.plans.plan
+        members, plan = self.members, self.members.table.plans.plan
         if members.table.has_seeds:
             share = plan and plan.share(members.table.own.name)
             has = members.table.own.tokens if plan is None else share.target if share else ()
@@ -111,7 +115,7 @@ class FromFile:
         self.needed = [name for name in self.needed if name in self._deleted]
 
     def _edited(self, plan: Plan) -> Plan:
-        members, settings = self.roster.members, self.roster.settings
+        members, settings = self.members, self.roster.settings
         if not members.table.has_seeds:
             return with_list(plan, members.table.listed.values(), spreads=settings.spreads_in_file)
         if not self.decides:
@@ -129,16 +133,16 @@ class FromFile:
         self._next_s = roster.turn.mono_s + _ASK_S
         if self._has_rival_ring():
             self.proposals.add(Proposal(partial(replace, follows_files=True), id, needs_planner=False))
-        elif self.is_busy and roster.has_served and roster.members.table.own.incarnation:
+        elif self.is_busy and roster.has_served and self.members.table.own.incarnation:
             self._is_asking = True
             self.proposals.ask_all(self._answered)
 
     def _has_rival_ring(self) -> bool:
         roster = self.roster
         if (
-            roster.members.table.has_seeds
-            or roster.members.table.plans.plan is not None
-            or roster.holdings.ring is None
+            self.members.table.has_seeds
+            or self.members.table.plans.plan is not None
+            or self.data_ring.ring is None
         ):
             return False
         return any([peer.is_serving and not peer.has_same_ring for peer in roster.awake])
@@ -161,20 +165,22 @@ class FromFile:
                 self.roster.log(
                     "data.given_up", reason=f"only {', '.join(self.needed)} may have had some writes"
                 )
-            force(self.roster, down, self._edited(self.proposals.current().without(down)))
+            force(self.roster, self.members, down, self._edited(self.proposals.current().without(down)))
         elif self.is_wanted:
             self.proposals.add(Proposal(self._edited, self._report, needs_planner=False))
 
     def _note_needed(self, down: list[str]) -> None:
         roster, before = self.roster, self.needed
         can_copy = roster.store.capabilities.is_scannable
-        self.needed = [name for name in down if can_copy and why_needed(roster, self.table, name)]
+        self.needed = [
+            name for name in down if can_copy and why_needed(self.roster, self.members, self.table, name)
+        ]
         if self.needed and self.needed != before:
             roster.log("data.unread", peers=self.needed)
 
     def _why_not(self, answers: dict[str, Progress], voters: list[str], agreeing: list[str]) -> str:
         """Why the change must wait. `voters` lacks those that are deleted and down."""
-        roster, members = self.roster, self.roster.members
+        roster, members = self.roster, self.members
         self.with_other_list = []
         if older := sorted([name for name, one in answers.items() if one.node_list is None]):
             return f"the ring changes when all nodes are upgraded: upgrade {', '.join(older)}"

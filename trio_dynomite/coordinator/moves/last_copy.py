@@ -8,13 +8,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from trio_dynomite.cluster.map.members import Members
+
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
 
 
-def why_needed(roster: Roster, table: RouteTable, name: str) -> str:
+def why_needed(roster: Roster, members: Members, table: RouteTable, name: str) -> str:
     """Why the member `name` must not lose its ranges; "" if running nodes have all that it has."""
     if name not in roster.peers:
         return ""
@@ -31,26 +33,26 @@ def why_needed(roster: Roster, table: RouteTable, name: str) -> str:
         )
     sure = _sure(roster) - unstored
     for route in table.routes if roster.store.capabilities.is_scannable else ():
-        if name in route.local_names and _has_begun_alone(roster, route):
+        if name in route.local_names and _has_begun_alone(roster, members, route):
             return f"{name} may have data, and this node has started empty without it: start {name}"
         if awaited := " or ".join(sorted(_last_writers(roster, route, name, sure))):
             return f"{name} may have acknowledged writes that no serving replica has: start {awaited}"
     return ""
 
 
-def why_not_take(roster: Roster, table: RouteTable) -> str:
+def why_not_take(roster: Roster, members: Members, table: RouteTable) -> str:
     """Why this node must not own the ranges that it learns: it would make a quorum without their writes."""
     sure = _sure(roster)
     for route in table.routes:
         if route.is_learned and (unsure := _unsure_majority(roster, route.local_names, sure)):
             names = " or ".join(sorted(unsure))
-            return f"waits for writes that no serving replica may have: start {names}, {or_give_up(roster)}"
+            return f"waits for writes that no serving replica may have: start {names}, {or_give_up(members)}"
     return ""
 
 
-def or_give_up(roster: Roster) -> str:
+def or_give_up(members: Members) -> str:
     """The end of a sentence that says how to go on without a node."""
-    if roster.members.table.has_seeds:
+    if members.table.has_seeds:
         return "or use `remove --force`"
     return "or delete it from [[nodes]], and start one node with storage.accept_loss=true"
 
@@ -69,10 +71,10 @@ def _has_last_copy(route: Route, name: str, running: set[str]) -> bool:
     return name in complete and complete.isdisjoint(running)
 
 
-def _has_begun_alone(roster: Roster, route: Route) -> bool:
+def _has_begun_alone(roster: Roster, members: Members, route: Route) -> bool:
     """Whether this replica has met none of the others. It may have been wiped while they were stopped."""
-    has_met = any(map(roster.identity.has_met, route.copies))
-    keeps_data = any([roster.members.stored.keeps_data(peer.name) for peer in route.copies])
+    has_met = any(map(members.stored.runs.has_met, route.copies))
+    keeps_data = any([members.stored.keeps_data(peer.name) for peer in route.copies])
     return route.is_replica and not has_met and keeps_data
 
 
@@ -80,7 +82,7 @@ def _sure(roster: Roster) -> set[str]:
     """The running nodes that have all writes they have acknowledged."""
     counting = [peer for peer in roster.peers.values() if peer.counts_for_quorums]
     sure = {peer.name for peer in counting if not peer.state.is_warming}
-    return sure if roster.own.no_quorum else sure | {roster.node.name}
+    return sure if roster.own.data.no_quorum else sure | {roster.node.name}
 
 
 def _last_writers(roster: Roster, route: Route, name: str, sure: set[str]) -> set[str]:

@@ -15,7 +15,10 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.recovery.sync import Sync
+from trio_dynomite.cluster.recovery.syncs import Syncs
+from trio_dynomite.cluster.recovery.unsaved import Unsaved
 from trio_dynomite.coordinator.moves.last_copy import why_not_take
 from trio_dynomite.model import NodeState
 
@@ -41,6 +44,9 @@ class Learning:
     """The slots that one node learns, and the learners of its routes."""
 
     roster: Roster
+    members: Members
+    syncs: Syncs
+    unsaved: Unsaved
     table: RouteTable
     rate: int = 32 << 20
     """Bytes a second that it may receive."""
@@ -69,20 +75,20 @@ class Learning:
     @property
     def slots(self) -> frozenset[int]:
         """The slots that this node learns."""
-        return self.roster.replica.learned
+        return self.roster.own.data.learned
 
     @property
     def obstacle(self) -> str:
         """Why this node cannot copy its slots, or must not own them yet."""
-        return self._obstacle or why_not_take(self.roster, self.table)
+        return self._obstacle or why_not_take(self.roster, self.members, self.table)
 
     @property
     def has_copied(self) -> bool:
         """Whether a switch is safe, and would leave little to copy."""
         if not self.slots or not self.roster.store.capabilities.is_scannable:
             return True
-        is_saved = self.roster.unsaved.save is None or self.slots <= self._saved
-        return self._is_current and is_saved and not why_not_take(self.roster, self.table)
+        is_saved = self.unsaved.save is None or self.slots <= self._saved
+        return self._is_current and is_saved and not why_not_take(self.roster, self.members, self.table)
 
     def follow(self, moves: list[Move]) -> None:
         """Take the moves of a new plan or ring."""
@@ -104,14 +110,14 @@ class Learning:
                     route.learners.setdefault(peer, set()).update(slots)
         for route in self.table.routes:
             route.is_alone = not (route.learners or any(route.everywhere()))
-        roster.coordinator.routes_changed()
+        roster.coordinator.failover.routes_changed()
         before, self._learners = self._learners, {move.learner for move in moves}
         if gained := mine - self.slots:
             self._passes, self._is_current = 0, False
         if gained or (self.uncopied and self._learners - before):
             self._next_s = max(self._next_s, roster.turn.mono_s + GATHER_S)
         self.uncopied, self._left = (self.uncopied | gained) & mine, (self._left | gained) & mine
-        roster.replica.learned, self._saved = frozenset(mine), self._saved & mine
+        roster.own.data, self._saved = roster.own.data.learning(mine), self._saved & mine
         if not mine:
             self._obstacle, self._save_failure = "", None
 
@@ -185,7 +191,8 @@ class Learning:
             self.roster.turn.soon(self.tick)
 
         # Its copy may have keys whose tombstones the owners have collected without it.
-        sync = self.sync = Sync(self.roster, source, link, slots, done, is_outdated=True, pace=pace)
+        sync = self.sync = self.syncs.make(source, slots, done, is_outdated=True)
+        sync.pace = pace
         sync.start()
 
     def _copied(self, slots: set[int]) -> None:
@@ -203,7 +210,7 @@ class Learning:
                 self._save()
 
     def _save(self) -> None:
-        slots, save = self.slots, self.roster.unsaved.save
+        slots, save = self.slots, self.unsaved.save
 
         def saved(failure: str | None) -> None:
             self._is_saving, self._save_failure = False, failure

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 from msgspec.structs import replace
 
+from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.coordinator.moves.last_copy import why_needed
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.coordinator.moves.voting import is_majority
@@ -38,11 +39,11 @@ Done = Callable[[str | None], None]
 """Gets the reason for a refusal, or None."""
 
 
-def force(roster: Roster, lost: Collection[str], plan: Plan) -> None:
+def force(roster: Roster, members: Members, lost: Collection[str], plan: Plan) -> None:
     """Make a changed plan, which lacks the nodes `lost`, the next version without a vote."""
     for name in lost:
-        roster.members.admission.give_up(name)
-    roster.members.exchanges.hear([], replace(changes.with_owners(plan), version=plan.version + 1).encoded())
+        members.admission.give_up(name)
+    members.exchanges.hear([], replace(changes.with_owners(plan), version=plan.version + 1).encoded())
     roster.neighbours.call_all()
 
 
@@ -51,6 +52,7 @@ class LostNodes:
     """The removals that operators ask of one node."""
 
     roster: Roster
+    members: Members
     table: RouteTable
     proposals: Proposals
     waiting: list[tuple[str, float, Done]] = field(factory=list)
@@ -62,8 +64,11 @@ class LostNodes:
         self.proposals.ask_all(partial(self._decide, name, done, accepts_loss))
 
     def _decide(self, name: str, done: Done, accepts_loss: bool, answers: dict[str, Progress]) -> None:
-        roster, admission, base = self.roster, self.roster.members.admission, self.proposals.current()
-        needed, voters = why_needed(roster, self.table, name), self.proposals.voting.voters(base)
+        roster, admission, base = self.roster, self.members.admission, self.proposals.current()
+        needed, voters = (
+            why_needed(roster, self.members, self.table, name),
+            self.proposals.voting.voters(base),
+        )
         if refusal := admission.why_keep(name):
             done(refusal)
         elif needed and not accepts_loss:
@@ -73,7 +78,7 @@ class LostNodes:
         ):
             admission.forget(name, done)
         elif not is_majority(answers, voters):
-            force(roster, [name], self._without(name, self.proposals.updated(base)))
+            force(roster, self.members, [name], self._without(name, self.proposals.updated(base)))
             admission.forget(name, done)
         elif needed or self._is_any_stuck(answers) or not changes.has_heirs(base, name):
             admission.give_up(name)
@@ -86,7 +91,7 @@ class LostNodes:
         if any([one.node_list is None or one.awaits_seeds for one in answers.values()]):
             return False
         is_heard = not other_voters or is_majority(answers, other_voters)
-        return is_heard and self.roster.members.table.is_introduced
+        return is_heard and self.members.table.is_introduced
 
     def _is_any_stuck(self, answers: Mapping[str, Progress]) -> bool:
         """Whether a node waits for data that no running node can give it. A drained one only pauses."""
@@ -98,7 +103,7 @@ class LostNodes:
 
     def _without(self, name: str, plan: Plan) -> Plan:
         plan = changes.with_owners(changes.forget(_kept_from_planner(plan), [name]))
-        return replace(plan, forgotten=((name, self.roster.members.table.known[name].incarnation),))
+        return replace(plan, forgotten=((name, self.members.table.known[name].incarnation),))
 
     def _propose(self, name: str, edit: Callable[[Plan], Plan], done: Done) -> None:
         def decided(refusal: str) -> None:
@@ -116,7 +121,7 @@ class LostNodes:
             name, until_s, done = entry
             if self.proposals.current().share(name) is None:
                 self.waiting.remove(entry)
-                self.roster.members.admission.forget(name, done)
+                self.members.admission.forget(name, done)
             elif self.roster.turn.mono_s >= until_s:
                 self.waiting.remove(entry)
                 done(None)

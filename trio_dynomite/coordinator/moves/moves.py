@@ -14,13 +14,16 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 from msgspec.structs import replace
 
+from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.cluster.liveness.peer import Liveness
+from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.coordinator.moves.from_file import FromFile
 from trio_dynomite.coordinator.moves.last_copy import or_give_up, why_needed
 from trio_dynomite.coordinator.moves.learning import Learning
 from trio_dynomite.coordinator.moves.lost import LostNodes
 from trio_dynomite.coordinator.moves.proposals import Proposal, Proposals, why_no_majority
 from trio_dynomite.coordinator.moves.voting import Voting
+from trio_dynomite.coordinator.replication.gate import WriteGate
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import AskProgress, Progress
 from trio_dynomite.topology import changes, steps
@@ -29,7 +32,6 @@ from trio_dynomite.topology.plan import Move, Plan
 if TYPE_CHECKING:
     from trio_dynomite.cluster.repair.handoff import Handoff
     from trio_dynomite.cluster.roster import Roster
-    from trio_dynomite.coordinator.replication.doubts import Doubts
     from trio_dynomite.coordinator.routing.table import RouteTable
 
 _OFTEN_S, _SELDOM_S = 0.2, 2.0
@@ -42,11 +44,13 @@ class Moves:
     """The moves of one node."""
 
     roster: Roster
+    cluster: Cluster
     table: RouteTable
     handoff: Handoff
-    doubts: Doubts
+    unsettled: WriteGate
     on_plan: Callable[[], None] = lambda: None
     """Called after a change of the plan or the members."""
+    members: Members = field(init=False)
     learning: Learning = field(init=False)
     voting: Voting = field(init=False)
     proposals: Proposals = field(init=False)
@@ -69,11 +73,13 @@ class Moves:
     """The proposal that this node had accepted at the last look."""
 
     def __attrs_post_init__(self) -> None:
-        roster = self.roster
-        self.learning, self.voting = Learning(roster, self.table), Voting(roster)
-        self.proposals = Proposals(roster, self.voting, self.progress)
-        self.from_file = FromFile(roster, self.table, self.proposals)
-        self.lost = LostNodes(roster, self.table, self.proposals)
+        roster, cluster = self.roster, self.cluster
+        members = self.members = cluster.members
+        self.learning = Learning(roster, members, cluster.syncs, cluster.unsaved, self.table)
+        self.voting = Voting(roster, cluster.members)
+        self.proposals = Proposals(roster, members, cluster.identity, self.voting, self.progress)
+        self.from_file = FromFile(roster, members, cluster.data_ring, self.table, self.proposals)
+        self.lost = LostNodes(roster, members, self.table, self.proposals)
         roster.broadcasts.listen(AskProgress, lambda call: self.progress())
 
     @property
@@ -93,7 +99,7 @@ class Moves:
 
         Who starts the nodes of a new cluster relies on all replicas once all nodes are ready. A node that
         `joins` promises none, and one whose rack waits for more nodes must not keep them from starting."""
-        roster, plans = self.roster, self.roster.members.table.plans
+        roster, plans = self.roster, self.members.table.plans
         plan, node = plans.plan, roster.node
         if self.from_file.decides:
             return self.from_file.is_waiting and not self.from_file.is_deleted
@@ -107,14 +113,14 @@ class Moves:
 
     def follow(self) -> None:
         """Take up a new plan, or new members."""
-        roster, plans = self.roster, self.roster.members.table.plans
+        roster, plans = self.roster, self.members.table.plans
         plan, me = plans.plan, roster.node.name
         self.from_file.follow()
         if plan is None:
             self._wants_share = not (self.from_file.decides or roster.own.view.nodes[me].tokens)
             self.on_plan()
             return
-        absent = plans.absent(roster.members.table.known)
+        absent = plans.absent(self.members.table.known)
         self._wants_share = plan.share(me) is None and not (plans.has_left or self.from_file.decides)
         self._is_voter = me in self.voting.voters(plan)
         self.is_steering = self._is_voter and (plan.is_moving or bool(absent))
@@ -131,12 +137,14 @@ class Moves:
 
     def progress(self) -> Progress:
         """Return how far this node is."""
-        roster, own, plan = self.roster, self.roster.own, self.roster.members.table.plans.plan
+        roster, own, plan = self.roster, self.roster.own, self.members.table.plans.plan
         share = None if plan is None else plan.share(roster.node.name)
         is_leaving = share is not None and share.is_leaving and not share.tokens
-        has_all_data = own.state is NodeState.NORMAL and own.has_all_data and not own.no_quorum
+        has_all_data = own.state is NodeState.NORMAL and own.has_all_data and not own.data.no_quorum
         obstacle = self.learning.obstacle or (self.handoff.obstacle if is_leaving else "")
-        if reason := roster.holdings.waits_for or (own.no_quorum and f"a quorum {own.no_quorum}"):
+        if reason := self.cluster.initial_sync.waits_for or (
+            own.data.no_quorum and f"a quorum {own.data.no_quorum}"
+        ):
             obstacle = f"lacks data: {reason}"
         elif own.state is NodeState.STANDBY:
             obstacle = "is drained: let it serve again"
@@ -149,10 +157,10 @@ class Moves:
             has_tokens=roster.settings.has_tokens,
             has_all_data=has_all_data,
             has_copied=has_all_data and self.learning.has_copied,
-            is_empty=is_leaving and not (has_hints or self.doubts.open) and self.handoff.is_done,
+            is_empty=is_leaving and not (has_hints or self.unsettled.in_doubt) and self.handoff.is_done,
             obstacle=obstacle,
             weight=roster.settings.weight,
-            awaits_seeds=roster.holdings.is_guess,
+            awaits_seeds=self.cluster.data_ring.is_guess,
             node_list=self.from_file.node_list,
         )
 
@@ -194,7 +202,7 @@ class Moves:
     # A voter's part
 
     def _steer(self) -> None:
-        roster, plans = self.roster, self.roster.members.table.plans
+        roster, plans = self.roster, self.members.table.plans
         plan = plans.plan
         assert plan is not None
         first = next(name for name in self.voting.voters(plan) if not self._is_down(name))
@@ -202,7 +210,7 @@ class Moves:
         # A proposal that stays has lost its proposer. Any attempt completes it.
         is_orphan = bool(self._accepted) and self._accepted == plans.vote.proposal
         self._accepted = plans.vote.proposal
-        if is_orphan or (self.is_steering and plans.absent(roster.members.table.known)):
+        if is_orphan or (self.is_steering and plans.absent(self.members.table.known)):
             self._propose(plan, self.proposals.updated(plan))
         elif idle := self._idle(plan):
             self._propose(plan, self._forgetting(idle, self.proposals.updated(plan)))
@@ -212,7 +220,7 @@ class Moves:
 
     def _step(self, plan: Plan, answers: dict[str, Progress]) -> None:
         self._is_asking = False
-        roster, members = self.roster, self.roster.members
+        roster, members = self.roster, self.members
         if (
             members.table.plans.plan is not plan
             or members.table.plans.absent(members.table.known)
@@ -230,7 +238,7 @@ class Moves:
         if (following := step.plan) is None:
             self.obstacle = step.obstacle
         elif reason := self._why_not_without(down, following):
-            self.obstacle = f"{reason}, {or_give_up(roster)}"
+            self.obstacle = f"{reason}, {or_give_up(self.members)}"
         else:
             gone = sorted(down - {share.name for share in following.shares})
             self._propose(plan, self._forgetting(gone, following))
@@ -240,7 +248,9 @@ class Moves:
         losers = [one.name for one in following.shares if one.name in down and one.former != one.tokens]
         if not self.roster.store.capabilities.is_scannable:  # nothing is copied anyway
             return ""
-        return next(filter(None, [why_needed(self.roster, self.table, name) for name in losers]), "")
+        return next(
+            filter(None, [why_needed(self.roster, self.members, self.table, name) for name in losers]), ""
+        )
 
     def _propose(self, plan: Plan, following: Plan) -> None:
         def done(has_won: bool) -> None:
@@ -254,7 +264,7 @@ class Moves:
 
     def _idle(self, plan: Plan) -> list[str]:
         """Return the members without a share that have been down for a while."""
-        if not self.roster.members.table.has_seeds:
+        if not self.members.table.has_seeds:
             return []
         since_s = self.roster.turn.mono_s - _IDLE_DOWNS * self.roster.settings.down_after_s
         down = [peer for peer in self.roster.peers.values() if peer.liveness is Liveness.DOWN]
@@ -262,5 +272,5 @@ class Moves:
 
     def _forgetting(self, names: list[str], plan: Plan) -> Plan:
         """Forget members by the plan: an outdated node would forget one that has got slots since."""
-        known, names = self.roster.members.table.known, names if self.roster.members.table.has_seeds else []
+        known, names = self.members.table.known, names if self.members.table.has_seeds else []
         return replace(plan, forgotten=tuple([(name, known[name].incarnation) for name in names]))

@@ -14,7 +14,9 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 from msgspec.structs import replace
 
+from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.map.discovery import UNANSWERED_SEEDS
+from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.coordinator.moves.voting import Voting, call_member
 from trio_dynomite.protocol.calls import AskProgress, Progress
 from trio_dynomite.topology.changes import PlanError, forget
@@ -54,6 +56,8 @@ class Proposals:
     """The changes of one node."""
 
     roster: Roster
+    members: Members
+    identity: Identity
     voting: Voting
     progress: Callable[[], Progress]
     """Returns that of this node."""
@@ -70,30 +74,30 @@ class Proposals:
             raise PlanError(
                 "Dynomite's partitioners need tokens: add nodes with tokens, and use CLUSTER FORGET"
             )
-        if not roster.members.table.has_seeds:
+        if not self.members.table.has_seeds:
             raise PlanError(
                 "the members are fixed: add cluster.seeds to the file, and restart each node in turn"
             )
-        if not roster.members.table.is_introduced:
+        if not self.members.table.is_introduced:
             raise PlanError(f"{roster.node.name} has not found its cluster yet: ask another node")
         return self.current()
 
     def current(self) -> Plan:
         """Return the plan, or else version 0, which describes the ring."""
         roster, partitioner = self.roster, self.roster.own.view.partitioner
-        if roster.members.table.plans.plan is not None:
-            return roster.members.table.plans.plan
+        if self.members.table.plans.plan is not None:
+            return self.members.table.plans.plan
         plan = Plan.of(roster.own.view.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads)
         is_unsure = (
-            bool(roster.members.discovery.unmet_seeds) or len(plan.shares) == 1
+            bool(self.members.discovery.unmet_seeds) or len(plan.shares) == 1
         )  # it may be its own only seed
         size = 0 if partitioner.name == SLOTS else partitioner.ring_size
-        plan = replace(plan, may_lack_owners=is_unsure and not roster.identity.founders, ring_size=size)
+        plan = replace(plan, may_lack_owners=is_unsure and not self.identity.founders, ring_size=size)
         return plan.with_shares([replace(one, weight=self.weights.get(one.name, 1)) for one in plan.shares])
 
     def updated(self, base: Plan) -> Plan:
         """Return the plan to make a change to: without the nodes that were forgotten since."""
-        members, plan = self.roster.members, replace(base, forgotten=())
+        members, plan = self.members, replace(base, forgotten=())
         if absent := members.table.plans.absent(members.table.known):
             plan = forget(plan, absent)
         if not any([share.tokens for share in plan.shares]):  # CLUSTER FORGET has left a learner alone
@@ -124,7 +128,7 @@ class Proposals:
 
     @property
     def _is_planned(self) -> bool:
-        plan = self.roster.members.table.plans.plan
+        plan = self.members.table.plans.plan
         return plan is not None and not plan.follows_files
 
     def ask(self, names: Iterable[str], then: Callable[[dict[str, Progress]], None]) -> None:
@@ -218,7 +222,7 @@ def why_no_majority(voting: Voting, plan: Plan) -> str:
     voters = voting.voters(plan)
     if 2 * len(voting.silent) < len(voters):
         return ""
-    way = "use `trio-dynomite remove --force` for" if voting.roster.members.table.has_seeds else "delete"
+    way = "use `trio-dynomite remove --force` for" if voting.members.table.has_seeds else "delete"
     return (
         f"a change of the ring needs a majority of {', '.join(voters)}: start {', '.join(voting.silent)}, or"
         f" {way} a node that is lost"

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 from msgspec.structs import replace
 
+from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.protocol.calls import AskVote, Vote
 from trio_dynomite.topology.view import View
 
@@ -57,6 +58,7 @@ class Voting:
     """The proposals of one node, and its votes on those of others."""
 
     roster: Roster
+    members: Members
     silent: list[str] = field(factory=list)
     """The voters that have not answered in the last attempt."""
     _ballot: Ballot | None = None
@@ -80,7 +82,7 @@ class Voting:
         roster = self.roster
         self._round = max(self._round + 1, roster.turn.now_ms)  # also above those of earlier runs
         call = AskVote(
-            roster.members.table.plans.packed, roster.own.view.ring, (self._round, roster.node.id), b""
+            self.members.table.plans.packed, roster.own.view.ring, (self._round, roster.node.id), b""
         )
         proposal = replace(plan, version=base.version + 1).encoded()
         until_s = roster.turn.mono_s + 2 * roster.settings.down_after_s
@@ -109,7 +111,7 @@ class Voting:
             self.silent.remove(name)
             self._round = max(self._round, vote.promised[0])
             if vote.plan != call.plan and name in self.roster.peers:
-                self.roster.members.exchanges.exchange(self.roster.peers[name])
+                self.members.exchanges.exchange(self.roster.peers[name])
         if isinstance(vote, Vote) and (vote.plan, vote.promised) == (call.plan, call.ballot):
             ballot.granted[name] = vote
         else:
@@ -122,7 +124,7 @@ class Voting:
     def _go_on(self, ballot: Ballot) -> None:
         """Begin the second phase, or use the plan that a majority has accepted in it."""
         if ballot.call.proposal:
-            self.roster.members.exchanges.hear([], ballot.call.proposal)
+            self.members.exchanges.hear([], ballot.call.proposal)
             self.roster.neighbours.call_all()  # open links do not reach all nodes
             self._end(ballot, has_won=ballot.call.proposal == ballot.proposal)
             return
@@ -137,18 +139,18 @@ class Voting:
     def _may_begin_with(self, ring: int) -> bool:
         """Whether the first plan may have this ring. 0.3.0 may have switched to an edited file."""
         roster, view = self.roster, self.roster.own.view
-        if ring == view.ring or roster.members.table.has_seeds or not roster.has_served:
+        if ring == view.ring or self.members.table.has_seeds or not roster.has_served:
             return ring == view.ring
         return (
             ring
             == View.of(
-                roster.members.table.listed.values(), view.partitioner, spread=roster.settings.spreads
+                self.members.table.listed.values(), view.partitioner, spread=roster.settings.spreads
             ).ring
         )
 
     def _vote(self, call: AskVote) -> Vote | None:
         """Promise or accept, if this node has the same plan and has promised nothing higher."""
-        members = self.roster.members
+        members = self.members
         if not members.table.is_introduced:
             return None
         members.exchanges.hear([], call.plan)

@@ -20,6 +20,7 @@ from attrs import define, field
 from trio_dynomite.cluster.links.link import LATE, LENT, UNREADABLE, Link
 from trio_dynomite.cluster.links.packed import encode_effects
 from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.recovery.horizon import Horizon
 from trio_dynomite.cluster.replication.batch import Batch, Waiter
 from trio_dynomite.cluster.replication.pull import Pull
 from trio_dynomite.data.effect import Flat, as_partial
@@ -49,6 +50,7 @@ class Comparing:
     """What the comparisons of one node work with."""
 
     replica: Replica
+    horizon: Horizon
     load: Load
     deadlines: Deadlines
     turn: Turn
@@ -208,8 +210,8 @@ class Comparison:
                 self._fail(f"{self.level.name}: {peer.name} went away during a repair")
                 return
             keys, keyspace = list(dict.fromkeys(self.keys)), self.comparing.replica.keyspace
-            cutoffs = peer.link.roster.latecomers.cutoffs_of(peer.name, map(keyspace.store.slot_of, keys), {})
-            is_urgent = peer.link.roster.is_far(peer)
+            cutoffs = self.comparing.horizon.cutoffs_of(peer.name, map(keyspace.store.slot_of, keys), {})
+            is_urgent = peer.node.datacenter != self.comparing.replica.node.datacenter
             Pull(keyspace, peer.link.fetch, keys, self._pulled, cutoffs, is_urgent).ask_for(len(keys))
 
     def _agreed(self) -> None:

@@ -45,6 +45,8 @@ from attrs import define, evolve, field
 
 from trio_dynomite.cluster.links.link import LOST
 from trio_dynomite.cluster.liveness.peer import Liveness
+from trio_dynomite.cluster.recovery.syncs import Syncs
+from trio_dynomite.cluster.replication.conflicts import Conflicts
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.coordinator.replication.withdrawal import Withdrawal
 from trio_dynomite.coordinator.routing.joint_quorum import lacking_for_quorum
@@ -80,6 +82,8 @@ class Doubts:
     """The doubts of one node."""
 
     roster: Roster
+    syncs: Syncs
+    conflicts: Conflicts
     table: RouteTable
     terms: Terms
     open: list[Doubt] = field(factory=list)
@@ -93,7 +97,7 @@ class Doubts:
 
     def __attrs_post_init__(self) -> None:
         self.roster.neighbours.holders.append(self._hold_links)
-        self.roster.conflicts.is_in_doubt = lambda key: any([key in one.keys for one in self.open])
+        self.conflicts.is_in_doubt = lambda key: any([key in one.keys for one in self.open])
 
     def on(self, routes: Collection[Route]) -> list[Doubt]:
         """Return the doubts of these routes."""
@@ -456,7 +460,7 @@ class Doubts:
             known = selected(effects, lambda one: one[2] in slots and _is_known(one))
             # With a lower cutoff, old records would count as deleted, since they are unknown here now.
             self.roster.replica.merge_records(known, {slot: store.cutoffs[slot] for slot in slots.values()})
-        self.roster.syncs.start_over()  # these copies may lack later writes, which other replicas had sent
+        self.syncs.start_over()  # these copies may lack later writes, which other replicas had sent
         # A withdrawn count may exist elsewhere. Its sequence must not be given to another total.
         keyspace.origin = keyspace.clock.next()
         store.count_as(keyspace.origin)

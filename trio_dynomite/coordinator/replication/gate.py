@@ -77,9 +77,9 @@ class WriteGate:
         """Answer a call with any records of the slots of `peer`, or with None if they are in doubt."""
         answer(value)
 
-    def fill_gaps(self, link: Link, gap: Gap) -> None:
+    def fill_gaps(self, peer: Peer, link: Link, gap: Gap) -> None:
         """Send a replica the records that it asks for."""
-        self.roster.replica.filling(link, gap)()
+        self.roster.replica.filling(peer, link, gap)()
 
     # Events
 

@@ -20,7 +20,7 @@ from trio_dynomite.cluster.links.link import LOST
 from trio_dynomite.protocol.calls import Follow, KeysWritten
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.cluster.links.broadcast import Broadcasts
     from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.peer import Peer

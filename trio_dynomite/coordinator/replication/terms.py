@@ -19,7 +19,8 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.recovery.sync import Sync
+from trio_dynomite.cluster.recovery.syncs import Syncs
+from trio_dynomite.cluster.replica_state import RangeState
 from trio_dynomite.data.stamp import COUNTER_BITS, NODE_BITS
 from trio_dynomite.protocol.calls import Share
 from trio_dynomite.topology.spans import Spans, are_covered, common, union
@@ -44,6 +45,7 @@ class Terms:
     """The terms that one node knows of."""
 
     roster: Roster
+    syncs: Syncs
     has_changed: bool = False
     """Whether they must be stored."""
     acknowledged: dict[tuple[Route, int], int] = field(factory=dict)
@@ -125,7 +127,7 @@ class Terms:
     @property
     def lease(self) -> int:
         """The length of a lease, as a difference of clocks."""
-        return int(self.roster.rhythm.lease_s * 1000) << COUNTER_BITS
+        return int(self.roster.settings.lease_s * 1000) << COUNTER_BITS
 
     def overrule(self, route: Route) -> None:
         """Let all replicas refuse the doubtful writes of former primaries, as after a guarded write."""
@@ -145,7 +147,7 @@ class Terms:
         """Return a clock before which this node has all settled writes on these spans, of any primary.
 
         The author of a write that was kept late counts as primary for a lease, and may lack others."""
-        if not self._is_complete(spans):
+        if not self.roster.own.has_synced(spans):
             return 0
         me = self.roster.node.id
         certain = self._copied_until(spans, lambda primary: primary < 0 or primary == me)
@@ -166,7 +168,10 @@ class Terms:
 
     def has_copied(self, spans: Spans, author: int, until: int) -> bool:
         """Whether this node has copied other primaries' records of all these spans after this clock."""
-        return self._is_complete(spans) and self._copied_until(spans, lambda one: 0 < one != author) > until
+        return (
+            self.roster.own.has_synced(spans)
+            and self._copied_until(spans, lambda one: 0 < one != author) > until
+        )
 
     def _copied_until(self, spans: Spans, is_wanted: Callable[[int], bool]) -> int:
         copies = [
@@ -183,14 +188,7 @@ class Terms:
 
     def has_data(self, spans: Spans) -> bool:
         """Whether this node has all writes on these spans that it has acknowledged as a complete replica."""
-        return not (self.roster.own.no_quorum or self.roster.holdings.is_behind) and self._is_complete(spans)
-
-    def _is_complete(self, spans: Spans) -> bool:
-        """Whether it has finished an initial sync for those of these spans of which it is a replica."""
-        own, holdings = self.roster.own, self.roster.holdings
-        if own.has_all_data or holdings.ring is None:
-            return own.has_all_data
-        return not holdings.lacking(spans, own.view)
+        return self.roster.own.state_of(spans) >= RangeState.LAGGING
 
     def copy_again(self, routes: Iterable[Route], primaries: set[int]) -> None:
         """Copy the records of these routes from one of these primaries, if one is connected."""
@@ -226,7 +224,7 @@ class Terms:
         """Begin the copies that are wanted.
 
         A copy proves nothing while one of the two nodes may lack writes that it has acknowledged."""
-        if self.roster.syncs.is_held:
+        if self.syncs.is_held:
             return
         for route, peer in list(self._to_copy.items()):
             is_free = route not in self._copying and peer.is_open and peer.has_same_ring
@@ -259,7 +257,7 @@ class Terms:
             if not sync.withheld:
                 self.roster.turn.soon(self.tick)
 
-        sync = Sync(self.roster, peer, peer.link, self.roster.replica.slots_of(route.placement), done)
+        sync = self.syncs.make(peer, self.roster.replica.slots_of(route.placement), done)
         self._copying.add(route)
         sync.start()
 

@@ -33,7 +33,7 @@ from trio_dynomite.protocol.messages import Gap, Guard, Slots
 from trio_dynomite.topology.divided import parts_beside
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.cluster.links.broadcast import Reply
     from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.peer import Peer
@@ -332,28 +332,28 @@ class Unsettled(WriteGate):
         for route in unconfirmed:
             self.unconfirmed.wait(route, held)
 
-    def fill_gaps(self, link: Link, gap: Gap) -> None:
+    def fill_gaps(self, peer: Peer, link: Link, gap: Gap) -> None:
         """Send a replica the records that it asks for, route by route, so that they keep their place among
         that route's frames."""
         of_key = self.table.of_key
         for route in self.table.of_keys(keys_of(gap)):
             keys = [key for key in gap.keys if of_key(key) is route]
             self._fill(
-                link, route, Gap(keys, tuple([lack for lack in gap.lacks if of_key(lack.key) is route]))
+                peer, link, route, Gap(keys, tuple([lack for lack in gap.lacks if of_key(lack.key) is route]))
             )
 
-    def _fill(self, link: Link, route: Route, gap: Gap) -> None:
+    def _fill(self, peer: Peer, link: Link, route: Route, gap: Gap) -> None:
         """The acknowledgement of an agreeing replica may depend on the records. So it gets them immediately,
         behind all unsettled writes. It does not take them if it has dropped one of those."""
-        peer, filling = link.peer, self.roster.replica.filling
+        filling = self.roster.replica.filling
         agrees = _agrees(peer, route)
         if agrees and self._guarded(route) and not any([one.is_retired for one in self._pending]):
             self.roster.coordinator.sender.send_all()
             if not route.is_in_doubt:
                 self._send_missing(route, peer)
-                filling(link, gap)()
+                filling(peer, link, gap)()
                 return
-        send, again = filling(link, gap), partial(link.again, gap)
+        send, again = filling(peer, link, gap), partial(link.again, gap)
         # If it agrees by then, it has had later frames, which the records must include.
         self.hold_keys(
             keys_of(gap), lambda: again() if _agrees(peer, route) and not agrees else send(), again

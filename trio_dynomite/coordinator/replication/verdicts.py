@@ -15,7 +15,7 @@ from trio_dynomite.protocol.calls import AskVerdict, KeepWrites, Verdict
 from trio_dynomite.topology.spans import common
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.cluster.links.broadcast import Reply
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.roster import Roster

@@ -17,7 +17,7 @@ from trio_dynomite.protocol.calls import WaitForReplicas
 from trio_dynomite.protocol.replies import integer
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.acceptor import Acceptor
+    from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.cluster.links.broadcast import Broadcasts
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.forwarding.parking import Parking

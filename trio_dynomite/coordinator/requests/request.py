@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self
 
 from attrs import define, field, frozen
 
-from trio_dynomite.cluster.acceptor import Answer
+from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.replication.batch import Batch, Waiter
 from trio_dynomite.commands.row import Row
 from trio_dynomite.data.stamp import NODE_BITS

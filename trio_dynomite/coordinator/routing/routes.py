@@ -147,7 +147,7 @@ class Route:
     def refresh(self, own: OwnState) -> None:
         """Update the route. `own` is this node's state."""
         is_normal, has_all_data = own.state is NodeState.NORMAL, own.has_all_data
-        self.is_catching_up = self.is_replica and own.is_catching_up
+        self.is_catching_up = self.is_replica and own.data.will_count_soon
         self._choose_primary(own)
         if self.formers or self.unsynced:
             self._look_back(has_all_data)
@@ -312,7 +312,7 @@ class Route:
         self.writers = {dc: len(_writers(open_)) + here.get(dc, 0) for dc, open_ in others.items()}
         here = {self.local: int(self.serves)}
         readable = {dc: sum(map(self.may_know, open_)) + here.get(dc, 0) for dc, open_ in others.items()}
-        obstacle = (own.no_quorum if self.is_replica else None) or (None if self.has_left else _NOT_LEFT)
+        obstacle = (own.data.no_quorum if self.is_replica else None) or (None if self.has_left else _NOT_LEFT)
         self.write_shortfall = shortfalls(self.racks, self.local, self.writers, obstacle)
         if is_left_out or any([len(_writers(open_)) < len(open_) for open_ in others.values()]):
             self.write_shortfall = [why and why + _CANNOT_STORE for why in self.write_shortfall]

@@ -15,8 +15,9 @@ from math import inf
 import trio
 from attrs import define, field
 
+from trio_dynomite.cluster.connections.handshake import Handshake
+from trio_dynomite.cluster.connections.question import Question
 from trio_dynomite.cluster.map.members import Members
-from trio_dynomite.cluster.map.question import Question
 from trio_dynomite.cluster.map.seeds import SOURCE, Address
 from trio_dynomite.logs import get_logger
 from trio_dynomite.membership.seeds import addresses, joined
@@ -40,6 +41,7 @@ class Asking:
 
     caller: Caller
     members: Members
+    handshake: Handshake
     source: Source
     seeds: list[Address] | None = None
     """The last list; None until there is one."""
@@ -215,7 +217,7 @@ class Asking:
             return True
         ended = trio.Event()
         question = Question(
-            self.members.roster,
+            self.handshake,
             address,
             line.pipe,
             on_closed=ended.set,

@@ -67,7 +67,7 @@ class NoRepair(AntiEntropy):
     def ring_changed(self) -> None:
         """Also delete everything if slots became ours again, since their values are outdated."""
         AntiEntropy.ring_changed(self)
-        if self.roster.replica.regained:
+        if self.roster.own.data.stale:
             self.roster.store.flush(0, SLOTS - 1, self.roster.keyspace.clock.next())
 
 

@@ -11,7 +11,6 @@ from typing import Any
 
 import msgspec
 
-from trio_dynomite.cluster.liveness.peer import NOT_YET
 from trio_dynomite.logs import Record
 from trio_dynomite.wording import counted
 
@@ -66,8 +65,6 @@ def _event_of(own: str, record: Record) -> Event | None:
 
 def _down(facts: Facts) -> str:
     reason = str(facts["reason"])
-    if reason == NOT_YET:
-        return ""  # this node has just started
     return f"{facts['peer']} is down{': ' + reason[0].lower() + reason[1:] if reason else ''}"
 
 

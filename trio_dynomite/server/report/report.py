@@ -183,8 +183,8 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         p50_s=now.p50_s,
         p99_s=now.p99_s,
         turn_max_s=history.turn_max_s,
-        clock_ahead_s=engine.roster.clocks.beyond_ms / 1000,
-        clock_is_off=engine.roster.clocks.is_off,
+        clock_ahead_s=engine.cluster.clocks.beyond_ms / 1000,
+        clock_is_off=engine.cluster.clocks.is_off,
         agreed_s=max(agreed) if agreed and len(agreed) == len(peers) else None,
         history=(
             [None if point is None else round(point.requests_per_s) for point in points],
@@ -212,7 +212,9 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         spanning_per_s=spanning,
         spanning_s=rates["spanning_usec"] / spanning / 1e6 if spanning else None,
         without_formers=[route.number for route in lasting if not route.has_left],
-        without_keys=[one.number for one in lasting if one.lacks_keys and engine.roster.holdings.waits_for],
+        without_keys=[
+            one.number for one in lasting if one.lacks_keys and engine.cluster.initial_sync.waits_for
+        ],
     )
 
 

@@ -104,18 +104,18 @@ def incident_totals(server: Server) -> dict[str, int]:
     has_gone_back = engine.store.start.has_lost_data and engine.store.capabilities.is_remote
     is_loss_known = engine.store.start.has_lost_data or engine.roster.settings.accepts_loss
     may_have_lost = (
-        engine.store.start.may_lack_writes and engine.roster.identity.is_durable and not is_loss_known
+        engine.store.start.may_lack_writes and engine.cluster.identity.is_durable and not is_loss_known
     )
     return {
-        "writes_discarded": engine.roster.conflicts.count,
+        "writes_discarded": engine.cluster.conflicts.count,
         "out_of_memory": engine.counters.out_of_memory,
         "server_refuses": engine.store.health.server_refusals,
         "eviction_refused": engine.store.health.eviction_refusals,
-        "server_lost_data": int(has_gone_back and engine.roster.holdings.were_most_behind),
-        "writes_unsaved": int(may_have_lost and engine.roster.holdings.were_most_behind),
+        "server_lost_data": int(has_gone_back and engine.own.data.has_recovered_with_loss),
+        "writes_unsaved": int(may_have_lost and engine.own.data.has_recovered_with_loss),
         "disk_lost_data": int(bool(engine.store.start.lost_files)),
-        "range_lost": int(engine.roster.histories.lost_ranges.is_in_this_run and not is_loss_known),
-        "name_conflicts": engine.roster.gossip_view.name_conflicts,
+        "range_lost": int(engine.cluster.losses.lost_ranges.is_in_this_run and not is_loss_known),
+        "name_conflicts": engine.cluster.detector.gossip_view.name_conflicts,
         "flush_failed": statistics.failed_flushes,
         "clients_refused": statistics.rejected,
         "accept_failed": statistics.failed_accepts,
@@ -133,31 +133,33 @@ def refuses_writes(engine: Engine) -> bool:
 
 def _of_node(server: Server) -> Iterator[Trouble]:
     engine, roster = server.engine, server.engine.roster
-    if roster.clocks.is_off:
-        yield Trouble("clock_off", figure=roster.clocks.beyond_ms / 1000)
+    if engine.cluster.clocks.is_off:
+        yield Trouble("clock_off", figure=engine.cluster.clocks.beyond_ms / 1000)
     if failure := server.scripts.libraries.failure:
         yield Trouble("functions_missing", reason=failure)
-    if roster.holdings.waits_for:
-        yield Trouble("data_missing", reason=roster.holdings.waits_for)
-    if engine.own.no_quorum:
-        yield Trouble("no_quorum", reason=f"a quorum {engine.own.no_quorum}")
+    if engine.cluster.initial_sync.waits_for:
+        yield Trouble("data_missing", reason=engine.cluster.initial_sync.waits_for)
+    if engine.own.data.no_quorum:
+        yield Trouble("no_quorum", reason=f"a quorum {engine.own.data.no_quorum}")
     elif formers := ", ".join(engine.table.lacking_formers):
         yield Trouble("no_quorum", reason=f"a quorum needs {formers}, which had keys before the ring changed")
     if deleted := engine.moves.from_file.needed:
         yield Trouble("replicas_deleted", reason=", ".join(deleted))
-    if awaited := sorted({name for doubt in engine.doubts.open for name in doubt.waits_for}):
+    if awaited := sorted({name for doubt in engine.unsettled.in_doubt for name in doubt.waits_for}):
         yield Trouble("writes_in_doubt", reason=f"it needs {', '.join(awaited)} to keep or withdraw them")
-    if roster.members.discovery.waits_for:
-        yield Trouble("seeds_silent", reason=roster.members.discovery.waits_for)
-    elif roster.has_served and roster.members.discovery.may_lack_others:
+    if engine.cluster.members.discovery.waits_for:
+        yield Trouble("seeds_silent", reason=engine.cluster.members.discovery.waits_for)
+    elif roster.has_served and engine.cluster.members.discovery.may_lack_others:
         yield Trouble("members_unknown")
     elif (
-        roster.has_served and roster.identity.may_be_wiped and (unmet := roster.members.discovery.unmet_seeds)
+        roster.has_served
+        and engine.cluster.identity.may_be_wiped
+        and (unmet := engine.cluster.members.discovery.unmet_seeds)
     ):
         yield Trouble("seeds_unmet", reason=", ".join([joined(*address) for address in unmet]))
-    if roster.members.discovery.is_only_seed and roster.identity.is_durable:
+    if engine.cluster.members.discovery.is_only_seed and engine.cluster.identity.is_durable:
         yield Trouble("seeds_lack_others")
-    if roster.gossip_view.is_name_taken:
+    if engine.cluster.detector.gossip_view.is_name_taken:
         yield Trouble("name_taken")
     if roster.settings.accepts_loss:
         yield Trouble("loss_accepted")
@@ -209,7 +211,7 @@ def _of_peers(engine: Engine) -> Iterator[Trouble]:
     peers = {peer.name: peer for peer in engine.roster.awake}
     if down := [name for name, peer in peers.items() if peer.liveness is Liveness.DOWN]:
         yield Trouble("link_down", nodes=down)
-    if refusals := engine.roster.identity.refusals():
+    if refusals := engine.cluster.recognition.refusals():
         yield Trouble("nodes_refuse", nodes=sorted(refusals), reason=refusals[min(refusals)])
     if lags := _lags(engine.roster):
         yield Trouble("peers_behind", nodes=sorted(lags), figure=max(lags.values()))
@@ -223,7 +225,7 @@ def _of_peers(engine: Engine) -> Iterator[Trouble]:
 
 
 def _of_moves(engine: Engine) -> Iterator[Trouble]:
-    moves, plan = engine.moves, engine.roster.members.table.plans.plan
+    moves, plan = engine.moves, engine.cluster.members.table.plans.plan
     if moves.refusal:
         yield Trouble("share_refused", reason=moves.refusal)
     if reason := moves.from_file.obstacle:

@@ -114,7 +114,7 @@ class Work:
 
     def _initial_sync(self, before: Mapping[Hashable, Progress]) -> None:
         engine = self.engine
-        syncs = [] if engine.own.has_all_data else list(engine.roster.syncs)
+        syncs = [] if engine.own.has_all_data else list(engine.cluster.syncs)
         if not syncs:
             return
         moved = sum([peer.link.received_bytes for peer in engine.roster.awake if peer.link is not None])

@@ -378,8 +378,6 @@ class RocksStore(Store):
         commits, self._syncing_sequence = self.disk.commits, self.disk.sequence
         return None if commits == self.syncs.number or self.disk.error is not None else commits
 
-    unsynced = begin_sync  # FORWARDER: RocksStore.unsynced -> RocksStore.begin_sync
-
     def synced(self, number: int, took_s: float, failure: str | None) -> None:
         """Handle the end of a sync of all commits up to this one. `failure` is the disk's error, if any."""
         if failure is not None:

@@ -118,10 +118,10 @@ class GrowingStorm(Storm):
         other = self.simulation.nodes[
             self.rng.choice([name for name in self.simulation.nodes if name != victim])
         ]
-        members = other.engine.roster.members
-        other.turn(lambda: members.forget(victim))
-        if members.known[victim].status is not Status.FORGOTTEN:
-            self.workload.fault(f"{victim} was not forgotten: {members.why_keep(victim)}")
+        members = other.engine.cluster.members
+        other.turn(lambda: members.admission.forget(victim))
+        if members.table.known[victim].status is not Status.FORGOTTEN:
+            self.workload.fault(f"{victim} was not forgotten: {members.admission.why_keep(victim)}")
         del self.simulation.nodes[victim]
         self.joined.remove(victim)
 

@@ -145,7 +145,9 @@ class MovingStorm(GrowingStorm):
     def _release(self) -> None:
         """Stop the nodes that have left."""
         if left := [
-            name for name in self.joined if self.simulation.nodes[name].engine.roster.members.plans.has_left
+            name
+            for name in self.joined
+            if self.simulation.nodes[name].engine.cluster.members.table.plans.has_left
         ]:
             for name in left:
                 self._end(name)
@@ -176,7 +178,7 @@ class MovingStorm(GrowingStorm):
 
     def _compare_plans(self) -> None:
         for node in self.simulation.nodes.values():
-            plans = node.engine.roster.members.plans
+            plans = node.engine.cluster.members.table.plans
             if plans.plan and self._plans.setdefault(plans.plan.version, plans.packed) != plans.packed:
                 self.workload.fault(f"{node.name} has another plan of version {plans.plan.version}")
 

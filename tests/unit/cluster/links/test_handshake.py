@@ -21,7 +21,7 @@ def test_two_nodes_of_one_cluster_find_each_other() -> None:
     peer = pair.engines[A].roster.peers[B]
     assert wire.link.is_open
     assert (peer.liveness, peer.state, peer.is_serving) == (Liveness.UP, NodeState.NORMAL, True)
-    assert wire.acceptor.peer is pair.engines[B].roster.peers[A]
+    assert wire.incoming.acceptor.peer is pair.engines[B].roster.peers[A]
     assert pair.engines[B].roster.peers[A].state is NodeState.NORMAL
 
 
@@ -29,7 +29,7 @@ def test_a_handshake_works_byte_by_byte() -> None:
     pair = make_pair()
     wire = pair.connect(A, B, settle=False)
     for at in range(len(wire.near.said)):
-        wire.acceptor.received(wire.near.said[at : at + 1])
+        wire.incoming.received(wire.near.said[at : at + 1])
     for at in range(len(wire.far.said)):
         wire.link.received(wire.far.said[at : at + 1])
 
@@ -58,13 +58,13 @@ def test_a_peer_with_other_settings_is_refused_with_the_reason(what: str) -> Non
     assert wire.near.closed_for.startswith(f"{B} said: ")
     assert what in wire.near.closed_for or "you say dc1/rack1" in wire.near.closed_for
     assert not pair.engines[A].roster.peers[B].is_open
-    assert wire.acceptor not in pair.engines[B].roster.acceptors
+    assert wire.incoming.acceptor not in pair.engines[B].roster.acceptors
 
 
 def hello(protocol: int = PROTOCOL, name: str = A, rack: str = "rack1") -> bytes:
     fingerprint = make_pair().engines[B].roster.settings.fingerprint
     cluster = make_pair().engines[B].roster.settings.cluster
-    member = encode_member(make_pair().engines[A].roster.members.own) if name == A else None
+    member = encode_member(make_pair().engines[A].cluster.members.table.own) if name == A else None
     who = protocol, cluster, fingerprint, name, "dc1", rack
     return encode(Kind.HELLO, *who, 4, 0, 1, 0, True, member, BASELINE)
 

@@ -87,7 +87,12 @@ def test_closed_link_immediately_fails_requests_that_cannot_succeed() -> None:
     assert digests == [None]
     assert not passed_on, "the peer may have it, and run it yet"
     roster = pair.engines[A].roster
-    pair.turn(A, lambda: roster.connect_failed(roster.peers[B], "nobody listens there", refused=True))
+    pair.turn(
+        A,
+        lambda: pair.engines[A].cluster.detector.connect_failed(
+            roster.peers[B], "nobody listens there", refused=True
+        ),
+    )
     assert [reply[:8] for reply in passed_on] == [b"-UNKNOWN"]
     assert pair.engines[A].load.in_flight == 0
 
@@ -111,19 +116,21 @@ def test_a_sync_whose_link_ends_between_two_pages_begins_again() -> None:
     roster = pair.engines[A].roster
     peer = roster.peers[B]
     peer.unsync()
-    pair.turn(A, roster.syncs.tick)
+    pair.turn(A, pair.engines[A].cluster.syncs.tick)
     there.near.deliver()
     pair.turn(B)
     there.far.deliver()
-    assert (len(roster.syncs), pair.engines[A].turn.has_more) == (1, True), "the next page would follow"
+    assert (len(pair.engines[A].cluster.syncs), pair.engines[A].turn.has_more) == (1, True), (
+        "the next page would follow"
+    )
     there.near.close("the cable was cut")
 
     pair.connect(A, B)
-    pair.turn(A, roster.syncs.tick)
+    pair.turn(A, pair.engines[A].cluster.syncs.tick)
     pair.settle()
 
     assert peer.synced
-    assert not len(roster.syncs)
+    assert not len(pair.engines[A].cluster.syncs)
 
 
 def test_write_on_ended_link_is_unknown_once_it_cannot_run() -> None:
@@ -194,7 +201,7 @@ def test_a_newer_connection_takes_the_place_of_the_old_one() -> None:
     assert there.near.closed_for == "replaced by a newer connection"
     assert pair.engines[A].roster.peers[B].link is again.link
     assert again.link.is_open
-    assert there.acceptor not in pair.engines[B].roster.acceptors
+    assert there.incoming.acceptor not in pair.engines[B].roster.acceptors
 
 
 @pytest.mark.parametrize(
@@ -246,7 +253,7 @@ def test_invalid_answer_ends_the_link_and_fails_its_requests(data: bytes) -> Non
 )
 def test_invalid_request_ends_the_connection_with_a_reason(data: bytes) -> None:
     pair, _, back = acquainted()
-    pair.turn(A, lambda: back.acceptor.received(data))
+    pair.turn(A, lambda: back.incoming.received(data))
     pair.settle()
 
     assert back.far.closed_for is not None
@@ -258,10 +265,10 @@ def test_an_unknown_kind_of_frame_is_ignored() -> None:
     """A newer node may say more."""
     pair, there, back = acquainted()
     pair.turn(A, lambda: there.link.received(encode(99, 1)))
-    pair.turn(A, lambda: back.acceptor.received(encode(99, 1)))
+    pair.turn(A, lambda: back.incoming.received(encode(99, 1)))
 
     assert there.link.is_open
-    assert not back.acceptor.is_closed
+    assert not back.incoming.is_closed
 
 
 def test_batches_are_acknowledged_in_the_order_in_which_they_were_sent() -> None:
@@ -283,7 +290,7 @@ def test_batches_are_acknowledged_in_the_order_in_which_they_were_sent() -> None
 
 def test_drained_peer_stays_connected_but_is_no_longer_primary() -> None:
     pair, _, _ = acquainted()
-    pair.turn(B, lambda: pair.engines[B].set_state(NodeState.STANDBY))
+    pair.turn(B, lambda: pair.engines[B].failover.set_state(NodeState.STANDBY))
     pair.settle()
 
     peer = pair.engines[A].roster.peers[B]
@@ -315,12 +322,12 @@ def test_link_stays_while_a_long_frame_trickles_through_buffers(step_bytes: int)
     pair, there, back = acquainted()
     key, value = pair.key_led_by(A), b"v" * 30_000
     pair.call(A, Level.DC_ONE, b"SET", key, value)
-    pair.turn(A, pair.engines[A].send_batches)
+    pair.turn(A, pair.engines[A].sender.send_all)
     for _ in range(40):
         pair.now_s += pair.engines[A].roster.settings.down_after_s / 10
         data, there.near.out = there.near.out[:step_bytes], there.near.out[step_bytes:]
         pair.turn(A, pair.engines[A].tick)
-        pair.turn(B, partial(there.acceptor.received, data) if data else lambda: None)
+        pair.turn(B, partial(there.incoming.received, data) if data else lambda: None)
         for end in (there.far, back.near, back.far):
             end.deliver()
 
@@ -330,7 +337,7 @@ def test_link_stays_while_a_long_frame_trickles_through_buffers(step_bytes: int)
 
 def test_link_ends_while_its_pings_wait_for_storage(monkeypatch: pytest.MonkeyPatch) -> None:
     pair, there, back = acquainted()
-    monkeypatch.setattr(there.acceptor._line, "_fetches", True)
+    monkeypatch.setattr(there.incoming._line, "_fetches", True)
     monkeypatch.setattr(type(pair.engines[B].store), "when_here", lambda *_: False)
     for _ in range(40):
         pair.now_s += pair.engines[A].roster.settings.down_after_s / 10

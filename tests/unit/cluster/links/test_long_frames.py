@@ -33,7 +33,7 @@ def test_one_frame_above_the_limit_of_unacknowledged_bytes_keeps_the_link_open(s
     pair, link, key = impatient()
     for _ in range(short_frames):
         pair.call(A, Level.DC_ONE, b"SET", key, b"v")
-        pair.turn(A, pair.engines[A].send_batches)
+        pair.turn(A, pair.engines[A].sender.send_all)
     pair.call(A, Level.DC_ONE, b"SET", key, b"v" * 5 * LIMIT)
     ticks(pair, 2)
     assert not link.is_closed
@@ -47,7 +47,7 @@ def test_second_frame_above_the_limit_of_unacknowledged_bytes_closes_the_link() 
     pair, link, key = impatient()
     for at in range(2):
         pair.call(A, Level.DC_ONE, b"SET", key, b"%d" % at * 2 * LIMIT)
-        pair.turn(A, pair.engines[A].send_batches)
+        pair.turn(A, pair.engines[A].sender.send_all)
     ticks(pair, 2)
 
     assert link.is_closed

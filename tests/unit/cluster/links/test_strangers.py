@@ -3,7 +3,7 @@
 import pytest
 
 from tests.unit.cluster.peer_subject import A, B, Pair, make_pair
-from trio_dynomite.cluster.acceptor import Acceptor
+from trio_dynomite.cluster.connections.incoming import Incoming
 from trio_dynomite.coordinator.ticker import LATE_S
 from trio_dynomite.protocol.pipe import Pipe
 
@@ -15,15 +15,15 @@ class Silent:
 
     def __init__(self) -> None:
         self.closed_for: str | None = None
-        self.acceptor: Acceptor | None = None
+        self.incoming: Incoming | None = None
 
     def write(self, data: bytes) -> None:
         raise AssertionError("nothing is said to strangers")
 
     def close(self, reason: str = "") -> None:
-        assert self.acceptor is not None
+        assert self.incoming is not None
         self.closed_for = reason
-        self.acceptor.closed(reason)
+        self.incoming.closed(reason)
 
     close_when_sent = close
 
@@ -39,7 +39,7 @@ def pair() -> Pair:
 def come(pair: Pair) -> Silent:
     pipe = Silent()
     as_pipe: Pipe = pipe
-    pipe.acceptor = pair.engines[B].roster.accept(as_pipe)
+    pipe.incoming = pair.engines[B].cluster.callers.accept(as_pipe)
     return pipe
 
 
@@ -49,7 +49,7 @@ def pass_time(pair: Pair, seconds: float, step_s: float = 0.05) -> None:
         engine.begin(engine.turn.now_ms + round(step_s * 1000), engine.turn.mono_s + step_s)
         if step_s > LATE_S:
             engine.was_late(step_s)
-        engine.roster.tick()
+        engine.cluster.tick()
 
 
 def test_silent_connection_is_closed_after_down_after(pair: Pair) -> None:
@@ -60,7 +60,7 @@ def test_silent_connection_is_closed_after_down_after(pair: Pair) -> None:
     assert silent.closed_for is None
     pass_time(pair, 0.4)
     assert silent.closed_for == "it did not say HELLO"
-    assert pair.engines[B].roster.strangers.closed == 1
+    assert pair.engines[B].cluster.strangers.closed == 1
 
 
 def test_pause_of_this_node_does_not_time_out_a_connection_without_hello(pair: Pair) -> None:
@@ -72,7 +72,7 @@ def test_pause_of_this_node_does_not_time_out_a_connection_without_hello(pair: P
 
 
 def test_the_oldest_unidentified_connection_is_closed_at_the_limit(pair: Pair) -> None:
-    pair.engines[B].roster.strangers.most = 3
+    pair.engines[B].cluster.strangers.most = 3
     pipes = [come(pair) for _ in range(5)]
     assert [pipe.closed_for is not None for pipe in pipes] == [True, True, False, False, False]
 
@@ -82,4 +82,4 @@ def test_a_peer_that_has_sent_hello_is_not_closed_as_a_stranger(pair: Pair) -> N
     roster = pair.engines[B].roster
     assert len(roster.acceptors) == 1
     pass_time(pair, 2 * roster.settings.down_after_s)
-    assert roster.strangers.closed == 0
+    assert pair.engines[B].cluster.strangers.closed == 0

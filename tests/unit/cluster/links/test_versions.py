@@ -23,8 +23,8 @@ def test_older_peer_is_refused_in_both_directions(abilities: int) -> None:
     assert WAY in cluster.why_not_ready("c1")
     roster = cluster._node("a1").engine.roster
     assert not roster.peers["c1"].is_up
-    assert "c1" not in [acceptor.name for acceptor in roster.acceptors]
-    assert "c1 runs a version before 0.3.0" in roster.identity.refusals()["c1"]
+    assert "c1" not in [acceptor.peer.name for acceptor in roster.acceptors]
+    assert "c1 runs a version before 0.3.0" in cluster._node("a1").engine.cluster.recognition.refusals()["c1"]
     assert cluster.ask("a1", "SET k v") == "OK"
 
 

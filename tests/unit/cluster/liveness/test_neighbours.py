@@ -58,9 +58,9 @@ def test_all_links_stay_if_no_datagram_arrives(monkeypatch):
 
 
 def test_second_process_cannot_take_the_name_of_a_peer_without_an_open_link():
-    roster = idle()._node("a1").engine.roster
-    twin = evolve(roster.members.known["a2"], host="elsewhere")
-    assert "another node" in roster.identity.why_refuse([encode_member(twin)], Claim(run=7)).reason
+    engine = idle()._node("a1").engine
+    twin = evolve(engine.cluster.members.table.known["a2"], host="elsewhere")
+    assert "another node" in engine.cluster.recognition.why_refuse([encode_member(twin)], Claim(run=7)).reason
 
 
 def test_a_message_arrives_although_the_subscription_was_not_announced():
@@ -98,12 +98,12 @@ def test_the_clocks_of_removed_nodes_do_not_vote():
     cluster.kill("c1 d1 e1")
     staying = [cluster._node(name) for name in cluster.running]
     for node in staying:
-        node.turn(partial(node.engine.adopt, [one.engine.node for one in staying]))
+        node.turn(partial(node.engine.adoption.adopt, [one.engine.node for one in staying]))
         cluster.set_clock(node.name, 60)
 
     cluster.wait(1)
 
-    assert not any([node.engine.roster.clocks.is_off for node in staying])
+    assert not any([node.engine.cluster.clocks.is_off for node in staying])
 
 
 @pytest.mark.parametrize("kind", ["flushed", "spanning"])

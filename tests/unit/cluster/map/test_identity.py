@@ -4,7 +4,8 @@ import msgspec
 import pytest
 
 from tests.unit.cluster.peer_subject import EPOCH_MS, A, B, Pair, make_pair
-from trio_dynomite.cluster.map.identity import TAKEN, Identity
+from trio_dynomite.cluster.bootstrap.recognition import TAKEN
+from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import BASELINE, PROTOCOL, FrameReader, Kind, encode
@@ -20,12 +21,12 @@ def identified(kept: dict[str, object] | None = None) -> Pair:
         pair.engines[B].store.metadata.identity = msgspec.msgpack.encode(kept)
     for name, run in RUNS.items():
         identity_of(pair, name).run = run
-        identity_of(pair, name).begin()
+        pair.engines[name].cluster.stored.read()
     return pair
 
 
 def identity_of(pair: Pair, name: str) -> Identity:
-    return pair.engines[name].roster.identity
+    return pair.engines[name].cluster.identity
 
 
 def kept_by(pair: Pair, name: str) -> dict[str, object]:
@@ -73,12 +74,12 @@ def test_two_new_nodes_agree_on_a_cluster_id_and_store_it() -> None:
 
 
 def test_the_lower_set_of_founders_wins() -> None:
-    identity = identity_of(identified(data_of(founders=[3, 7])), B)
+    cluster = identified(data_of(founders=[3, 7])).engines[B].cluster
     for told, expected in (([7, 9], [3, 7]), ([2, 7], [2, 7]), ([], [2, 7])):
         theirs = Claim(1, 1, frozenset(told))
-        assert identity.why_foreign(theirs, is_familiar=False) is None
-        identity.join(theirs.founders)
-        assert identity.founders == set(expected)
+        assert cluster.recognition.why_foreign(theirs, is_familiar=False) is None
+        cluster.cluster_id.join(theirs.founders)
+        assert cluster.identity.founders == set(expected)
 
 
 @pytest.mark.parametrize(
@@ -87,22 +88,22 @@ def test_the_lower_set_of_founders_wins() -> None:
 def test_diskless_nodes_accept_other_founders_only_from_known_addresses(
     is_familiar: bool, durable_nodes: tuple[str, ...], is_foreign: bool
 ) -> None:
-    identity = identity_of(identified(data_of()), B)
-    identity.durable_nodes = durable_nodes
+    cluster = identified(data_of()).engines[B].cluster
+    cluster.identity.durable_nodes = durable_nodes
     others = Claim(1, 1, frozenset([8, 9]))
-    assert (identity.why_foreign(others, is_familiar=is_familiar) is not None) is is_foreign
-    assert identity.why_foreign(others, is_familiar=False) is not None
+    assert (cluster.recognition.why_foreign(others, is_familiar=is_familiar) is not None) is is_foreign
+    assert cluster.recognition.why_foreign(others, is_familiar=False) is not None
 
 
 def hello(pair: Pair, *identity: object) -> list[tuple[int, list[object]]]:
     """What B answers to somebody with A's name who says this of itself."""
-    settings, members = pair.engines[B].roster.settings, pair.engines[A].roster.members
+    settings, members = pair.engines[B].roster.settings, pair.engines[A].cluster.members
     wire = pair.connect(A, B, settle=False)
     before = len(wire.far.said)
     report = int(NodeState.JOINING), EPOCH_MS, 1, 0, False
     who = PROTOCOL, settings.cluster, settings.fingerprint, A, "dc1", "rack1"
-    member = encode_member(members.own)
-    wire.acceptor.received(encode(Kind.HELLO, *who, *report, member, BASELINE, 0, *identity))
+    member = encode_member(members.table.own)
+    wire.incoming.received(encode(Kind.HELLO, *who, *report, member, BASELINE, 0, *identity))
     return FrameReader().feed(wire.far.said[before:])
 
 

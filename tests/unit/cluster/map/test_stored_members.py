@@ -158,11 +158,11 @@ def test_a_copy_under_another_cluster_name_is_refused_if_a_plan_divides_a_rack(i
         cluster.admin("a1", "/api/plan", remove="a2")
         cluster.wait(8)
     roster = cluster._node("a1").engine.roster
-    assert not roster.members.stored.last_ring.why_no_copy()
+    assert not cluster._node("a1").engine.cluster.members.stored.last_ring.why_no_copy()
 
     roster.settings.cluster += "-copy"
 
-    assert bool(roster.members.stored.last_ring.why_no_copy()) == is_divided
+    assert bool(cluster._node("a1").engine.cluster.members.stored.last_ring.why_no_copy()) == is_divided
 
 
 def test_a_renamed_node_replaces_its_former_name():
@@ -183,7 +183,7 @@ def test_a_snapshot_from_before_a_removal_waits_for_the_removed_node(was_restore
     fill(cluster, "a1")
     node = cluster._node("a1")
     backups = {name: cluster.back_up(name) for name in cluster.nodes}
-    node.engine.roster.unsaved.save = lambda saved: saved(None)
+    node.engine.cluster.unsaved.save = lambda saved: saved(None)
     cluster.admin("a1", "/api/plan", remove="a2")
     cluster.wait(8)
     cluster.kill("a2")
@@ -193,11 +193,11 @@ def test_a_snapshot_from_before_a_removal_waits_for_the_removed_node(was_restore
     cluster.restore("a1", backups["a1"] if was_restored else cluster.back_up("a1"))
 
     cluster.start("a1")
-    node.engine.roster.unsaved.save = lambda saved: saved(None)
+    node.engine.cluster.unsaved.save = lambda saved: saved(None)
     cluster.wait(8)
 
     if was_restored:
-        assert "older than the removal" in node.engine.roster.holdings.waits_for
+        assert "older than the removal" in node.engine.cluster.initial_sync.waits_for
         cluster.restore("a2", backups["a2"])
         start(cluster, "a2", 8)
     assert values(cluster, "a1", ONE) == {"paid"}
@@ -216,9 +216,9 @@ def test_a_wiped_node_asks_its_seeds_also_while_it_copies_from_another_wiped_one
     roster = cluster._node("b1").engine.roster
     while not roster.has_served:
         cluster.wait(0.0005)
-        assert roster.members.discovery.is_finding_members
+        assert cluster._node("b1").engine.cluster.members.discovery.is_finding_members
         assert cluster.now_s < 16
-    assert roster.holdings.is_guess
+    assert cluster._node("b1").engine.cluster.data_ring.is_guess
 
 
 def test_an_empty_snapshot_does_not_let_a_node_begin_a_cluster_while_its_seed_is_silent():
@@ -242,18 +242,18 @@ def test_refused_nodes_with_empty_snapshots_begin_no_ring():
     engines = [cluster._node(node).engine for node in ("b1", "c1")]
     for engine in engines:
         engine.store.is_restored = True
-        engine.roster.members.discovery.seeds.silent = [("a1", PEER_PORT)]
+        engine.cluster.members.discovery.seeds.silent = [("a1", PEER_PORT)]
 
     cluster.wait(4)
 
-    assert not any([engine.roster.members.table.is_introduced for engine in engines])
+    assert not any([engine.cluster.members.table.is_introduced for engine in engines])
 
 
 def test_a_node_that_has_not_asked_its_seeds_yet_begins_no_cluster(monkeypatch):
     monkeypatch.setattr("trio_dynomite.testing.sim_node.ask_seeds", lambda node, turn: None)
     cluster = SimCluster("a1", seeds="b1")
     cluster.start()
-    members = cluster._node("a1").engine.roster.members
+    members = cluster._node("a1").engine.cluster.members
     members.discovery.open(
         members.discovery.wait_s
     )  # again, since a simulated node begins without silent seeds

@@ -2,8 +2,8 @@
 
 import pytest
 
-from trio_dynomite.cluster.acceptor import Acceptor
 from trio_dynomite.cluster.recovery import sync_pages
+from trio_dynomite.cluster.recovery.record_server import RecordServer
 from trio_dynomite.config.settings import Timeouts
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol import frames
@@ -40,14 +40,14 @@ def test_a_slot_with_many_bytes_is_sent_in_parts(monkeypatch: pytest.MonkeyPatch
         *[[b"SET", b"{k}string%d" % at, VALUE] for at in range(50)],
         *[[b"RPUSH", b"{k}list%d" % at, VALUE, VALUE] for at in range(10)],
     )
-    sizes, write_page = list[int](), Acceptor._write_page
+    sizes, write_page = list[int](), RecordServer._write_page
 
-    def measured(acceptor: Acceptor, page: Slots) -> None:
+    def measured(server: RecordServer, page: Slots) -> None:
         sizes.append(len(page.encoded()))
-        write_page(acceptor, page)
+        write_page(server, page)
 
     monkeypatch.setattr(sync_pages, "PAGE_BYTES", PAGE)
-    monkeypatch.setattr(Acceptor, "_write_page", measured)
+    monkeypatch.setattr(RecordServer, "_write_page", measured)
 
     simulation.restart(B)
     simulation.run_for(3)
@@ -70,7 +70,7 @@ def test_collection_longer_than_a_short_frame_is_synced_and_copied(monkeypatch: 
 def test_sync_completes_although_a_large_value_stalls_its_sender(monkeypatch: pytest.MonkeyPatch) -> None:
     simulation = written_without_b([b"SET", b"k", VALUE])
     sender, write, busy_s = simulation.nodes[A], SimPipe.write, 1.5 * Timeouts().down_after
-    sender.engine.roster.delivery.is_on = False
+    sender.engine.cluster.delivery.is_on = False
 
     def slowly(pipe: SimPipe, data: bytes) -> None:
         def send() -> None:

@@ -6,7 +6,7 @@ import pytest
 from attrs import evolve
 
 from trio_dynomite.cluster.liveness.peer import Peer
-from trio_dynomite.cluster.recovery.sync import Syncs
+from trio_dynomite.cluster.recovery.syncs import Syncs
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.sim_node import SimNode
@@ -52,25 +52,25 @@ def test_nodes_that_have_served_different_rings_vote_on_one() -> None:
 
 
 def test_a_member_that_last_ran_an_old_release_counts_as_durable_until_it_says_otherwise() -> None:
-    members = node(check("end", storage="memory", seeds="a1 b1 c1"), "a1").engine.roster.members
-    member = evolve(members.known["c1"], shard_port=9)
-    members.known["c1"] = passed_on = evolve(member, is_durable=None, shard_port=0)
-    assert members.keeps_data("c1")
+    members = node(check("end", storage="memory", seeds="a1 b1 c1"), "a1").engine.cluster.members
+    member = evolve(members.table.known["c1"], shard_port=9)
+    members.table.known["c1"] = passed_on = evolve(member, is_durable=None, shard_port=0)
+    assert members.stored.keeps_data("c1")
 
-    members.hear([evolve(member, incarnation=member.incarnation + 1)])
-    members.hear([passed_on])
+    members.exchanges.hear([evolve(member, incarnation=member.incarnation + 1)])
+    members.exchanges.hear([passed_on])
 
-    assert not members.keeps_data("c1")
-    assert members.known["c1"].shard_port == 9
+    assert not members.stored.keeps_data("c1")
+    assert members.table.known["c1"].shard_port == 9
 
 
 def test_another_port_of_a_stopped_member_is_no_change_of_the_ring() -> None:
     story = check("kill b1 c1; end", seeds="a1 b1 c1")
-    members = node(story, "a1").engine.roster.members
-    known = members.known["c1"]
+    members = node(story, "a1").engine.cluster.members
+    known = members.table.known["c1"]
     moved = evolve(known, shard_port=9, incarnation=known.incarnation + 1, state=NodeState.NORMAL)
 
-    node(story, "a1").turn(partial(members.hear, [moved]))
+    node(story, "a1").turn(partial(members.exchanges.hear, [moved]))
 
     story.then("start b1; wait 5; read b1")
 
@@ -99,7 +99,9 @@ def test_unresolvable_peer_counts_as_without_data_unless_it_connects(
         if caller.name != "b1":
             connect(caller, peer, run_number)
         elif caller.run_number == run_number:
-            caller.turn(partial(caller.engine.roster.connect_failed, peer, "", refused=False, unnamed=True))
+            caller.turn(
+                partial(caller.engine.cluster.detector.connect_failed, peer, "", refused=False, unnamed=True)
+            )
             caller._connect_later(peer, 0.1)
 
     monkeypatch.setattr(SimNode, "_connect", find_no_host)
@@ -110,7 +112,7 @@ def test_unresolvable_peer_counts_as_without_data_unless_it_connects(
 
 def test_keys_are_listed_without_a_replica_that_is_catching_up(monkeypatch: pytest.MonkeyPatch) -> None:
     story = check("start; wait 1; isolate c1; wait 3; write a1 constant; wait 0.2; end", is_cold=True)
-    cluster, slow, tick = story.stage.cluster, node(story, "c1").engine.roster.syncs, Syncs.tick
+    cluster, slow, tick = story.stage.cluster, node(story, "c1").engine.cluster.syncs, Syncs.tick
     monkeypatch.setattr(Syncs, "tick", lambda syncs: None if syncs is slow else tick(syncs))
     for name in ("a1", "b1"):
         node(story, name).engine.roster.peers["c1"].hints.clear()

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
+from trio_dynomite.cluster.recovery.collector import Collector
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.data.record import EXPIRES
 from trio_dynomite.model import Level
@@ -73,7 +73,7 @@ def test_replica_that_missed_the_tombstone_cutoff_adopts_it_in_anti_entropy() ->
     deaf = simulation.nodes[AWAY].engine
     deaf.broadcasts.listen(RaiseCutoff, lambda call: True)
 
-    simulation.timeline.run_while(lambda: not deaf.repair.tombstones.collected, 20.0)
+    simulation.timeline.run_while(lambda: not deaf.repair.horizon.collector.collected, 20.0)
     simulation.run_for(2.0)
 
     assert all_dead(simulation) == [0, 0, 0]
@@ -87,9 +87,9 @@ def test_increments_add_up_whether_or_not_a_replica_has_collected_the_tombstone(
     do(simulation, [b"INCRBY", b"n", b"5"], [b"HINCRBY", b"h", b"f", b"5"], [b"HSET", b"h", b"g", b"1"])
     do(simulation, [b"DEL", b"n"], [b"HDEL", b"h", b"f"])
     here, there = simulation.nodes.values()
-    honest, lazy = TombstoneCollection._work, there.engine.repair.tombstones
+    honest, lazy = Collector.work, there.engine.cluster.horizon.collector
     # It has heard of the cutoff, and has not got round to it.
-    monkeypatch.setattr(TombstoneCollection, "_work", lambda self: None if self is lazy else honest(self))
+    monkeypatch.setattr(Collector, "work", lambda self: None if self is lazy else honest(self))
     simulation.run_for(8.0)
     assert (dead(here), dead(there)) == (0, 2)
     simulation.isolate([min(simulation.nodes)])

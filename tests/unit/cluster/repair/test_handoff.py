@@ -36,7 +36,7 @@ def test_a_former_owner_keeps_the_keys_that_the_new_one_could_not_store() -> Non
 def test_a_former_owner_keeps_the_keys_until_the_new_one_has_synced_them() -> None:
     story, wanted = with_an_added_node(), []
     taker = node(story, "a3")
-    taker.engine.roster.unsaved.sync = wanted.append
+    taker.engine.cluster.unsaved.sync = wanted.append
     story.then("restart a1 a2; wait 5")
     handoff = node(story, "a2").engine.repair.handoff
 

@@ -97,7 +97,7 @@ def test_sync_of_a_large_slot_copies_its_parts_before_it_takes_the_tombstone_cut
 ) -> None:
     here, there = (node.engine for node in simulation.nodes.values())
     slot, cutoff = here.store.slot_of(KEYS[0]), cutoff_at(here.turn.now_ms - 100)
-    there.repair.tombstones.adopt(slot, cutoff)
+    there.repair.horizon.adopt(slot, cutoff)
     for key in lost:
         here.store.forget(slot, key)
     pages, merge = list[tuple[int, int]](), Replica.merge_records
@@ -107,7 +107,7 @@ def test_sync_of_a_large_slot_copies_its_parts_before_it_takes_the_tombstone_cut
         return merge(replica, effects, cutoffs)
 
     monkeypatch.setattr(Replica, "merge_records", merging)
-    here.roster.syncs.copy_again(here.roster.peers[max(simulation.nodes)], [slot])
+    here.cluster.syncs.copy_again(here.roster.peers[max(simulation.nodes)], [slot])
     simulation.run_for(2.0)
 
     assert dict(here.store.scan(slot)) == dict(there.store.scan(slot))
@@ -128,7 +128,7 @@ def test_an_outdated_copy_loses_its_deleted_keys_in_steps(
     for key in KEYS[::4]:
         here.store.forget(slot, key)
     there.store.set_cutoff(slot, cutoff)
-    here.roster.replica.regained |= set() if is_left_out else {slot}
+    here.own.data = here.own.data.outdated(set() if is_left_out else {slot})
 
     def merging(replica: Replica, effects: Any, cutoffs: Any) -> int:
         sizes.append(len(effects) // FIELDS)
@@ -136,7 +136,7 @@ def test_an_outdated_copy_loses_its_deleted_keys_in_steps(
         return merge(replica, effects, cutoffs)
 
     monkeypatch.setattr(Replica, "merge_records", merging)
-    here.roster.syncs.copy_again(here.roster.peers[max(simulation.nodes)], [slot])
+    here.cluster.syncs.copy_again(here.roster.peers[max(simulation.nodes)], [slot])
     simulation.run_for(2.0)
 
     assert set(here.store.records[slot]) == set(KEYS[1::2])
@@ -152,12 +152,12 @@ def test_outdated_copy_keeps_live_keys_if_the_tombstone_cutoffs_of_peers_differ(
     write(simulation, b"MSET", *[word for key in KEYS for word in (key, b"v")])
     simulation.run_for(1.0)
     here, newer, older = (node.engine for node in simulation.nodes.values())
-    slot, syncs, peers = here.store.slot_of(KEYS[0]), here.roster.syncs, here.roster.peers
+    slot, syncs, peers = here.store.slot_of(KEYS[0]), here.cluster.syncs, here.roster.peers
     for there, age_ms in ((newer, 100), (older, 200)):
         for key in KEYS[::2]:
             there.store.forget(slot, key)
         there.store.set_cutoff(slot, cutoff_at(here.turn.now_ms - age_ms))
-    here.roster.replica.regained.add(slot)
+    here.own.data = here.own.data.outdated({slot})
     if not has_parts:
         older.roster.peers[here.node.name].abilities &= ~Ability.PARTS
         peers[older.node.name].abilities &= ~Ability.PARTS
@@ -226,10 +226,10 @@ def test_tombstones_go_in_steps_and_newer_writes_stay(simulation: Simulation) ->
     write(simulation, b"DEL", *KEYS[1:])
     simulation.run_for(1.0)
     engine = simulation.nodes[min(simulation.nodes)].engine
-    slot, collection = engine.store.slot_of(KEYS[0]), engine.repair.tombstones
+    slot, collection = engine.store.slot_of(KEYS[0]), engine.cluster.horizon.collector
 
-    collection.adopt(slot, cutoff_at(engine.turn.now_ms - 100))
-    collection.tick()
+    engine.cluster.horizon.adopt(slot, cutoff_at(engine.turn.now_ms - 100))
+    collection.work()
     assert 0 < collection.collected <= STEP
     write(simulation, b"MSET", *[word for key in KEYS[-STEP:] for word in (key, b"new")])
     simulation.run_for(5.0)
@@ -257,7 +257,7 @@ def test_the_verifier_ends_on_a_slot_that_changes_at_every_step(simulation: Simu
         simulation.run_for(0.1)
         if not len(ends) % 15:
             cutoff = cutoff_at(engine.turn.now_ms - 500)
-            node.turn(partial(engine.repair.tombstones.adopt_all, [slot], cutoff))
+            node.turn(partial(engine.repair.horizon.collector.collect, [slot], cutoff))
 
     assert check.is_right == (not drift)
     assert len(ends) < 50 * (1 + drift)  # a second recount only confirms a drift

@@ -46,7 +46,7 @@ def test_replica_with_a_full_disk_disconnects_peers_at_the_limit_of_unstored_wri
     assert pair.engines[A].roster.peers[B].is_open
 
     pair.call(A, Level.DC_ONE, b"APPEND", pair.key_led_by(A), b"v" * 20_000)
-    pair.turn(A, pair.engines[A].send_batches)
+    pair.turn(A, pair.engines[A].sender.send_all)
     pair.settle()
 
     assert not pair.engines[A].roster.peers[B].is_open

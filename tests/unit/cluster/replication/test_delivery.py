@@ -18,7 +18,7 @@ def missed(count: int) -> tuple[Pair, Peer, Delivery, list[bytes]]:
         pair.call(A, Level.DC_ONE, b"SET", name, b"v" * 100)
     roster = pair.engines[A].roster
     assert len(roster.peers[B].hints) == count
-    return pair, roster.peers[B], roster.delivery, keys
+    return pair, roster.peers[B], pair.engines[A].cluster.delivery, keys
 
 
 def exchange(pair: Pair, wire: Wire) -> None:
@@ -70,8 +70,8 @@ def test_hint_delivery_keeps_to_its_rate() -> None:
 def test_stopping_node_keeps_hint_files_for_its_next_start() -> None:
     pair, peer, _, _ = missed(10)
     peer.hints.is_logged = True
-    pair.engines[A].roster.identity.durable_nodes = {A}
-    pair.turn(A, lambda: pair.engines[A].set_state(NodeState.STANDBY))
+    pair.engines[A].cluster.identity.durable_nodes = {A}
+    pair.turn(A, lambda: pair.engines[A].failover.set_state(NodeState.STANDBY))
     pair.connect(A, B)
     assert len(peer.hints) == 10
     peer.hints.is_logged = False
@@ -83,7 +83,7 @@ def test_stopping_node_keeps_hint_files_for_its_next_start() -> None:
 @pytest.mark.parametrize("state", [NodeState.JOINING, NodeState.WRITES_ONLY, NodeState.RESUMING])
 def test_a_syncing_node_delivers_no_hints(state: NodeState) -> None:
     pair, peer, _, _ = missed(10)
-    pair.turn(A, lambda: pair.engines[A].set_state(state))
+    pair.turn(A, lambda: pair.engines[A].failover.set_state(state))
     pair.connect(A, B)
     assert len(peer.hints) == 10
 

@@ -48,7 +48,6 @@ class Everybody:
     is_introduced: bool = False
     needs_no_seeds: bool = False
     is_finding_members: bool = True
-    roster: Any = None
     engine: Any = None
     table = discovery = property(lambda self: self)
 
@@ -73,7 +72,7 @@ class Calls:
 
 def asking(*said: list[Seed] | str) -> tuple[Asking, Sources, Everybody]:
     source, members = Sources(list(said)), Everybody()
-    return Asking(Calls(), members, source), source, members  # type: ignore[arg-type]
+    return Asking(Calls(), members, None, source), source, members  # type: ignore[arg-type]
 
 
 async def hang(*_: object) -> None:
@@ -225,7 +224,7 @@ async def test_seed_that_closes_each_connection_is_dropped_when_the_list_drops_i
         return Mock(open=lambda question: question.closed("it was reset"))
 
     monkeypatch.setattr(Calls, "call", call)
-    monkeypatch.setattr("trio_dynomite.cluster.map.question.Question.start", lambda self: None)
+    monkeypatch.setattr("trio_dynomite.cluster.connections.question.Question.start", lambda self: None)
     monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: self.seeds.check(seeds, own, {}, ()))
     listener = (await trio.open_tcp_listeners(0, host="127.0.0.1"))[0]
     own, other = ("me", 1), listener.socket.getsockname()

@@ -376,7 +376,7 @@ def test_old_keys_of_regained_slots_are_deleted() -> None:
     simulation.nodes[NAMES[1]].turn(engine.repair.ring_changed)
     simulation.run_for(0.1)
     assert held(simulation, NAMES[1]) == {KEYS[0]: b"old"}
-    engine.replica.regained.add(1)
+    engine.own.data = engine.own.data.outdated({1})
     simulation.nodes[NAMES[1]].turn(engine.repair.ring_changed)
     simulation.run_for(0.1)
     assert held(simulation, NAMES[1]) == {}

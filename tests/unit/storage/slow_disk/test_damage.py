@@ -239,7 +239,7 @@ def test_replica_comparison_is_aborted_when_it_hits_disk_damage_after_a_fetch(
 
     disk.pairs = fail_once  # type: ignore[method-assign]
     if (work, damaged) == ("sync", 0):  # it could never finish, so the node ends
-        here.roster.syncs.copy_again(peer, [slot])
+        here.cluster.syncs.copy_again(peer, [slot])
         with pytest.raises(UnreadableError):
             simulation.run_for(5)
         return
@@ -247,7 +247,7 @@ def test_replica_comparison_is_aborted_when_it_hits_disk_damage_after_a_fetch(
         if work == "repair":
             here.repair.hurry(peer)
         else:
-            here.roster.syncs.copy_again(peer, [slot])
+            here.cluster.syncs.copy_again(peer, [slot])
         simulation.run_for(5)
 
     assert (len(failures), b"{t}0" in here.store.records[slot]) == (1, True)

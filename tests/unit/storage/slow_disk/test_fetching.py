@@ -323,7 +323,7 @@ def test_script_waiting_for_the_disk_does_not_time_out_while_the_node_is_busy(
 
     replies = sent(simulation, "EVAL return(redis.call('LPOP','{t}l')) 0")
     simulation.run_for(0.1)
-    node.engine.roster.say_busy(node.engine.turn.mono_s + long_s)
+    node.engine.roster.busy.say_busy(node.engine.turn.mono_s + long_s)
     node.keep_busy(long_s)
     simulation.run_for(2 * long_s)
 

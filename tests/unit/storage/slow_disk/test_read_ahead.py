@@ -229,7 +229,7 @@ def test_replicas_read_ahead_what_they_compare_and_copy(
     if work == "repair":
         here.repair.hurry(peer)
     else:
-        here.roster.syncs.copy_again(peer, slots)
+        here.cluster.syncs.copy_again(peer, slots)
     simulation.run_for(10)
 
     assert (here.store.slot_digests(slots), unread) == (there.store.slot_digests(slots), [])
@@ -284,7 +284,7 @@ def test_a_huge_slot_is_repaired_and_copied_with_its_names_in_a_file(
     here, there = (node.engine for node in simulation.nodes.values())
     slot, peer = here.store.slot_of(keys[0]), here.roster.peers[there.node.name]
 
-    for mend in (here.repair.hurry, lambda peer: here.roster.syncs.copy_again(peer, [slot])):
+    for mend in (here.repair.hurry, lambda peer: here.cluster.syncs.copy_again(peer, [slot])):
         for key in keys[::3]:
             here.store.forget(slot, key)
         mend(peer)

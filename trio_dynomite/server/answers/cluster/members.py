@@ -52,7 +52,7 @@ def forget(session: Session, args: list[bytes]) -> bytes | None:
 
 
 def _open_members(session: Session) -> Members:
-    members = session.server.engine.roster.members
+    members = session.server.engine.cluster.members
     if not members.table.has_seeds:
         raise CommandError(_FIXED)
     return members

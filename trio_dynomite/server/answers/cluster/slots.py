@@ -24,7 +24,7 @@ _ORDERED_BY_DEFAULT = 16
 def _refuse_missing(session: Session, slot: int) -> None:
     engine = session.server.engine
     if engine.table.of_slot(slot).lacks_keys:
-        reason = engine.roster.holdings.waits_for or f"this node is still copying slot {slot}"
+        reason = engine.cluster.initial_sync.waits_for or f"this node is still copying slot {slot}"
         raise CommandError(f"NOREPLICAS {reason}")
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from attrs import evolve
 
+from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.config import Settings
 from trio_dynomite.config.changes import Change, changes
 from trio_dynomite.data.stamp import cutoff_at
@@ -20,7 +21,6 @@ from trio_dynomite.server.notifications import parse_classes
 from trio_dynomite.server.permission import after_change
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.config import Access
     from trio_dynomite.server.server import Server
 
@@ -64,7 +64,7 @@ def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[
             admin = evolve(server.settings.admin, **{name: change.now})
             server.settings, why = evolve(server.settings, admin=admin), ""
         elif change.setting == EVENTS:
-            server.notifications.want(parse_classes(change.now.encode()), _stamp(server.engine.roster))
+            server.notifications.want(parse_classes(change.now.encode()), _stamp(server.engine.cluster))
             server.notifications.share(lambda: None)
             why = ""
         elif change.setting in PARAMETERS:
@@ -90,14 +90,15 @@ def _set_parameter(server: Server, change: Change) -> str:
 def _change_access(server: Server, now: Access) -> None:
     """Apply the file's users if they have changed."""
     if server.users.have_changed(now.definitions):
-        after_change(server, server.users.reconfigure(now.definitions, _stamp(server.engine.roster)))
+        after_change(server, server.users.reconfigure(now.definitions, _stamp(server.engine.cluster)))
         server.share_users(lambda: None)
 
 
-def _stamp(roster: Roster) -> int:
+def _stamp(cluster: Cluster) -> int:
     """Return a timestamp of this moment. The clock of timestamps stands still until the node has served."""
+    roster = cluster.roster
     stamp = roster.keyspace.clock.next()
     if roster.has_served:
         return stamp
-    now_ms = roster.clocks.stamp_ms(roster.turn.now_ms, roster.turn.mono_s)
+    now_ms = cluster.clocks.stamp_ms(roster.turn.now_ms, roster.turn.mono_s)
     return max(stamp, cutoff_at(now_ms) | roster.node.id)

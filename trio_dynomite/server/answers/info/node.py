@@ -270,7 +270,7 @@ def keyspace_fields(server: Server, share: Callable[[Route], bool] | None = None
 
 def _is_changing(server: Server, route: Route) -> bool:
     """Whether a route's replicas change, or a node copies it because a file says so, or is about to."""
-    plan, from_file = server.engine.roster.members.plans.plan, server.engine.moves.from_file
+    plan, from_file = server.engine.cluster.members.table.plans.plan, server.engine.moves.from_file
     is_copied = plan and plan.follows_files and (route.learners or route.is_learned)
     is_asked_for = from_file.is_waiting and from_file.is_wanted
     return bool(route.formers or route.unsynced or is_copied or is_asked_for)
@@ -278,12 +278,12 @@ def _is_changing(server: Server, route: Route) -> bool:
 
 def dynomite_fields(server: Server) -> Fields:
     """# Dynomite: fields that Redis does not have."""
-    engine, identity = server.engine, server.engine.roster.identity
+    engine, identity = server.engine, server.engine.cluster.identity
     fields: Fields = {
         "cluster_name": server.settings.cluster.name,
         "cluster_id": f"{identity.cluster:016x}" if identity.cluster else "",
         "data_id": f"{identity.data:016x}",
-        "loss_id": f"{identity.last_loss:016x}" if identity.last_loss else "",
+        "loss_id": f"{engine.cluster.stored.last_loss:016x}" if engine.cluster.stored.last_loss else "",
         "partitioner": engine.table.view.partitioner.fingerprint,
         "node": engine.node.name,
         "datacenter": engine.node.datacenter,

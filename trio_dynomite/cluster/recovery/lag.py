@@ -28,22 +28,23 @@ class Lag:
     """Decides whether one node lags."""
 
     roster: Roster
-    is_lagging: bool = False
 
     def heard(self, peer: Peer, report: Report) -> None:
         """Begin to lag if this peer has served while this node was away. Called before a lease is renewed."""
         own = self.roster.own
         do_both_serve = own.state is report.state is NodeState.NORMAL and report.ring == own.view.ring
         if do_both_serve and self._is_silent(peer) and self._was_away(peer):
-            self.is_lagging = True
+            own.data = own.data.returned()
             self.roster.set_handicap(own.handicap, is_copying=True)
 
     def tick(self) -> None:
         """Stop lagging when the serving neighbours of this datacenter are read, and at least one is."""
-        if self.is_lagging:
+        own = self.roster.own
+        if own.data.is_lagging:
             near = [peer for peer in self.roster.awake if peer.is_neighbour and not self.roster.is_far(peer)]
             has_read = any([peer.synced for peer in near]) and not any([peer.needs_sync for peer in near])
-            self.is_lagging = bool(near) and not has_read
+            if has_read or not near:
+                own.data = own.data.caught_up()
 
     def _was_away(self, peer: Peer) -> bool:
         """Whether most replicas of a range that this node shares with `peer` have been silent.

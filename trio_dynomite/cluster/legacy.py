@@ -1,12 +1,16 @@
-"""What the data of releases before 0.3.0 says about the members, which these did not store."""
+"""What can be concluded from the data of releases before 0.3.0, which stored neither members nor ranges.
+
+No other module knows these releases. What 0.3.0 has stored is read as it is.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from typing import TYPE_CHECKING
+from collections.abc import Collection, Mapping
+from typing import TYPE_CHECKING, Any
 
 from attrs import frozen
 
+from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.storage.authors import has_other_authors
 from trio_dynomite.topology.view import View
 
@@ -46,3 +50,22 @@ def names_no_members(store: Store, stored: Collection[Member]) -> bool:
 def is_of_old_release(member: Member) -> bool:
     """Whether a stored member last ran a release that did not announce whether it keeps its data."""
     return member.is_durable is None and bool(member.incarnation)
+
+
+def is_upgraded(stored: Mapping[str, Any], store: Store) -> bool:
+    """Whether one of these releases has begun the data, given what `StoredState` has kept with it."""
+    return bool(stored.get("is_upgraded", store.is_restored))
+
+
+def presume_ranges(sources: Sources, store: Store, view: View) -> None:
+    """Take data that names no ring for complete, unless records of other nodes show an edit."""
+    if not store.is_restored or store.is_superseded:
+        return
+    data_ring, me = sources.data_ring, view.nodes[sources.data_ring.me]
+    own = {slot for part in data_ring.missing(view) for slot in part.slots}
+    if own.issuperset([slot for slot, records in enumerate(store.records) if len(records)]):
+        data_ring.presume(view)
+        return
+    for node in view.nodes.values():
+        if node is not me and (node.datacenter, node.rack) == (me.datacenter, me.rack):
+            sources.note_possible_owner(node.name)

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.connections.handshake import Handshake
 from trio_dynomite.cluster.links.security import why_not
 from trio_dynomite.cluster.links.versions import why_too_old
 from trio_dynomite.errors import ProtocolError
@@ -25,7 +26,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from trio_dynomite.cluster.map.seeds import Address
-    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.protocol.pipe import Pipe
 
 ANSWER_MAX = 64 << 20
@@ -36,7 +36,7 @@ ANSWER_MAX = 64 << 20
 class Question:
     """The asking end of the connection."""
 
-    roster: Roster
+    handshake: Handshake
     address: Address
     pipe: Pipe
     failure: str | None = "it did not answer"
@@ -50,10 +50,10 @@ class Question:
 
     def start(self) -> None:
         """Send the question, with this node's own data."""
-        roster = self.roster
-        cluster = roster.settings.cluster, roster.settings.fingerprint
-        who = [roster.members.discovery.introduction(self.address)]
-        claim = roster.identity.claim(callee=roster.members.discovery.expected_at(self.address))
+        handshake, members, settings = self.handshake, self.handshake.members, self.handshake.roster.settings
+        cluster = settings.cluster, settings.fingerprint
+        who = [members.discovery.introduction(self.address)]
+        claim = handshake.claim(callee=members.discovery.expected_at(self.address))
         self.pipe.write(AskMembers(PROTOCOL, *cluster, who, claim).encoded())
 
     def received(self, data: bytes) -> None:
@@ -66,26 +66,26 @@ class Question:
             self.pipe.close(self.failure)
 
     def _handle(self, answer: Fields | None) -> None:
-        roster, self.is_answered = self.roster, True
+        handshake, members, self.is_answered = self.handshake, self.handshake.members, True
         if isinstance(answer, MemberList) and (reason := why_too_old(answer)):
             self.failure = reason
-            roster.members.discovery.seeds.refused(self.address, reason)
+            members.discovery.seeds.refused(self.address, reason)
         elif isinstance(answer, MemberList):
             claim = Claim.read(answer.identity)
-            self.failure = roster.identity.why_foreign(claim)
+            self.failure = handshake.recognition.why_foreign(claim)
             if self.failure is None and self.certificate is not None:
-                others = roster.members.table.known.keys() - {answer.name}
+                others = members.table.known.keys() - {answer.name}
                 self.failure = why_not(self.certificate, (answer.name, self.address[0]), others)
             if self.failure is None:
-                roster.identity.join(claim.founders)
-                self.failure = roster.members.discovery.answered(
+                handshake.cluster_id.join(claim.founders)
+                self.failure = members.discovery.answered(
                     self.address, answer.name, answer.members, answer.plan
                 )
         elif isinstance(answer, Refuse | Goodbye):
             self.failure = f"it refused: {answer.reason}"
-            roster.members.discovery.seeds.refused(self.address, answer.reason)
+            members.discovery.seeds.refused(self.address, answer.reason)
             if isinstance(answer, Refuse):
-                roster.identity.refused(None, answer)
+                handshake.recognition.refused(None, answer)
 
     def drained(self) -> None:
         """Nothing waits for room here."""

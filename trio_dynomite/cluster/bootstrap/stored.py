@@ -1,0 +1,140 @@
+"""What a node stores about itself beside its records, and reads at its next start.
+
+It is one value in `Store.metadata`, because all of it describes the same data. Each part encodes its own
+fields. The members are stored apart, since they can outlive the data (`map/stored.py`).
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+from attrs import define
+
+from trio_dynomite.cluster import legacy
+from trio_dynomite.cluster.identity import Identity
+from trio_dynomite.cluster.map.members import Members
+from trio_dynomite.cluster.recovery.data_ring import DataRing
+from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.recovery.losses import Losses
+from trio_dynomite.cluster.recovery.runs import Runs
+from trio_dynomite.cluster.recovery.sources import Sources
+from trio_dynomite.cluster.replication.partitions import Partitions
+from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.data.stamp import milliseconds
+from trio_dynomite.membership.stored import founders_of, is_beside_disks, since_ms_of
+
+
+@define(eq=False)
+class StoredState:
+    """Reads and writes that value for one node."""
+
+    roster: Roster
+    identity: Identity
+    members: Members
+    data_ring: DataRing
+    sources: Sources
+    runs: Runs
+    horizon: Horizon
+    losses: Losses
+    partitions: Partitions
+    is_read: bool = False
+    _kept_loss: int = 0
+
+    def read(self) -> None:
+        """Read from the open store whose data it has, the members of its cluster, and its ranges."""
+        self.is_read = True
+        roster, store, members, now_ms = self.roster, self.roster.store, self.members, self.roster.turn.now_ms
+        kept = members.stored.last_ring.identity
+        is_copy = kept.get("cluster") != roster.settings.cluster  # to begin another cluster
+        is_own = kept.get("node") == roster.node.name
+        self._read_ids(kept, is_copy=is_copy, is_own=is_own)
+        newest_ms = milliseconds(store.newest)
+        self.losses.setbacks.begin(kept.get("setbacks", {}) if is_own else {}, newest_ms, now_ms)
+        self.losses.lost_ranges.begin(kept, (kept.get("found_ms") or newest_ms) if store.is_restored else 0)
+        self.horizon.recall(kept.get("unknown_until", {}).items())
+        members.discovery.seeds.recall(() if is_copy else kept.get("seeds", ()))
+        members.stored.begin(had_no_seeds="awaited" in kept)
+        if self.identity.run:
+            self.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
+            if store.start.has_lost_data:
+                self.runs.since_ms = since_ms_of(store.last_members) if store.last_members else 0
+        ranges = kept.get("holdings")
+        if is_copy:  # it needs no former replica, and its new peers must not seem to be older
+            ranges = ranges | {"began_ms": 0} if ranges and members.stored.last_ring.has_other_slots else None
+        self._read_ranges(ranges or {})
+        members.stored.keep()
+        if is_own and not is_copy:
+            self.partitions.recall(kept)
+        self.keep()
+
+    def _read_ids(self, kept: dict[str, Any], *, is_copy: bool, is_own: bool) -> None:
+        identity, store = self.identity, self.roster.store
+        if identity.run:
+            identity.founders = frozenset(() if is_copy else kept["founders"])
+            if self.members.table.has_seeds and store.last_members and not identity.founders:
+                # The members can outlive the data. Without their id, they could get into another cluster.
+                identity.founders = frozenset(founders_of(store.last_members, self.roster.settings.cluster))
+            identity.data = kept["data"] if is_own else identity.run
+        self._kept_loss = kept.get("last_loss", 0)
+        identity.is_upgraded = legacy.is_upgraded(kept, store)
+
+    def _read_ranges(self, stored: dict[str, Any]) -> None:
+        own, store, view = self.roster.own, self.roster.store, self.members.stored.presumed_ring
+        self.data_ring.recall(stored, store, view)
+        if not stored:
+            legacy.presume_ranges(self.sources, store, view)
+        expects_data = self.identity.is_durable or is_beside_disks(store.start.members)
+        self.sources.recall(stored, has_lost_data=store.start.has_lost_data, expects_data=expects_data)
+        if self.sources.is_emptied and store.last_members:
+            self.data_ring.remember(store.last_members, self.roster.settings.cluster, own.view)
+        own.data = own.data.lacking(self.data_ring.missing_slots(own.view))
+        if store.start.may_lack_writes or stored.get("is_behind"):
+            own.data = own.data.lost_writes()
+
+    def keep(self) -> None:
+        """Store the value if it has changed."""
+        if not self.is_read:
+            return
+        identity, store = self.identity, self.roster.store
+        stored: dict[str, Any] = {
+            "cluster": self.roster.settings.cluster,
+            "node": identity.name,
+            "data": identity.data,
+            "founders": sorted(identity.founders),
+            "is_upgraded": identity.is_upgraded,
+        }
+        if self.last_loss:
+            stored["last_loss"] = self.last_loss
+        if store.capabilities.is_scannable:
+            stored |= self._about_data()
+        if identity.run and (encoded := msgspec.msgpack.encode(stored)) != store.metadata.identity:
+            store.metadata.keep_identity(encoded)
+        self.members.stored.keep_age()
+
+    def _about_data(self) -> dict[str, Any]:
+        roster, members, peers, losses = self.roster, self.members, self.roster.peers, self.losses
+        ranges = (
+            {"is_behind": roster.own.data.is_recovering} | self.data_ring.stored() | self.sources.stored()
+        )
+        stored: dict[str, Any] = {"holdings": ranges, "unknown_until": dict(self.horizon.latecomers())}
+        if not members.table.has_seeds:
+            stored["awaited"] = sorted(peers.keys() - members.table.listed.keys())
+        elif seeds := members.discovery.seeds.stored():
+            stored["seeds"] = seeds
+        stored |= losses.lost_ranges.stored(peers) | self.partitions.stored() | self.runs.stored(peers)
+        stored["setbacks"] = losses.setbacks.stored(peers)
+        if stored["apart"] or not roster.has_served:  # a replica may yet tell of a loss
+            stored["found_ms"] = losses.lost_ranges.found_ms
+        return stored
+
+    @property
+    def last_loss(self) -> int:
+        """The last run in which writes may have been lost that no other replica had; 0 if there was none."""
+        roster, start = self.roster, self.roster.store.start
+        has_gone_back = start.has_lost_data or (start.may_lack_writes and self.identity.is_durable)
+        if (
+            has_gone_back and roster.own.data.has_recovered_with_loss
+        ) or self.losses.lost_ranges.is_in_this_run:
+            return self.identity.run
+        return self._kept_loss

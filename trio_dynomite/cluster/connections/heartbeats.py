@@ -1,0 +1,107 @@
+"""Heartbeats: each has a node's report, with its state, ring, clock and view of the primaries."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from math import inf
+
+from attrs import define
+
+from trio_dynomite.cluster.links.link import Link
+from trio_dynomite.cluster.liveness.failure_detector import FailureDetector
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.liveness.timekeeper import Timekeeper
+from trio_dynomite.cluster.recovery.syncs import Syncs
+from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.messages import Accepts, Report
+
+_LACKS_WRITES = int(Ability.LACKS_WRITES)
+_NO_NEED = int(Ability.NO_NEED)
+
+
+@define(eq=False)
+class Heartbeats:
+    """The reports that one node sends and hears."""
+
+    roster: Roster
+    detector: FailureDetector
+    timekeeper: Timekeeper
+    syncs: Syncs
+    ring_differs: Callable[[Peer], None]
+    """Called with a peer whose ring has changed."""
+
+    def beat(self) -> None:
+        """Check each peer that is awake, and ping it or let it sleep."""
+        self.roster.neighbours.look(self.roster.keyspace.rng.random)
+        self.timekeeper.call_witnesses()
+        for peer in list(self.roster.awake):
+            if (link := self.detector.check(peer)) is None:
+                continue
+            if link.is_quiet and self._may_sleep(peer):
+                self._sleep(peer, link)
+            else:
+                link.ping()
+
+    def _may_sleep(self, peer: Peer) -> bool:
+        if self.roster.neighbours.needs(peer) or not peer.abilities & _NO_NEED or peer.hints:
+            return False
+        return (
+            peer.has_sent_common
+            and peer.name not in self.syncs.under_way
+            and self.detector.gossip_view.watches(peer)
+        )
+
+    def _sleep(self, peer: Peer, link: Link) -> None:
+        self.roster.neighbours.sleep(peer)
+        self.timekeeper.clocks.forget(peer.name)
+        peer.grants_lease, peer.agreed, peer.synced_view = False, frozenset(), 0
+        link.close("it is not needed")
+
+    def report(self, peer: Peer) -> Report:
+        """Return this node's report to a peer."""
+        report = self.roster.own.report(self.roster.turn)
+        if not self.roster.neighbours.needs(peer):
+            report.abilities |= _NO_NEED
+        sync = self.syncs.under_way.get(peer.name)
+        if sync is not None and sync.has_differences:
+            report.abilities |= _LACKS_WRITES
+        return report
+
+    def hear(self, peer: Peer, report: Report, accepts: Accepts = (), *, asked_s: float = -inf) -> None:
+        """Process a peer's report: its state, clock, view number, ring, and whether it is synced.
+
+        `asked_s` is when this node asked for the report, if it did."""
+        state, ring, has_all_data = report.state, report.ring, report.has_all_data
+        if not report.abilities & _NO_NEED:
+            self.roster.neighbours.wake(peer)
+        self.timekeeper.hear(peer, report, asked_s)
+        counted, rank = peer.counts_for_quorums, peer.rank
+        peer.abilities = report.abilities
+        peer.lacks_since_s = (
+            min(peer.lacks_since_s, self.roster.turn.mono_s) if report.abilities & _LACKS_WRITES else inf
+        )
+        if counted is not peer.counts_for_quorums:
+            peer.unsync()  # it has learned writes that this node may lack, too
+            self.roster.coordinator.failover.routes_changed(peer)
+        if (peer.synced or peer.unchanged) and peer.token != report.view_number:
+            self.roster.disagree(peer, [number for number, since in accepts if since <= peer.token])
+        has_moved = peer.ring != ring or peer.rank != rank
+        if peer.ring != ring:
+            self.roster.coordinator.sender.send_all()  # under the agreement that they were made under
+            peer.ring = ring
+            self.roster.compare_rings(peer)
+            self.ring_differs(peer)
+        if peer.state != state or peer.has_all_data is not has_all_data:
+            self.roster.note_state(peer, state)
+            peer.has_all_data, has_moved = has_all_data, True
+        if has_moved:
+            self.roster.coordinator.failover.routes_changed(peer)
+
+    def have_heard_since(self, start_s: float) -> bool:
+        """Whether every reachable peer has processed this node's report of `start_s`, and vice versa.
+
+        Each has answered a ping since then, and after that has pinged on the connection for its requests."""
+        pinged_s = {acceptor.peer: acceptor.pinged_s for acceptor in self.roster.acceptors}
+        ponged_s = {peer: peer.link.ponged_s for peer in self.roster.awake if peer.link and peer.is_open}
+        return all([start_s <= at_s <= pinged_s.get(peer, at_s) for peer, at_s in ponged_s.items()])

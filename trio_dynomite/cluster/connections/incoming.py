@@ -1,0 +1,239 @@
+"""A connection that another node has opened: read its frames, and give each to the part that handles it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from math import inf
+from typing import Any
+
+from attrs import define, field
+from msgspec.structs import asdict
+
+from trio_dynomite.cluster.connections.handshake import Certified, Handshake
+from trio_dynomite.cluster.connections.heartbeats import Heartbeats
+from trio_dynomite.cluster.links.acceptor import Acceptor
+from trio_dynomite.cluster.links.frame_queue import FrameQueue
+from trio_dynomite.cluster.links.long_frames import reader_in_steps
+from trio_dynomite.cluster.links.packed import entries_reader
+from trio_dynomite.cluster.links.strangers import Strangers
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.liveness.rhythm import Rhythm
+from trio_dynomite.cluster.liveness.timekeeper import Timekeeper
+from trio_dynomite.cluster.recovery.lag import Lag
+from trio_dynomite.cluster.recovery.record_server import RecordServer
+from trio_dynomite.cluster.replication.delivery import Delivery
+from trio_dynomite.cluster.replication.inflow import Inflow
+from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.errors import ProtocolError
+from trio_dynomite.protocol.frames import FRAME_MAX, HELLO_MAX, MISTAKES, FrameReader, Kind
+from trio_dynomite.protocol.messages import (
+    AskMembers,
+    Claim,
+    Deltas,
+    Digest,
+    Effects,
+    Fetch,
+    Fields,
+    Goodbye,
+    Groups,
+    Guard,
+    Hello,
+    MemberList,
+    Ping,
+    Pong,
+    Refuse,
+    Run,
+    SyncSlots,
+    Welcome,
+    read_request,
+    report_in,
+)
+from trio_dynomite.protocol.pipe import PeerPipe
+from trio_dynomite.wording import reason_of
+
+
+@define(eq=False)
+class Callers:
+    """Accepts the connections to one node's peer port."""
+
+    roster: Roster
+    strangers: Strangers
+    handshake: Handshake
+    heartbeats: Heartbeats
+    timekeeper: Timekeeper
+    rhythm: Rhythm
+    lag: Lag
+    delivery: Delivery
+    make_server: Callable[[Acceptor], RecordServer]
+
+    def accept(self, pipe: PeerPipe, caller: str = "") -> Incoming:
+        """Serve a new connection, opened from the address `caller`."""
+        incoming = Incoming(self, self.roster, pipe, caller)
+        self.strangers.came(incoming, self.roster.turn.mono_s)
+        return incoming
+
+
+@define(eq=False, repr=False)
+class Incoming:
+    """The handler of one such connection."""
+
+    callers: Callers
+    roster: Roster
+    pipe: PeerPipe
+    caller: str
+    """The address from which it was opened."""
+    why_not: Certified = lambda name, host, place: None
+    acceptor: Acceptor | None = None
+    """Set when its HELLO is accepted."""
+    is_closed: bool = False
+    _inflow: Inflow | None = None
+    _handlers: dict[type[Fields], Callable[[Any], None]] = field(init=False)
+    _alive_s: float = 0.0
+    """When this node last showed the peer that it is alive."""
+    _reader: FrameReader = field(init=False)
+    _line: FrameQueue = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        store, serving = self.roster.store, self.roster.coordinator.serving
+        fetching = serving.keys_to_fetch, serving.uses_to_fetch
+        self._line = FrameQueue(
+            store, self.roster.turn, self.pipe, read_request, self._handle, self._broke, *fetching
+        )
+        self._reader = FrameReader(HELLO_MAX, store.read_effects, entries_reader(), reader_in_steps(store))
+        self._handlers = {Hello: self._on_hello, AskMembers: self._on_members}
+
+    def received(self, data: bytes) -> None:
+        """Process bytes from the peer."""
+        if self.roster.store.health.has_unstored and not self.roster.coordinator.receiver.takes(len(data)):
+            self._end(Goodbye("my disk is full, and I hold all that I may until there is room"))
+            return
+        try:
+            for kind, fields in self._reader.feed(data):
+                if self.acceptor is None and kind not in (Kind.HELLO, Kind.MEMBERS):
+                    raise ProtocolError("the first frame must be HELLO")
+                if self.is_closed:
+                    return
+                self._line.receive(kind, fields)
+            self._line.received(len(data))
+        except MISTAKES as mistake:
+            self._broke(mistake)
+        else:
+            self._show_progress()
+
+    def _show_progress(self) -> None:
+        """Repeat the last acknowledgement while a long frame arrives, since pings wait behind it.
+
+        On a slow line, the peer cannot see that its bytes are read: buffers on the way hold megabytes.
+        A node whose storage hangs stays silent, so that its peers take over."""
+        now_s = self.roster.turn.mono_s
+        is_due = now_s - self._alive_s > self.roster.settings.down_after_s / 4
+        if is_due and self._inflow is not None and not self._line.holds_heartbeats:
+            self._alive_s = now_s
+            self._inflow.acknowledge_again()
+
+    def _handle(self, message: Fields) -> None:
+        if not self.is_closed:
+            self._handlers[type(message)](message)
+        elif isinstance(message, Effects) and self._inflow is not None:
+            self._inflow.on_late_effects(message)
+
+    def _on_members(self, asked: AskMembers) -> None:
+        handshake = self.callers.handshake
+        if (refusal := handshake.why_refuse(asked, Claim.read(asked.identity), self.why_not)) is not None:
+            self._refuse("?", refusal)
+        else:
+            self._end(handshake.member_list())
+
+    def _on_hello(self, hello: Hello) -> None:
+        roster, callers, claim = self.roster, self.callers, Claim.read(hello.identity)
+        if self.acceptor is not None:
+            raise ProtocolError("only the first frame may be HELLO")
+        if claim.run and claim.run == callers.handshake.identity.run:  # it has the former address of a peer
+            self._end(Goodbye(f"its address leads to {hello.name} itself"))
+            return
+        if (refusal := callers.handshake.why_refuse(hello, claim, self.why_not)) is not None:
+            self._refuse(hello.name, refusal)
+            return
+        peer, report = roster.peers[hello.name], report_in(hello)
+        self._serve(peer, claim.run)
+        identity = callers.handshake.welcome(peer, claim)
+        callers.lag.heard(peer, report)
+        welcome = Welcome(roster.node.name, identity=identity, **asdict(callers.heartbeats.report(peer)))
+        self.pipe.write(welcome.encoded())
+        callers.heartbeats.hear(peer, report)
+        roster.on_called(peer)
+        callers.delivery.expect([peer])
+
+    def _serve(self, peer: Peer, run: int) -> None:
+        """Take all frames from now on. The connection replaces an older one of the same peer."""
+        roster, callers = self.roster, self.callers
+        peer.called_from, self._alive_s, self._reader.frame_max = self.caller, roster.turn.mono_s, FRAME_MAX
+        callers.strangers.left(self)
+        for older in [other for other in roster.acceptors if other.peer is peer]:
+            older.pipe.close("replaced by a newer connection")
+        here = roster.keyspace.clock, roster.settings, roster.unflushed_acceptors, callers.heartbeats.report
+        self.acceptor = acceptor = Acceptor(peer, run, self.pipe, self._line, *here)
+        roster.acceptors[acceptor] = None
+        self._inflow = inflow = Inflow(roster, callers.delivery, acceptor)
+        records = callers.make_server(acceptor)
+        self._handlers |= {
+            Effects: inflow.on_effects,
+            Guard: inflow.on_guard,
+            Deltas: inflow.on_deltas,
+            Digest: records.on_digest,
+            Fetch: records.on_fetch,
+            SyncSlots: records.on_sync,
+            Groups: partial(self._on_groups, acceptor),
+            Run: partial(self._on_run, acceptor),
+            Ping: partial(self._on_ping, acceptor),
+            Goodbye: lambda goodbye: self.pipe.close(f"{peer.name} said: {goodbye.reason}"),
+        }
+
+    def _on_groups(self, acceptor: Acceptor, groups: Groups) -> None:
+        acceptor.count_unsent()
+        self.roster.coordinator.serving.serve_groups(acceptor, groups.entries)
+
+    def _on_run(self, acceptor: Acceptor, run: Run) -> None:
+        acceptor.count_unsent()
+        self.roster.coordinator.calls.serve(acceptor, run.entries)
+
+    def _on_ping(self, acceptor: Acceptor, ping: Ping) -> None:
+        callers, peer = self.callers, acceptor.peer
+        self._alive_s = acceptor.pinged_s = peer.pinged_s = callers.rhythm.pinged_s = self.roster.turn.mono_s
+        callers.heartbeats.hear(peer, ping, ping.accepts)
+        if ping.stamp_ms:
+            callers.timekeeper.follow_stamps(ping.stamp_ms)
+        if ping.identity is not None:
+            callers.handshake.hear_news(acceptor, Claim.read(ping.identity))
+        accepts = self.roster.coordinator.failover.accepts(peer)
+        self.pipe.write(Pong.of(callers.heartbeats.report(peer), accepts).encoded())
+
+    def _broke(self, mistake: Exception) -> None:
+        refusals = self.callers.strangers.refusals
+        name = self.acceptor.peer.name if self.acceptor else "?"
+        refusals.log("peer.protocol_error", peer=name, address=self.caller, error=repr(mistake))
+        self._end(Goodbye(f"you broke the peer protocol: {reason_of(mistake)}"))
+
+    def _refuse(self, name: str, refusal: Refuse) -> None:
+        refusals = self.callers.strangers.refusals
+        refusals.log("peer.refused", peer=name, address=self.caller, reason=refusal.reason)
+        self._end(refusal)
+
+    def _end(self, last: Refuse | Goodbye | MemberList) -> None:
+        self.pipe.write(last.encoded())
+        self.pipe.close_when_sent()
+
+    def drained(self) -> None:
+        """Do nothing: output is not limited here."""
+
+    def closed(self, reason: str) -> None:
+        """Forget the connection. Of the frames that still wait, only unguarded effects are merged."""
+        self.is_closed, acceptor = True, self.acceptor
+        self.callers.strangers.left(self)
+        if acceptor is not None and self._inflow is not None and not acceptor.is_closed:
+            acceptor.is_closed = True
+            self._inflow.closed()
+            del self.roster.acceptors[acceptor]
+            acceptor.peer.pinged_s = acceptor.peer.common_s = -inf
+            self.roster.coordinator.link_events.caller_gone(acceptor)

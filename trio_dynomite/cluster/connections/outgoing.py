@@ -1,0 +1,166 @@
+"""A connection that this node opens: what follows when its link opens, hears a heartbeat, or ends."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from math import inf
+
+from attrs import define, field
+
+from trio_dynomite.cluster.connections.handshake import Handshake
+from trio_dynomite.cluster.connections.heartbeats import Heartbeats
+from trio_dynomite.cluster.links.link import LATE_S, Asked, Link
+from trio_dynomite.cluster.links.outbox import Heartbeat
+from trio_dynomite.cluster.liveness.failure_detector import FailureDetector
+from trio_dynomite.cluster.liveness.leases import Leases
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.liveness.timekeeper import Timekeeper
+from trio_dynomite.cluster.recovery.lag import Lag
+from trio_dynomite.cluster.replication.batch import Batch
+from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.data.effect import Flat
+from trio_dynomite.protocol.frames import GUARDED, NOT_AGREED
+from trio_dynomite.protocol.messages import (
+    Busy,
+    Claim,
+    Fields,
+    Gap,
+    Goodbye,
+    Ping,
+    Pong,
+    Refuse,
+    Report,
+    Welcome,
+    report_in,
+)
+from trio_dynomite.protocol.pipe import LinkPipe
+
+
+@define(eq=False)
+class Dialer:
+    """Opens the links of one node."""
+
+    roster: Roster
+    handshake: Handshake
+    heartbeats: Heartbeats
+    detector: FailureDetector
+    leases: Leases
+    timekeeper: Timekeeper
+    lag: Lag
+    on_opened: Callable[[Peer], None]
+
+    def open_link(self, peer: Peer, pipe: LinkPipe) -> Link:
+        """Start the handshake on a new connection to `peer`."""
+        if peer.link is not None:
+            peer.link.close("replaced by a newer connection")
+        return Outgoing(self, self.roster, peer).start(pipe)
+
+
+@define(eq=False, repr=False)
+class Outgoing:
+    """The owner of one link."""
+
+    dialer: Dialer
+    roster: Roster
+    peer: Peer
+    link: Link = field(init=False)
+    _told: object = None
+    """`Handshake.news` as last sent."""
+    _asked_s: deque[tuple[float, float]] = field(factory=deque)
+    """When the unanswered HELLO and pings were sent, and when this node had last said that it is busy."""
+
+    def start(self, pipe: LinkPipe) -> Link:
+        """Make the link, and send HELLO."""
+        roster, peer, handshake = self.roster, self.peer, self.dialer.handshake
+        here = roster.turn, roster.store, roster.replica.digest_of, roster.unflushed_links
+        self.link = peer.link = link = Link(self, peer.node, pipe, *here, heard_s=roster.turn.mono_s)
+        peer.hangs = True  # until it answers
+        self._told = handshake.news
+        self._asked_s.append((roster.turn.mono_s, -inf))
+        link.outbox.write(handshake.hello(peer, self.dialer.heartbeats.report(peer)).encoded())
+        return link
+
+    def ping(self) -> None:
+        """Send a heartbeat; with this node's claim if that has changed since the last one."""
+        roster, dialer, peer, outbox = self.roster, self.dialer, self.peer, self.link.outbox
+        if self._asked_s and roster.turn.mono_s - self._asked_s[0][0] > LATE_S:
+            outbox.pass_heartbeats()  # or a node with slow storage would take its peers for silent
+        self._asked_s.append((roster.turn.mono_s, roster.busy.busy_s))
+        told, self._told = self._told, dialer.handshake.news
+        claim = None if told == self._told else dialer.handshake.claim()
+        report, accepts = dialer.heartbeats.report(peer), roster.coordinator.failover.accepts(peer)
+        outbox.write(
+            Heartbeat(Ping.of(report, claim, dialer.timekeeper.stamp_ms_for(peer), accepts).encoded())
+        )
+
+    def handle(self, message: Fields) -> None:
+        """As in `LinkOwner`."""
+        match message:
+            case Pong():
+                self._on_pong(message)
+            case Report():
+                self.dialer.heartbeats.hear(self.peer, message)
+            case Welcome():
+                self._on_welcome(message)
+            case Gap():
+                self.roster.coordinator.unsettled.fill_gaps(self.peer, self.link, message)
+            case Busy():
+                self.peer.busy_s = self.roster.turn.mono_s
+            case Refuse() | Goodbye():
+                self._on_end(message)
+
+    def _on_welcome(self, welcome: Welcome) -> None:
+        dialer, peer, link, claim = self.dialer, self.peer, self.link, Claim.read(welcome.identity)
+        if reason := dialer.handshake.why_not_welcome(peer, welcome, claim):
+            link.close(reason)
+            return
+        report = report_in(welcome)
+        dialer.lag.heard(peer, report)
+        link.is_open = link.was_welcome = True
+        peer.clock = link.clock  # it may be another process
+        asked_s, _ = self._asked_s.popleft()
+        dialer.leases.renew(peer, asked_s)
+        dialer.heartbeats.hear(peer, report, asked_s=asked_s)
+        dialer.on_opened(peer)
+        dialer.handshake.met(peer, claim)
+
+    def _on_pong(self, pong: Pong) -> None:
+        dialer, peer = self.dialer, self.peer
+        self.link.ponged_s = self.roster.turn.mono_s
+        asked_s, peer.heard_busy_s = self._asked_s.popleft()
+        if pong.view_number != peer.token:  # it is equal after a long script: nobody has taken over
+            dialer.lag.heard(peer, pong)
+        dialer.leases.renew(peer, asked_s)
+        dialer.heartbeats.hear(peer, pong, pong.accepts, asked_s=asked_s)
+
+    def _on_end(self, end: Refuse | Goodbye) -> None:
+        if isinstance(end, Refuse):
+            self.dialer.handshake.recognition.refused(self.peer, end)
+        elif not self.link.was_welcome:
+            self.peer.reason = end.reason
+        self.link.close(f"{self.peer.name} said: {end.reason}")
+
+    def rejected(self, effects: Flat, token: int) -> None:
+        """Read the peer again: it may have followed another primary that did not have these effects."""
+        if GUARDED <= token < NOT_AGREED:
+            self.roster.coordinator.unsettled.dropped(self.peer, effects)
+        self.roster.disagree(self.peer)
+
+    def closed(self, reason: str) -> None:
+        """Tell the failure detector."""
+        self.dialer.detector.link_lost(self.peer, self.link, reason)
+
+    def unacknowledged(self, batch: Batch, effects: Flat, origin: int, token: int) -> None:
+        """Turn effects into hints."""
+        if token and batch.effects and not batch.guarded:
+            self.roster.coordinator.unsettled.spare(effects, batch.acks)
+        if not batch.is_hinted:
+            self.peer.hints.append(origin, effects)
+
+    def unanswered(self, asked: list[Asked]) -> None:
+        """Fail requests as soon as the peer can no longer execute them."""
+        for one in asked:  # a busy peer extends their deadlines
+            one.until_s = one.until_s and max(one.until_s, self.peer.busy_s + self.roster.settings.request_s)
+        self.peer.unanswered += asked
+        self.peer.fail_unanswered(self.roster.turn.mono_s)

@@ -1,0 +1,51 @@
+"""Identity: ids that distinguish nodes, data and clusters with equal names.
+
+All ids are random 64-bit numbers. Each start of a node gets one, its **run**. A node's data has one, stored
+with it: the run that first wrote there. A cluster has the data ids of its **founders** and is known by the
+lowest. Nodes become founders when a majority of the cluster is connected for the first time. Two majorities
+overlap, so nodes that do this at the same time in different groups recognise each other, and all adopt the
+same founders.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from attrs import define
+
+Founders = frozenset[int]
+
+
+@define(eq=False)
+class Identity:
+    """The ids of one node."""
+
+    name: str
+    run: int = 0
+    """0: this node sends no identity."""
+    data: int = 0
+    founders: Founders = frozenset()
+    durable_nodes: Collection[str] = ()
+    """Names of nodes whose data outlives them. If there are any, the founders are a majority of these."""
+    is_upgraded: bool = False
+    """The data was begun by a version before 0.3.0."""
+
+    @property
+    def cluster(self) -> int:
+        """The id of this node's cluster; 0 before it has founders."""
+        return min(self.founders, default=0)
+
+    @property
+    def ids(self) -> set[int]:
+        """The ids that backups of this data have. Those of older versions have 0."""
+        return {self.data, 0} if self.is_upgraded else {self.data}
+
+    @property
+    def may_be_wiped(self) -> bool:
+        """Whether this node's data began empty, and has not been in a whole cluster since."""
+        return self.is_durable and not (self.founders or self.is_upgraded)
+
+    @property
+    def is_durable(self) -> bool:
+        """Whether this node's records are there when it starts again."""
+        return self.name in self.durable_nodes

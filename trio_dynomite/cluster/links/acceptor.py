@@ -1,0 +1,127 @@
+"""The answering end of a peer's connection, after its HELLO: what this node sends back on it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+
+from trio_dynomite.cluster.links.frame_queue import FrameQueue
+from trio_dynomite.cluster.links.packed import raw, size_of
+from trio_dynomite.data.stamp import NODE_BITS, HybridClock
+from trio_dynomite.protocol.messages import AnswerEntry, Answers, Busy, Message, Report, Result, Results
+from trio_dynomite.protocol.pipe import PeerPipe
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.liveness.settings import RosterSettings
+
+
+@define(eq=False)
+class Answer:
+    """The answer to a peer's request."""
+
+    acceptor: Acceptor
+    number: int
+    clock: int = 0
+    """The clock of the newest effect of the request; 0 if it has none."""
+
+    def made(self, before: int) -> None:
+        """Note the request's last effect; `before` is the newest timestamp before it ran."""
+        last = self.acceptor.clock.last
+        if last != before:
+            self.clock = last >> NODE_BITS
+
+    def done(self, reply: Any) -> None:
+        """Send the reply; None means that the request was not executed here."""
+        self.acceptor.writing.discard(self)
+        self.acceptor.result(self.number, reply, self.clock)
+
+
+@define(eq=False, repr=False)
+class Acceptor:
+    """One peer's connection to this node. `connections/incoming.py` reads it."""
+
+    peer: Peer
+    run: int
+    """The peer's run id (`cluster/identity.py`)."""
+    pipe: PeerPipe
+    frames: FrameQueue
+    """Those that wait to be handled."""
+    clock: HybridClock
+    settings: RosterSettings
+    unflushed: list[Acceptor]
+    """The roster's."""
+    report: Callable[[Peer], Report]
+    acknowledge: Callable[[], None] = lambda: None
+    """Acknowledges the merged effects."""
+    is_closed: bool = False
+    pinged_s: float = 0.0
+    """Monotonic time of its last ping."""
+    refused: dict[int, int] = field(factory=dict)
+    """Lane → its number of retries when a request of it was last refused here."""
+    passed_on: dict[int, Any] = field(factory=dict)
+    """Lane → what of it this node holds, or passes on (`coordinator.requests.lanes.Lanes`)."""
+    writing: set[Answer] = field(factory=set)
+    """Requests that may have written, and whose answers come in a later turn."""
+    _results: list[Result] = field(factory=list)
+    _answers: list[AnswerEntry] = field(factory=list)
+    _result_bytes: int = 0
+    """Bytes of both, plus the output that was unsent when the last requests arrived."""
+
+    def write(self, message: Message) -> None:
+        """Send a message, unless the connection has ended."""
+        if not self.is_closed:
+            self.pipe.write(message.encoded())
+
+    def send_report(self) -> None:
+        """Report the new ring; later answers are based on it."""
+        self.write(self.report(self.peer))
+
+    def count_unsent(self) -> None:
+        """Let the unsent output count for `is_full`, since more requests have come."""
+        self._result_bytes += self.pipe.unsent
+
+    def send_busy(self) -> None:
+        """Tell the peer during a long script that this node is alive."""
+        if self.pinged_s:  # so it has the WELCOME
+            self.pipe.send_ahead(Busy().encoded())
+
+    @property
+    def is_full(self) -> bool:
+        """Whether too many replies are unsent to serve more requests."""
+        return self._result_bytes > self.settings.peer_output_max
+
+    def result(self, number: int, reply: Any, clock: int) -> None:
+        """Queue the reply to a command."""
+        if not self.is_closed:
+            self._results.append(Result(number, reply, clock))
+            self._result_bytes += len(reply) if reply.__class__ is bytes else 0
+            self.unflushed.append(self)
+
+    def answer(self, number: int, replies: Sequence[bytes] | None, clock: int) -> None:
+        """Queue the replies to a group of requests; None: they were not executed here."""
+        if not self.is_closed:
+            self._answers.append(AnswerEntry(number, clock, None if replies is None else raw(replies)))
+            self._result_bytes += 0 if replies is None else size_of(replies)
+            self.unflushed.append(self)
+
+    def flush(self) -> None:
+        """Send what the turn collected."""
+        if self.is_closed:
+            return
+        if self._answers:
+            self.pipe.write(Answers(self._answers).encoded())
+            self._answers = []
+            self._result_bytes = 0
+        self.acknowledge()
+        if self._results:
+            self.pipe.write(Results(self._results).encoded())
+            self._results = []
+            self._result_bytes = 0
+
+    def withhold(self) -> None:
+        """Close the connection if it has replies to send, now or later: writes could not be stored."""
+        if (self._answers or self._results or self.writing or self.pipe.unsent) and not self.is_closed:
+            self.pipe.close("a write could not be stored")

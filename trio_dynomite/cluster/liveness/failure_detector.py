@@ -1,0 +1,154 @@
+"""The failure detector: whether a peer is up. A failover begins here (`coordinator/failover.py`).
+
+    UP ──its link breaks──▶ LIMBO ──a refused connection, or `down_after_s` of silence──▶ DOWN
+
+1. In LIMBO, the peer's requests in flight have failed and its missed writes become hints, but no other node
+   takes over. A node begins with all its peers there.
+2. A peer that may still run is DOWN only when its leases have ended (`leases.py`). Gossip can extend LIMBO
+   (`gossip_view.py`), and so does a pause of this node.
+3. Only a link that opens makes a peer UP. One that sleeps (`neighbours.py`) stays so until a call fails.
+
+The task that connects to the peer (`network/supervisor.py`) reports failures, and is cancelled by `on_down`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.cluster.links.link import Link
+from trio_dynomite.cluster.liveness.gossip_view import NoGossip
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
+from trio_dynomite.cluster.liveness.rhythm import Rhythm
+from trio_dynomite.protocol.pipe import Lost
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.roster import Roster
+
+
+@define(eq=False)
+class FailureDetector:
+    """The liveness of one node's peers. All is decided from calls and the time."""
+
+    roster: Roster
+    rhythm: Rhythm
+    keeps_data: Callable[[str], bool]
+    """Whether a member's data may outlive it."""
+    on_parted: Callable[[Peer, Link], None]
+    """Called when a peer that was up enters limbo."""
+    on_unreached: Callable[[int], None]
+    """Called with the id of a neighbour that is declared down."""
+    on_down: Callable[[Peer], None] = lambda peer: None
+    """Called when any peer is, to cancel its scope."""
+    gossip_view: NoGossip = field(factory=NoGossip)
+
+    def begin(self) -> None:
+        """Begin to count the silence of all peers, since this node calls them now."""
+        for peer in self.roster.peers.values():
+            peer.since_s = self.roster.turn.mono_s
+
+    def link_opened(self, peer: Peer) -> None:
+        """Mark the peer as up."""
+        peer.was_refused = peer.is_unnamed = peer.hangs = peer.is_wiped_out = False
+        self._become(peer, Liveness.UP, "connected")
+
+    def link_lost(self, peer: Peer, link: Link, reason: str) -> None:
+        """Put the peer in limbo when its current link has ended."""
+        if peer.link is not link:
+            return
+        peer.link = None
+        peer.unsync()
+        if peer.is_asleep:
+            self.roster.coordinator.failover.routes_changed(peer)
+            return
+        silent_s = self.roster.turn.mono_s - link.heard_s
+        peer.hangs = silent_s > self.roster.settings.heartbeat_s and not isinstance(reason, Lost)
+        peer.hints.left()
+        self.roster.coordinator.link_events.peer_gone(peer)
+        if peer.liveness is Liveness.UP:
+            self._become(peer, Liveness.LIMBO, reason)
+            self.on_parted(peer, link)
+            self.roster.coordinator.failover.routes_changed(peer)
+
+    def connect_failed(self, peer: Peer, reason: str, *, refused: bool, unnamed: bool = False) -> None:
+        """Note a failed attempt to connect. `refused`: nothing listens there. `unnamed`: the host does not
+        exist."""
+        peer.reason, peer.was_refused, peer.is_unnamed = str(reason), refused, unnamed
+        peer.refusal = "" if refused or unnamed else peer.refusal
+        peer.hangs &= not (refused or unnamed)
+        was_wiped_out = peer.is_wiped_out
+        peer.is_wiped_out = not self.may_have_data(peer)
+        if refused:
+            peer.fail_unanswered(self.roster.turn.mono_s, is_gone=True)
+        if refused and peer.liveness is not Liveness.DOWN and not peer.is_open:
+            self._declare_down(peer, reason)
+            self.gossip_view.refused(peer)
+        elif peer.is_presumed:
+            called_s = peer.since_s
+            self._become(peer, Liveness.LIMBO, reason)
+            peer.since_s = called_s
+            self.roster.coordinator.failover.routes_changed(peer)
+        elif peer.is_wiped_out is not was_wiped_out:
+            self.roster.coordinator.failover.routes_changed(peer)
+
+    def check(self, peer: Peer) -> Link | None:
+        """End a link that is silent, and declare a peer down if it is time. Return its link if that works."""
+        now = self.roster.turn.mono_s
+        peer.fail_unanswered(now)
+        self.gossip_view.look(peer)
+        link = peer.link
+        if link is not None:
+            link.look_at_pipe()
+        attempts = peer.silent_pages if link is not None and link.awaits_page else 0
+        if link is not None and now - link.heard_s > self.rhythm.silence_s(link.longest_bytes, attempts):
+            peer.silent_pages += link.awaits_page
+            link.close(f"silent for {now - link.heard_s:.1f} s")
+            if not self.gossip_view.is_alive(peer):
+                self._declare_down(peer, "silent")
+        elif (
+            link is not None
+            and link.unacked_bytes - link.longest_bytes > self.roster.settings.peer_output_max
+        ):
+            link.close(f"{link.unacked_bytes} bytes are not acknowledged, over limits.peer_output")
+        elif link is not None and link.is_open:
+            return link
+        elif peer.liveness is not Liveness.DOWN and (
+            now - peer.since_s > self.gossip_view.patience(peer) * self.roster.settings.down_after_s
+        ):
+            self._declare_down(peer, "silent" if peer.is_up else peer.reason)
+        return None
+
+    def _declare_down(self, peer: Peer, reason: str) -> None:
+        if peer.is_neighbour:
+            self.on_unreached(peer.node.id)
+        self._become(peer, Liveness.DOWN, reason)
+        self.roster.coordinator.failover.routes_changed(peer)
+        self.on_down(peer)
+
+    def _become(self, peer: Peer, liveness: Liveness, reason: str) -> None:
+        peer.reason = str(reason)  # a `Lost` cannot be encoded
+        peer.since_s = self.roster.turn.mono_s
+        if peer.liveness is not liveness:
+            peer.liveness, peer.changed_ms = liveness, self.roster.turn.now_ms
+            self.roster.log(f"peer.{liveness.value}", peer=peer.name, reason=reason, hints=len(peer.hints))
+        self.roster.broadcasts.peer_changed(peer)
+
+    def extend_deadlines(self, late_s: float) -> None:
+        """Extend all peers' time limits after this node itself was paused for `late_s`."""
+        now = self.roster.turn.mono_s
+        for peer in self.roster.awake:
+            peer.since_s = min(now, peer.since_s + late_s)
+            if peer.link is not None:
+                peer.link.heard_s = min(now, peer.link.heard_s + late_s)
+
+    def may_run(self, peer: Peer) -> bool:
+        """Whether a peer may be running. It is if it is connected to this node."""
+        if peer.is_open or not (peer.was_refused or peer.is_unnamed):
+            return True
+        return any(acceptor.peer is peer for acceptor in self.roster.acceptors)
+
+    def may_have_data(self, peer: Peer) -> bool:
+        """Whether a peer may be running, or keeps its data while it is stopped."""
+        return self.may_run(peer) or self.keeps_data(peer.name)

@@ -1,0 +1,239 @@
+"""The ring of a node's data: the last one for which an initial sync was complete.
+
+It is stored with the data. So a node notices ranges that it lacks after the ring has changed, after it got
+another node's backup, or after it was stopped while it copied. These are MISSING (`replica_state.py`).
+
+A node that starts empty and alone cannot tell that from a cold start. If it then meets an older node that has
+more keys, or has lost its data, it takes its ring back, and copies as if it had started last.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, frozen
+
+from trio_dynomite.cluster.replica_state import ALL_SLOTS
+from trio_dynomite.membership.member import Member, decode_member, encode_member
+from trio_dynomite.membership.ring import is_on_ring, nodes_of
+from trio_dynomite.membership.stored import decode_members, saved_syncs_of
+from trio_dynomite.model import FormerRange, Node
+from trio_dynomite.topology.spans import Spans, union, without
+from trio_dynomite.topology.view import Placement, View
+
+if TYPE_CHECKING:
+    from trio_dynomite.storage.store import Store
+
+
+def ranges_of(view: View) -> tuple[FormerRange, ...]:
+    """The ranges of a ring."""
+    slot_of = view.partitioner.slot_of_position
+    return tuple([(slot_of(one.first), slot_of(one.last), one.placement.replicas) for one in view.ranges])
+
+
+def has_other_slots(stored: Mapping[str, Any], name: str, view: View) -> bool:
+    """Whether a ring gives a node other slots than those of a stored `DataRing`."""
+    return "ring" in stored and _slots_of(stored["owner"], _ring_of(stored, view)) != _slots_of(name, view)
+
+
+def _slots_of(name: str, view: View) -> Spans:
+    return union([(slots[0], slots[-1]) for slots, names in _holders(ranges_of(view)) if name in names])
+
+
+def members_of(stored: Mapping[str, Any]) -> list[Member]:
+    """The members of a stored `DataRing`; none if it has no ring."""
+    return list(map(decode_member, stored.get("ring", ())))
+
+
+def _ring_of(stored: Mapping[str, Any], view: View) -> View:
+    return View.of([member.node for member in members_of(stored)], view.partitioner)
+
+
+def _holders(ranges: Iterable[FormerRange]) -> Iterator[tuple[range, frozenset[str]]]:
+    """Iterate over the slots of each range, with its replicas in all datacenters."""
+    for first, last, replicas in sorted(ranges):
+        yield range(first, last + 1), frozenset(Placement(replicas).all)
+
+
+@frozen
+class Missing:
+    """A part of this node's ranges that its data lacks."""
+
+    slots: range
+    replicas: frozenset[str]
+    """Its other replicas."""
+    formers: frozenset[str] | None
+    """The other nodes that had it before; None if the data knows no former ring."""
+    guessed: str | None = None
+    """The one of `formers` that has it only if the two nodes' data was swapped."""
+
+
+@define(eq=False)
+class DataRing:
+    """Which ranges one node's data has completely. Only these methods change it."""
+
+    me: str
+    owner: str = ""
+    """The node whose ranges in `ring` the data has."""
+    ring: View | None = None
+    """None: the data has no range completely."""
+    held: Spans = ()
+    """The slots that the data has completely: those of `ring`, and former ones until they are handed over."""
+    former_ring: View | None = None
+    """`ring` at the start."""
+    held_ms: int = 0
+    """Since when the data has had `ring`; 0 without one."""
+    began_ms: int = 0
+    """`Runs.since_ms` when the node began to serve without a ring, until it has met all others."""
+    first_ring: int = 0
+    """The number of `ring`, if the data began empty with it, and has nothing of the rings before."""
+    is_guess: bool = False
+    """The node may be wiped or restored: it has begun `ring` without seeds that it still lacks."""
+    may_predate_moves: bool = False
+    """The data may be a backup from before a change of the ring, and not all peers have confirmed `ring`."""
+    syncs: int = 0
+    """The number of the last initial sync that the data has."""
+    saved_syncs: int = 0
+    """That of the last one whose new slots have reached the disk. It is stored beside the data."""
+    _missing: tuple[View, list[Missing]] | None = None
+
+    @property
+    def former_nodes(self) -> Mapping[str, Node]:
+        """The nodes of `former_ring`."""
+        return {} if self.former_ring is None else self.former_ring.nodes
+
+    # The start
+
+    def recall(self, stored: Mapping[str, Any], store: Store, view: View) -> None:
+        """Read what `stored` has returned."""
+        self.syncs, self.saved_syncs = stored.get("syncs", 0), saved_syncs_of(store.last_members)
+        if "ring" in stored and not store.is_superseded:
+            self.owner, self.ring, self._missing = stored["owner"], _ring_of(stored, view), None
+            self.former_ring, self.is_guess = self.ring, stored.get("is_guess", False)
+            self.began_ms, self.held_ms = stored.get("began_ms", 0), stored.get("held_ms", 0)
+            self.first_ring = stored.get("first_ring", 0)
+            self.may_predate_moves = store.start.may_lack_writes or stored.get("may_predate_moves", False)
+            self.may_predate_moves |= self.owner == self.me and self.syncs < self.saved_syncs
+            self.held = union(stored.get("held", _slots_of(self.owner, self.ring)))
+
+    def presume(self, view: View) -> None:
+        """Take data that names no ring to have this one. It cannot tell which empty ranges it had before."""
+        self._hold(view)
+        self.first_ring = view.ring
+
+    def remember(self, last_members: bytes, cluster: str, view: View) -> None:
+        """Note the ring of data that was lost, unless it had a plan."""
+        owner, members, plan = decode_members(last_members, cluster)
+        if plan or owner != self.me or not all([is_on_ring(m, view.partitioner.ring_size) for m in members]):
+            return
+        nodes = nodes_of(members)
+        if any([node.tokens for node in nodes]):
+            self.former_ring = View.of(nodes, view.partitioner)
+
+    def stored(self) -> dict[str, Any]:
+        """What must outlive this run."""
+        if self.ring is None:
+            return {}
+        ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
+        unsure = {"is_guess": self.is_guess, "may_predate_moves": self.may_predate_moves}
+        origin = {"began_ms": self.began_ms, "first_ring": self.first_ring, "syncs": self.syncs}
+        return (
+            unsure | origin | {"owner": self.owner, "ring": ring, "held": self.held, "held_ms": self.held_ms}
+        )
+
+    # What peers show
+
+    def suspect_backup(self) -> None:
+        """Note that the stored data is older than a run which a peer has met."""
+        self.may_predate_moves = True
+
+    def note_all_met(self) -> None:
+        """Note that no peer is left that could know an older cluster."""
+        self.began_ms = 0
+
+    def note_ring_confirmed(self) -> None:
+        """Note that the ring is no guess."""
+        self.is_guess = False
+
+    def note_all_agree(self) -> None:
+        """Note that the data is not from before a change of the ring."""
+        self.may_predate_moves = False
+
+    def is_no_source(self, ring: int) -> bool:
+        """Whether a node with this ring must not rely on this one for the ranges of a former ring."""
+        return self.ring is None or ring == self.first_ring != 0
+
+    # Copying
+
+    def complete(self, view: View, now_ms: int, *, is_guess: bool = False, began_ms: int = 0) -> None:
+        """Note that the data has all of this node's ranges in `view`. The keywords are as the fields."""
+        self.is_guess, self.began_ms = self.is_guess or is_guess, began_ms or self.began_ms
+        self.syncs = max(self.syncs, self.saved_syncs) + 1
+        if self.ring is None or self.ring.ring != view.ring:
+            self.held_ms = now_ms
+        if self.ring is None:
+            self.first_ring, self.held = view.ring, ()
+        elif view.ring != self.first_ring:
+            self.first_ring = 0
+        self._hold(view)
+
+    def _hold(self, view: View) -> None:
+        self.owner, self.ring, self._missing = self.me, view, None
+        self.held = union(self.held + _slots_of(self.me, view))
+
+    def note_saved(self, syncs: int) -> None:
+        """Note that the slots of this initial sync have reached the disk."""
+        self.saved_syncs = syncs
+
+    def release(self, slots: range) -> None:
+        """Note that these slots were handed over."""
+        self.held = without(self.held, slots[0], slots[-1])
+
+    def take_back(self) -> None:
+        """Note that the data has no range completely after all."""
+        self.ring = self.former_ring = self._missing = None
+        self.began_ms = self.first_ring = self.held_ms = 0
+        self.held = ()
+
+    # What is missing
+
+    def missing(self, view: View) -> list[Missing]:
+        """The parts of this node's ranges in `view` that the data lacks."""
+        if self._missing is None or self._missing[0] is not view:
+            self._missing = view, list(self._find_missing(view))
+        return self._missing[1]
+
+    def missing_slots(self, view: View) -> Spans:
+        """As `ReplicaState.missing`."""
+        if self.ring is None:
+            return ALL_SLOTS
+        return union([(part.slots[0], part.slots[-1]) for part in self.missing(view)])
+
+    def slots_only_of(self, name: str, running: Collection[str], view: View) -> Spans:
+        """The slots that a member has in `view`, or had in the data's ring, without any running node."""
+        holders = _holders(ranges_of(view) + ranges_of(self.ring or view))
+        return union(
+            [(slots[0], slots[-1]) for slots, names in holders if name in names and names.isdisjoint(running)]
+        )
+
+    def _find_missing(self, view: View) -> Iterator[Missing]:
+        slot_of, former = view.partitioner.slot_of_position, self.ring
+        for part in view.ranges:
+            if self.me not in part.placement.all:
+                continue
+            replicas = frozenset(part.placement.all) - {self.me}
+            slots = range(slot_of(part.first), slot_of(part.last) + 1)
+            if former is None:
+                yield Missing(slots, replicas, None)
+                continue
+            first, last = bisect_left(former.bounds, part.first), bisect_left(former.bounds, part.last)
+            for before in former.ranges[first : last + 1]:
+                if self.owner not in before.placement.all:
+                    # If this node had it, and now has the data of another, that one may have this node's.
+                    formers = {self.owner if name == self.me else name for name in before.placement.all}
+                    ends = max(part.first, before.first), min(part.last, before.last)
+                    lacking = range(slot_of(ends[0]), slot_of(ends[1]) + 1)
+                    guessed = self.owner if self.me in before.placement.all else None
+                    yield Missing(lacking, replicas, frozenset(formers), guessed)

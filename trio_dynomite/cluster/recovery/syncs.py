@@ -1,0 +1,237 @@
+"""Decide which peers a node syncs with (`sync.py`), and note what it then knows of them.
+
+A neighbour is read again whenever its link, its ring or either node's view of the primaries has changed. The
+last page names the routes for which it accepts this node as primary. So a sync is also how a new primary is
+elected: it acts when it has read a majority that accepts it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+from attrs import define, field
+
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.recovery.losses import Losses
+from trio_dynomite.cluster.recovery.sources import Sources
+from trio_dynomite.cluster.recovery.sync import Sync
+from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.model import NodeState
+from trio_dynomite.protocol.calls import Settle
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.topology.spans import Spans
+
+_AGAIN_S = 1.0
+"""Between two syncs with a peer that withholds keys which this node waits for."""
+_LAST_WRITES_S = 0.5
+"""The longest wait for the last writes of a former primary."""
+
+
+@define(eq=False)
+class Syncs:
+    """The syncs of one node."""
+
+    roster: Roster
+    sources: Sources
+    horizon: Horizon
+    losses: Losses
+    has_plan: Callable[[], bool]
+    under_way: dict[str, Sync] = field(factory=dict)
+    """By the name of the peer."""
+    _again_s: float = 0.0
+    _former_primaries: list[Peer] = field(factory=list)
+    _unanswered: list[Peer] = field(factory=list)
+    """The former primaries that were asked to settle their writes."""
+    _held_until_s: float = 0.0
+
+    def __iter__(self) -> Iterator[Sync]:
+        return iter(self.under_way.values())
+
+    def __len__(self) -> int:
+        return len(self.under_way)
+
+    @property
+    def knows_formers(self) -> bool:
+        """Whether only the present and former replicas of this node's routes can have its keys."""
+        return self.has_plan() and self.roster.own.state is NodeState.NORMAL
+
+    def make(
+        self, peer: Peer, slots: list[int], on_done: Callable[[bool], None], *, is_outdated: bool = False
+    ) -> Sync:
+        """Make a sync with a connected peer."""
+        assert peer.link is not None
+        return Sync(self.roster, self.sources, self.horizon, peer, peer.link, slots, on_done, is_outdated)
+
+    def _wanted(self) -> list[Peer]:
+        """Return the peers to sync with. A drained one is read only if this node cannot do without it."""
+        awake, needs = self.roster.awake, self.roster.coordinator.failover.needs_agreement_of
+        return [peer for peer in awake if peer.needs_sync or (peer.is_drained_and_unread and needs(peer))]
+
+    def is_catching_up(self) -> bool:
+        """Whether this node reads a peer of its datacenter, or is about to."""
+        peers = [*self._wanted(), *[sync.peer for sync in self]]
+        return not all(map(self.roster.is_far, peers))
+
+    def let_finish(self, primaries: list[Peer]) -> None:
+        """Begin no sync until these primaries of the former ring use the new one, or a moment has passed.
+
+        A replica that a new primary has read drops their last writes, whose clients would get UNKNOWN."""
+        self._former_primaries = primaries
+        self._hold()
+
+    def let_settle(self, primary: Peer, spans: Spans) -> None:
+        """Like `let_finish`, until a primary from which this node takes over has settled its last writes."""
+        if primary.is_serving and self.roster.own.abilities & Ability.GUARDS:
+            self._unanswered.append(primary)
+            self.roster.broadcasts.send(primary, Settle(spans), lambda _: self._unanswered.remove(primary))
+            self._hold()
+
+    def _hold(self) -> None:
+        self._held_until_s = self.roster.turn.mono_s + min(_LAST_WRITES_S, self.roster.settings.request_s / 4)
+
+    @property
+    def is_held(self) -> bool:
+        """Whether no sync may begin."""
+        return self.roster.turn.mono_s < self._held_until_s and (
+            bool(self._unanswered)
+            or any([one.is_serving and not one.has_same_ring for one in self._former_primaries])
+        )
+
+    def tick(self) -> None:
+        """Start a sync with every serving neighbour that this node is not in sync with."""
+        if self.is_held:
+            return
+        roster, wanted = self.roster, self._wanted()
+        if roster.own.state.is_warming:
+            # Copy from the local datacenter first; little is left to fetch from others then.
+            wanted = [peer for peer in wanted if not roster.is_far(peer)] or wanted
+        for peer in wanted:
+            if peer.name not in self.under_way:
+                self._start(peer)
+        if not wanted:
+            for peer in self.to_copy():
+                if peer.name not in self.under_way:
+                    self._copy(peer)
+
+    def start_over(self) -> None:
+        """Read all peers again: this node has forgotten records that it may have got from them."""
+        for sync in self:
+            sync.void()
+        for peer in self.roster.peers.values():
+            peer.unsync()
+
+    def ask_for_withheld(self) -> None:
+        """Read the peers again that have withheld keys, after a pause."""
+        roster = self.roster
+        if not self.under_way and roster.turn.mono_s >= self._again_s:
+            self._again_s = roster.turn.mono_s + _AGAIN_S
+            for name in self.sources.withheld.keys() & roster.peers.keys():
+                self.sources.read_again(name)
+                roster.peers[name].unsync()
+
+    def copy_again(
+        self, peer: Peer, slots: list[int], then: Callable[[bool], None] = lambda complete: None
+    ) -> None:
+        """Read some slots of a peer, unless a sync with it is under way. `then` is like `Sync.on_done`."""
+        if peer.link is not None and peer.is_serving and peer.name not in self.under_way:
+
+            def done(complete: bool) -> None:
+                del self.under_way[peer.name]
+                then(complete)
+
+            sync = self.under_way[peer.name] = self.make(peer, sorted(slots), done)
+            sync.start()
+        else:
+            then(False)
+
+    def to_copy(self) -> list[Peer]:
+        """Return the connected peers that may have missing data, and that no usual sync reads.
+
+        They do not serve, as after a stop of all nodes."""
+        roster = self.roster
+        if roster.own.has_all_data or not roster.store.capabilities.is_scannable:
+            return []
+        return [
+            peer
+            for peer in roster.peers.values()
+            if peer.is_open and not peer.is_serving and self.sources.may_get_from(peer.name, roster.own.view)
+        ]
+
+    def _copy(self, peer: Peer) -> None:
+        """Read the missing slots from a peer, whichever primaries it accepts."""
+        roster, ring = self.roster, self.roster.own.view.ring
+        slots = {slot for part in self.sources.data_ring.missing(roster.own.view) for slot in part.slots}
+        if roster.own.data.is_recovering:  # the peer will count as read
+            slots |= roster.replica.own_slots()
+        roster.own.data = roster.own.data.outdated(slots)  # keys may have been deleted while it was down
+
+        def done(complete: bool) -> None:
+            ended = self.under_way.pop(peer.name)
+            if not ended.slots_left and roster.own.view.ring == ring:
+                ended.note_read()
+            if ended.records:
+                roster.log("sync.done", peer=peer.name, records=ended.records)
+
+        sync = self.under_way[peer.name] = self.make(peer, sorted(slots), done)
+        sync.start()
+
+    def _start(self, peer: Peer) -> None:
+        roster, link = self.roster, peer.link
+
+        def done(complete: bool) -> None:
+            ended = self.under_way.pop(peer.name)
+            if ended.cutoffs.dropped:
+                roster.log(
+                    "sync.dropped", peer=peer.name, records=ended.cutoffs.dropped, why="collected since"
+                )
+            if complete and peer.link is link:
+                self._learned(peer, ended)
+
+        sync = self.under_way[peer.name] = self.make(peer, self._slots_of(peer), done)
+        if self.knows_formers and roster.coordinator.table.is_changing:
+            sync.slots_a_page *= 4  # writes wait for each round trip, and a learner's slots are equal
+        if roster.own.state is NodeState.JOINING:
+            is_restored = roster.store.is_restored
+            roster.coordinator.failover.set_state(
+                NodeState.RESUMING if is_restored else NodeState.WRITES_ONLY
+            )
+        sync.start()
+
+    def _slots_of(self, peer: Peer) -> list[int]:
+        """Return the slots to copy from `peer`: after the ring has changed, all of ours that it may have.
+
+        The slots start at a different one for each peer. So each sends a part, and the rest is already there
+        when it is compared."""
+        roster = self.roster
+        if roster.own.has_all_data and not roster.coordinator.table.is_changing:
+            slots = roster.replica.slots_shared_with(peer)
+        elif self.knows_formers:
+            missing = [
+                part
+                for part in self.sources.data_ring.missing(roster.own.view)
+                if peer.name in (part.formers or ())
+            ]
+            slots = sorted(
+                roster.coordinator.table.slots_held_by(peer.name).union(*[part.slots for part in missing])
+            )
+        else:
+            slots = sorted(roster.replica.own_slots())
+        near = [name for name, other in roster.peers.items() if other.node.datacenter == peer.node.datacenter]
+        first = len(slots) * near.index(peer.name) // len(near)
+        return slots[first:] + slots[:first]
+
+    def _learned(self, peer: Peer, ended: Sync) -> None:
+        """Note that this node has all data of a peer, and which primaries that accepts."""
+        roster = self.roster
+        peer.synced, peer.token, peer.unchanged = True, ended.token or 0, frozenset()
+        peer.is_read_in_part = bool(ended.withheld)
+        if not ended.withheld:  # otherwise, the next sync may still have to drop deleted keys
+            peer.was_learned = True
+            self.losses.note_read(peer)
+        ended.note_read()
+        agreed = enumerate(ended.primaries) if ended.ring == roster.own.view.ring else ()
+        peer.agreed = frozenset(number for number, primary in agreed if primary == roster.node.name)
+        if ended.records:
+            roster.log("sync.done", peer=peer.name, records=ended.records)
+        roster.coordinator.failover.synced()

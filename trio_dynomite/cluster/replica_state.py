@@ -1,0 +1,153 @@
+"""The replica state: what a node's copy of each range is good for.
+
+    MISSING ──copied──▶ RECOVERING ──completed, recovered──▶ IN_SYNC ◀──caught_up── LAGGING
+       ▲                    ▲                                 │ │ │                    ▲
+       │                    └───────────lost_writes───────────┘ │ └──────returned──────┘
+       └───────────────────ring_changed, lacking────────────────┘
+
+`ReplicaState` is a value. Each event is a method that returns the next one, and `OwnState.data` has the
+present one. The rules, which `testing/invariants.py` asserts after every simulated turn:
+
+1. A range that the stored data lacks is MISSING until a complete copy was read, or the initial sync has found
+   that none exists. No write runs on it, since it would find its key absent.
+2. A node that serves and may have lost acknowledged writes counts for no quorum. It stays RECOVERING until
+   the replicas that it has not read are too few to have made a majority with it.
+3. A LAGGING node tells its peers so, and is primary only if no replica in sync is up.
+
+`bootstrap/` decides when the first two end, and `recovery/lag.py` the third. A node loses and misses writes
+as a whole, so only MISSING and the copy that follows it differ between its ranges.
+"""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Set
+
+from attrs import evolve, frozen
+
+from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.topology.spans import Spans, are_covered, common, union
+
+ALL_SLOTS: Spans = ((0, SLOTS - 1),)
+
+
+class RangeState(enum.IntEnum):
+    """The state of one range. Each allows what the lower ones do."""
+
+    MISSING = enum.auto()
+    """It was never copied, or was wiped. The node stores the primary's writes."""
+    RECOVERING = enum.auto()
+    """It may lack acknowledged writes. That is good enough for `DC_ONE`."""
+    LAGGING = enum.auto()
+    """It has all writes that this node has acknowledged, but has missed others. It counts for quorums."""
+    IN_SYNC = enum.auto()
+    """The node is not known to have missed anything, and is primary when its turn has come."""
+
+
+class Recovery(enum.Enum):
+    """Whether a node has the writes that it has acknowledged. In one run, it only moves down this list."""
+
+    INTACT = enum.auto()
+    """Nothing shows that it has lost any."""
+    UNDER_WAY = enum.auto()
+    """It may lack some: its data is a snapshot of a killed node, a backup, or an old copy of a disk."""
+    DONE = enum.auto()
+    """It has read enough replicas since."""
+    DONE_WITH_LOSS = enum.auto()
+    """The same, but most replicas of one of its ranges were recovering, too. Quorum writes may be lost."""
+
+
+@frozen
+class ReplicaState:
+    """The states of all ranges of one node. All spans are of slots."""
+
+    is_complete: bool = False
+    """The initial sync has ended for the present ring."""
+    missing: Spans = ALL_SLOTS
+    """What that sync must bring: the node's slots that its data lacks, or all slots if it has none."""
+    found: Spans = ()
+    """What it has read so far from complete copies."""
+    stale: frozenset[int] = frozenset()
+    """Slots whose old records may be of keys that were deleted while other nodes had these slots."""
+    learned: frozenset[int] = frozenset()
+    """Slots that the node copies before it owns them (`coordinator/moves/learning.py`)."""
+    has_unlearned: bool = False
+    """It has got other slots while it served, as after a forced change of the ring."""
+    recovery: Recovery = Recovery.INTACT
+    no_quorum: str | None = None
+    """Why the node does not count for quorums, and refuses these levels for its ranges."""
+    will_count_soon: bool = False
+    """It will count when it has read the peers that are connected now."""
+    is_lagging: bool = False
+
+    def of(self, slots: Spans) -> RangeState:
+        """Return the lowest state of these slots."""
+        if lacking := common(self.missing, slots):
+            return RangeState.RECOVERING if are_covered(lacking, [self.found]) else RangeState.MISSING
+        if self.is_recovering or self.no_quorum:
+            return RangeState.RECOVERING
+        return RangeState.LAGGING if self.is_lagging else RangeState.IN_SYNC
+
+    @property
+    def is_recovering(self) -> bool:
+        """Whether the node may lack writes that it has acknowledged."""
+        return self.recovery is Recovery.UNDER_WAY
+
+    @property
+    def has_recovered(self) -> bool:
+        """Whether it was recovering in this run, and is no more."""
+        return self.recovery in (Recovery.DONE, Recovery.DONE_WITH_LOSS)
+
+    @property
+    def has_recovered_with_loss(self) -> bool:
+        """Whether it has recovered from replicas that may all lack a quorum write."""
+        return self.recovery is Recovery.DONE_WITH_LOSS
+
+    # Ranges come and go
+
+    def lacking(self, missing: Spans) -> ReplicaState:
+        """An initial sync begins, and the data lacks these slots."""
+        return evolve(self, is_complete=False, missing=missing)
+
+    def learning(self, slots: Set[int]) -> ReplicaState:
+        """The node will get these slots."""
+        return evolve(self, learned=frozenset(slots))
+
+    def ring_changed(self, missing: Spans, gained: Set[int], *, is_serving: bool) -> ReplicaState:
+        """The node's ranges, or their replicas, have changed."""
+        has_unlearned = self.has_unlearned or (is_serving and not gained <= self.learned)
+        return evolve(self.lacking(missing).outdated(gained), has_unlearned=has_unlearned)
+
+    def outdated(self, slots: Set[int]) -> ReplicaState:
+        """Other nodes may have deleted keys of these slots without this one."""
+        return evolve(self, stale=self.stale.union(slots))
+
+    def copied(self, slots: Spans) -> ReplicaState:
+        """These slots were read from a peer that has them completely."""
+        return self if self.is_complete else evolve(self, found=union(self.found + slots))
+
+    def completed(self) -> ReplicaState:
+        """The initial sync has ended."""
+        return evolve(self, is_complete=True, missing=(), found=(), stale=frozenset(), has_unlearned=False)
+
+    # Writes are lost and found
+
+    def lost_writes(self) -> ReplicaState:
+        """The store or a peer shows that the data has gone back in time before this run."""
+        return evolve(self, recovery=Recovery.UNDER_WAY) if self.recovery is Recovery.INTACT else self
+
+    def recovered(self, *, were_most_recovering: bool) -> ReplicaState:
+        """Enough replicas were read to have all writes that the node has lost."""
+        return evolve(self, recovery=Recovery.DONE_WITH_LOSS if were_most_recovering else Recovery.DONE)
+
+    def judged(self, no_quorum: str | None, *, will_count_soon: bool) -> ReplicaState:
+        """The node counts for quorums; or it does not, for this reason."""
+        return evolve(self, no_quorum=no_quorum, will_count_soon=will_count_soon)
+
+    def returned(self) -> ReplicaState:
+        """The node was cut off or paused while others served."""
+        return evolve(self, is_lagging=True)
+
+    def caught_up(self) -> ReplicaState:
+        """It has read its neighbours since."""
+        return evolve(self, is_lagging=False)

@@ -1,0 +1,164 @@
+"""The effects that arrive on one connection: merge them, and acknowledge them in order.
+
+1. A frame is acknowledged when it is stored, and it and all earlier ones have no gaps (`gaps.py`).
+2. A frame from a node that is not primary in this node's view is rejected. If it is guarded, it is not
+   merged either.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.cluster.links.acceptor import Acceptor
+from trio_dynomite.cluster.links.joint_frames import JointFrames
+from trio_dynomite.cluster.replication.delivery import Delivery
+from trio_dynomite.cluster.replication.gaps import Gaps
+from trio_dynomite.errors import UnreadableError
+from trio_dynomite.protocol.frames import GUARDED, JOINT, NOT_AGREED
+from trio_dynomite.protocol.messages import Ack, Deltas, Effects, Gap, Guard
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.roster import Roster
+
+
+@define(eq=False, repr=False)
+class Inflow:
+    """The effects from one peer."""
+
+    roster: Roster
+    delivery: Delivery
+    acceptor: Acceptor
+    _frames: int = 0
+    """Number of received EFFECTS and RELAY frames."""
+    _acked: int = 0
+    _guard: Guard | None = None
+    """Of the next frame with effects."""
+    _gaps: Gaps = field(init=False)
+    _joint: JointFrames = field(init=False)
+    _rejected: list[int] = field(factory=list)
+    """Frames to reject in the next acknowledgement: their sender is not primary in this node's view."""
+
+    def __attrs_post_init__(self) -> None:
+        roster = self.roster
+        self._gaps = Gaps(roster.keyspace, roster.is_far(self.acceptor.peer))
+        self._joint, self.acceptor.acknowledge = JointFrames(roster.store), self._acknowledge
+
+    def on_guard(self, guard: Guard) -> None:
+        """Note what belongs to the next frame."""
+        self._guard = guard
+
+    def on_effects(self, sent: Effects) -> None:
+        """Merge a frame, or hold it until its transaction is complete."""
+        sent.guard, self._guard = self._guard, None
+        is_joint = GUARDED | JOINT <= sent.token < NOT_AGREED
+        if not is_joint and not self._joint.held:
+            self._merge(sent)
+            return
+        if gaps := self._joint.add_effects(sent, is_joint=is_joint):
+            self._ask(self._gaps.found(gaps, self._frames + 1))
+            if wholes := [key for key in gaps if key in self._joint.unfinished]:
+                self._ask(Gap(wholes))
+        self._merge_held()
+
+    def on_deltas(self, sent: Deltas) -> None:
+        """Fill gaps."""
+        if not self._joint.held:
+            self._fill(sent)
+            return
+        rest, question = self._gaps.advance(sent.deltas)
+        self._ask(question)
+        if wholes := self._joint.add_deltas(Deltas(rest), self._gaps.is_filled_by):
+            self._ask(Gap(wholes))
+        self._merge_held()
+
+    def _merge_held(self) -> None:
+        held = self._joint.take()
+        # Frames may build on elements that an earlier step has read. But deltas have the writes of frames.
+        if not any([self._is_dropped(sent) for sent in held if isinstance(sent, Effects)]):
+            held.sort(key=lambda sent: isinstance(sent, Effects))
+        for sent in held:
+            if self.acceptor.is_closed:
+                return
+            if isinstance(sent, Effects):
+                self._merge(sent)
+            else:
+                self._fill(sent)
+
+    def _is_dropped(self, sent: Effects) -> bool:
+        return GUARDED <= sent.token < NOT_AGREED and not self._counts(sent.token & JOINT - 1, sent)
+
+    def _counts(self, token: int, sent: Effects) -> bool:
+        return token in (0, self.roster.own.view_number) or self.roster.coordinator.receiver.counts(
+            token, sent.effects
+        )
+
+    def _merge(self, sent: Effects) -> None:
+        self._frames += 1
+        roster, origin, effects, token = self.roster, sent.origin, sent.effects, sent.token
+        is_guarded = GUARDED <= token < NOT_AGREED
+        if is_guarded:
+            token &= JOINT - 1
+        counts = token == roster.own.view_number or self._counts(token, sent)
+        if not counts:
+            self._rejected.append(self._frames)
+            if is_guarded:
+                self._drop()
+                return
+        gaps = roster.replica.merge_effects(origin, effects)
+        roster.coordinator.receiver.merged(origin, effects, token, relay=sent.relay)
+        if is_guarded:
+            roster.coordinator.receiver.accepted(
+                self.acceptor.peer, token, sent, has_gaps=bool(gaps) or self._gaps.are_open
+            )
+        elif counts and token:
+            roster.coordinator.receiver.accepted_unguarded(effects)
+        self._gaps.merged(effects)
+        if gaps:
+            self._ask(self._gaps.found(gaps, self._frames))
+        self.roster.unflushed_acceptors.append(self.acceptor)
+
+    def _drop(self) -> None:
+        """Do not merge a guarded frame, nor any record that fills a gap and has a part of its writes."""
+        if self._gaps.are_open:
+            self.acceptor.pipe.close("a former primary's records were expected")
+        else:
+            self._acknowledge()  # before the next question
+            self.roster.unflushed_acceptors.append(self.acceptor)
+
+    def _fill(self, sent: Deltas) -> None:
+        try:
+            self._ask(self._gaps.fill(sent.deltas, partial(self.delivery.pass_on, self.acceptor.peer)))
+        except UnreadableError as error:  # as in `Replica.merge_effects`
+            self.roster.store.abandon_turn(error)
+            raise
+        self.roster.unflushed_acceptors.append(self.acceptor)
+
+    def _ask(self, gap: Gap | None) -> None:
+        if gap is not None:
+            self.acceptor.pipe.write(gap.encoded())
+
+    def _acknowledge(self) -> None:
+        complete = self._gaps.complete_frames(self._frames)
+        if self._acked < complete and not self.roster.store.health.has_unstored:
+            self._acked = complete
+            self.acceptor.pipe.write(Ack(complete, self._rejected).encoded())
+            self._rejected = [frame for frame in self._rejected if frame > complete]
+
+    def acknowledge_again(self) -> None:
+        """Repeat the last acknowledgement, as a sign of life."""
+        self.acceptor.write(Ack(self._acked, []))
+
+    def closed(self) -> None:
+        """Drop the transactions that are not complete."""
+        self._joint.clear()
+
+    def on_late_effects(self, sent: Effects) -> None:
+        """Merge a frame that has waited until the connection has ended, unless it is guarded.
+
+        Clients have their replies, and a peer that has stopped sends no hints."""
+        if not GUARDED <= sent.token < NOT_AGREED:
+            self.roster.replica.merge_effects(sent.origin, sent.effects)
+            self.roster.coordinator.receiver.merged(sent.origin, sent.effects, 0, relay=sent.relay)
