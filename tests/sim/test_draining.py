@@ -75,10 +75,6 @@ def test_a_drain_leaves_the_new_owner_of_its_slots_with_their_keys(nodes):
     cluster.start("a2")
     cluster.wait_until(lambda: "a2" in cluster.replicas("a1", KEYS[0]))
 
-    # A drain that ends before the new owner reports its data names it, if no other node has them.
-    if nodes == "a1":
-        assert drain(cluster, 20) in ([], ["a2"])
-        cluster.wait(0.1)
     assert drain(cluster, 20) == []
     cluster.kill("a1")
     cluster.wait(3)

@@ -51,7 +51,8 @@ async def drain(
     request_s, drained_s = engine.deadlines.patience_s, (engine.turn.now_ms - engine.own.state_ms) / 1000
     # A repeated drain does not wait for a long request timeout anew.
     with trio.move_on_after(max(request_s - drained_s, min(request_s, _PATIENCE_S))):
-        while not is_drained(engine):
+        # A new owner reads this node also in STANDBY, and then reports that it has the data.
+        while not is_drained(engine) or _successors(engine, partial(_takes_over, engine)):
             await trio.sleep(_POLL_S)
     if stopping is not None:
         await _dismiss_clients(stopping, turn)
