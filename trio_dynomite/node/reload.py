@@ -56,8 +56,7 @@ def apply(server: Server, before: Settings, now: Settings) -> list[tuple[Change,
     elif not (why := members.table.why_not_relist(nodes)):
         members.table.relist(nodes)
         members.stored.keep()
-        if server.engine.roster.has_served:  # or its store may be unread; the initial sync ends with this
-            server.engine.cluster.keep()
+        server.engine.cluster.keep()
         server.settings = evolve(server.settings, nodes=now.nodes)
     names = [node.name for node in nodes]
     parts = {f"{_NODES}.{name}{key}" for name in (*listed, *names) for key in ("", ".tokens")}

@@ -21,7 +21,7 @@ from trio_dynomite.coordinator.ticker import TICK_S
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.raw import RawNode, assemble
-from trio_dynomite.server.answers.config.reload import put_in_force
+from trio_dynomite.node.reload import apply
 from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.server.server import Server
 from trio_dynomite.server.session import Session
@@ -340,7 +340,7 @@ class SimNode:
         before, self._read = self._read, self.settings
 
         def act() -> None:
-            put_in_force(self.front, before, self._read)
+            apply(self.front, before, self._read)
 
         self.turn(act)
 

@@ -196,7 +196,6 @@ def stretches(rack: Iterable[Share], layout: Layout, positions: int) -> Iterator
         first = last + 1
 
 
-slot_counts = Plan.of((), 0, spreads=True).slot_counts  # FORWARDER: slot_counts -> Plan.slot_counts
 _decoder = msgspec.msgpack.Decoder(Plan)
 
 

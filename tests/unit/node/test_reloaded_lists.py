@@ -2,17 +2,10 @@
 
 import pytest
 
-from trio_dynomite.node.reload import apply
-from trio_dynomite.testing import sim_node
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 KEYS = [f"key:{number}" for number in range(20)]
-
-
-@pytest.fixture(autouse=True)
-def with_lists(monkeypatch):  # FORWARDER: sim_node's put_in_force -> node.reload.apply
-    monkeypatch.setattr(sim_node, "put_in_force", apply)
 
 
 def members(cluster):

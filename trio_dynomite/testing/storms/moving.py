@@ -17,7 +17,7 @@ from trio_dynomite.testing.storms.growing import GrowingStorm
 from trio_dynomite.testing.storms.spanning import start_clients
 from trio_dynomite.testing.storms.storm import Storm
 from trio_dynomite.topology import changes
-from trio_dynomite.topology.plan import OWNED, Plan, Share, slot_counts
+from trio_dynomite.topology.plan import OWNED, Plan, Share
 
 _NODES_MAX = 9
 _PATIENCE_S = 60.0
@@ -192,5 +192,5 @@ class MovingStorm(GrowingStorm):
             lambda: all([node.engine.repair.handoff.is_done for node in nodes]), "handoff does not end"
         )
         for rack in self._plan.racks().values():
-            if 0 in slot_counts(rack, OWNED).values():
+            if 0 in plan.slot_counts(rack, OWNED).values():
                 self.workload.fault(f"a node has got no slots: {rack}")
