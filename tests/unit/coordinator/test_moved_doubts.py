@@ -10,7 +10,7 @@ from attrs import evolve
 
 from tests.unit.simulated.accounts import Cluster
 from trio_dynomite.config.nodes import NodeSettings
-from trio_dynomite.coordinator.moves import learning
+from trio_dynomite.coordinator.moves.last_copy import LastCopy
 from trio_dynomite.coordinator.replication.verdicts import Verdicts
 from trio_dynomite.data.effect import PUT
 from trio_dynomite.protocol.calls import KeepWrites
@@ -91,7 +91,7 @@ Change = Callable[[Cluster], None]
 def test_write_that_only_a_missing_replica_has_acknowledged_is_not_rolled_back(
     change: Change, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(learning, "why_not_take", lambda *_: "")  # as if it had looked before the faults
+    monkeypatch.setattr(LastCopy, "why_not_take", lambda *_: "")  # as if it had looked before the faults
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
     simulation.crash(second)

@@ -23,7 +23,7 @@ from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.cluster.map.discovery import UNANSWERED_SEEDS
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.recovery.data_ring import DataRing
-from trio_dynomite.coordinator.moves.last_copy import why_needed
+from trio_dynomite.coordinator.moves.last_copy import LastCopy
 from trio_dynomite.coordinator.moves.lost import force
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.coordinator.moves.voting import is_majority
@@ -33,7 +33,6 @@ from trio_dynomite.topology.plan import Plan
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.moves.proposals import Proposals
-    from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.protocol.calls import Progress
 
 _ASK_S = 0.5
@@ -46,7 +45,7 @@ class FromFile:
     roster: Roster
     members: Members
     data_ring: DataRing
-    table: RouteTable
+    last_copy: LastCopy
     proposals: Proposals
     is_wanted: bool = False
     """Whether the plan lacks it."""
@@ -172,9 +171,7 @@ class FromFile:
     def _note_needed(self, down: list[str]) -> None:
         roster, before = self.roster, self.needed
         can_copy = roster.store.capabilities.is_scannable
-        self.needed = [
-            name for name in down if can_copy and why_needed(self.roster, self.members, self.table, name)
-        ]
+        self.needed = [name for name in down if can_copy and self.last_copy.why_needed(name)]
         if self.needed and self.needed != before:
             roster.log("data.unread", peers=self.needed)
 

@@ -15,11 +15,10 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.recovery.sync import Sync
 from trio_dynomite.cluster.recovery.syncs import Syncs
 from trio_dynomite.cluster.recovery.unsaved import Unsaved
-from trio_dynomite.coordinator.moves.last_copy import why_not_take
+from trio_dynomite.coordinator.moves.last_copy import LastCopy
 from trio_dynomite.model import NodeState
 
 if TYPE_CHECKING:
@@ -44,7 +43,7 @@ class Learning:
     """The slots that one node learns, and the learners of its routes."""
 
     roster: Roster
-    members: Members
+    last_copy: LastCopy
     syncs: Syncs
     unsaved: Unsaved
     table: RouteTable
@@ -80,7 +79,7 @@ class Learning:
     @property
     def obstacle(self) -> str:
         """Why this node cannot copy its slots, or must not own them yet."""
-        return self._obstacle or why_not_take(self.roster, self.members, self.table)
+        return self._obstacle or self.last_copy.why_not_take()
 
     @property
     def has_copied(self) -> bool:
@@ -88,7 +87,7 @@ class Learning:
         if not self.slots or not self.roster.store.capabilities.is_scannable:
             return True
         is_saved = self.unsaved.save is None or self.slots <= self._saved
-        return self._is_current and is_saved and not why_not_take(self.roster, self.members, self.table)
+        return self._is_current and is_saved and not self.last_copy.why_not_take()
 
     def follow(self, moves: list[Move]) -> None:
         """Take the moves of a new plan or ring."""

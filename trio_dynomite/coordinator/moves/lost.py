@@ -20,7 +20,7 @@ from attrs import define, field
 from msgspec.structs import replace
 
 from trio_dynomite.cluster.map.members import Members
-from trio_dynomite.coordinator.moves.last_copy import why_needed
+from trio_dynomite.coordinator.moves.last_copy import LastCopy
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.coordinator.moves.voting import is_majority
 from trio_dynomite.model import NodeState
@@ -29,7 +29,6 @@ from trio_dynomite.topology import changes
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.moves.proposals import Proposals
-    from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.protocol.calls import Progress
     from trio_dynomite.topology.plan import Plan
 
@@ -53,7 +52,7 @@ class LostNodes:
 
     roster: Roster
     members: Members
-    table: RouteTable
+    last_copy: LastCopy
     proposals: Proposals
     waiting: list[tuple[str, float, Done]] = field(factory=list)
     """Members that leave, each with the time at which its reply is due."""
@@ -66,7 +65,7 @@ class LostNodes:
     def _decide(self, name: str, done: Done, accepts_loss: bool, answers: dict[str, Progress]) -> None:
         roster, admission, base = self.roster, self.members.admission, self.proposals.current()
         needed, voters = (
-            why_needed(roster, self.members, self.table, name),
+            self.last_copy.why_needed(name),
             self.proposals.voting.voters(base),
         )
         if refusal := admission.why_keep(name):

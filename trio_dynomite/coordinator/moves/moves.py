@@ -18,7 +18,7 @@ from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.coordinator.moves.from_file import FromFile
-from trio_dynomite.coordinator.moves.last_copy import or_give_up, why_needed
+from trio_dynomite.coordinator.moves.last_copy import LastCopy
 from trio_dynomite.coordinator.moves.learning import Learning
 from trio_dynomite.coordinator.moves.lost import LostNodes
 from trio_dynomite.coordinator.moves.proposals import Proposal, Proposals, why_no_majority
@@ -51,6 +51,7 @@ class Moves:
     on_plan: Callable[[], None] = lambda: None
     """Called after a change of the plan or the members."""
     members: Members = field(init=False)
+    last_copy: LastCopy = field(init=False)
     learning: Learning = field(init=False)
     voting: Voting = field(init=False)
     proposals: Proposals = field(init=False)
@@ -75,11 +76,12 @@ class Moves:
     def __attrs_post_init__(self) -> None:
         roster, cluster = self.roster, self.cluster
         members = self.members = cluster.members
-        self.learning = Learning(roster, members, cluster.syncs, cluster.unsaved, self.table)
+        self.last_copy = LastCopy(roster, members, cluster.runs, self.table)
+        self.learning = Learning(roster, self.last_copy, cluster.syncs, cluster.unsaved, self.table)
         self.voting = Voting(roster, cluster.members)
         self.proposals = Proposals(roster, members, cluster.identity, self.voting, self.progress)
-        self.from_file = FromFile(roster, members, cluster.data_ring, self.table, self.proposals)
-        self.lost = LostNodes(roster, members, self.table, self.proposals)
+        self.from_file = FromFile(roster, members, cluster.data_ring, self.last_copy, self.proposals)
+        self.lost = LostNodes(roster, members, self.last_copy, self.proposals)
         roster.broadcasts.listen(AskProgress, lambda call: self.progress())
 
     @property
@@ -238,7 +240,7 @@ class Moves:
         if (following := step.plan) is None:
             self.obstacle = step.obstacle
         elif reason := self._why_not_without(down, following):
-            self.obstacle = f"{reason}, {or_give_up(self.members)}"
+            self.obstacle = f"{reason}, {self.last_copy.or_give_up()}"
         else:
             gone = sorted(down - {share.name for share in following.shares})
             self._propose(plan, self._forgetting(gone, following))
@@ -248,9 +250,7 @@ class Moves:
         losers = [one.name for one in following.shares if one.name in down and one.former != one.tokens]
         if not self.roster.store.capabilities.is_scannable:  # nothing is copied anyway
             return ""
-        return next(
-            filter(None, [why_needed(self.roster, self.members, self.table, name) for name in losers]), ""
-        )
+        return next(filter(None, [self.last_copy.why_needed(name) for name in losers]), "")
 
     def _propose(self, plan: Plan, following: Plan) -> None:
         def done(has_won: bool) -> None:
