@@ -22,7 +22,6 @@ class Identity:
 
     name: str
     run: int = 0
-    """0: this node sends no identity."""
     data: int = 0
     founders: Founders = frozenset()
     durable_nodes: Collection[str] = ()

@@ -64,7 +64,7 @@ def presume_ranges(sources: Sources, store: Store, view: View) -> None:
     data_ring, me = sources.data_ring, view.nodes[sources.data_ring.me]
     own = {slot for part in data_ring.missing(view) for slot in part.slots}
     if own.issuperset([slot for slot, records in enumerate(store.records) if len(records)]):
-        data_ring.presume(view)
+        data_ring.complete(view)
         return
     for node in view.nodes.values():
         if node is not me and (node.datacenter, node.rack) == (me.datacenter, me.rack):

@@ -451,7 +451,7 @@ class Slots(Message):
     primaries: list[str]
     ring: int
     unknown_until: bytes = b""
-    """If the asking node joined while this one served, the packed timestamp of that."""
+    """Only 0.3.0 sends it, and repeats it in `latecomers`."""
     named: tuple[NamedSlot, ...] = ()
     """Slots of this page that differ, and of which it has nothing."""
     withheld: tuple[int, ...] = ()
@@ -459,17 +459,17 @@ class Slots(Message):
     parts: tuple[tuple[int, int], ...] = ()
     """Named slots that are huge, with their numbers of parts. Needs `Ability.PARTS`."""
     latecomers: tuple[tuple[str, bytes], ...] = ()
-    """`unknown_until` of each member that has one (`recovery/horizon.py`)."""
+    """Their names, each with its packed timestamp (`recovery/horizon.py`)."""
     equal_cutoffs: tuple[tuple[bytes, list[int]], ...] = ()
     """Packed cutoffs, each with the equal slots of this page that have it. Only after `wants_cutoffs`."""
     former_ranges: tuple[FormerRange, ...] = ()
     """Only 0.3.0 uses it."""
     is_no_source: bool = False
-    """The sender has lost the data of its former ranges, or its data began after them."""
-    held: tuple[tuple[int, int], ...] | None = None
+    """The sender's data has no ring."""
+    held: tuple[tuple[int, int], ...] = ()
     """The slots that the sender has completely, as first and last ones. Older versions do not tell."""
     held_ms: int = 0
-    """Since when its data has had its ring; 0 without one."""
+    """Only 0.3.0 uses it."""
 
 
 # Forwarded requests

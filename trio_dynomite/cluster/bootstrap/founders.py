@@ -30,11 +30,7 @@ class ClusterId:
 
     def join(self, founders: Founders) -> None:
         """Adopt the founders of another node of the cluster, if they are the ones that all nodes adopt."""
-        if (
-            self.identity.run
-            and founders
-            and (not self.identity.founders or sorted(founders) < sorted(self.identity.founders))
-        ):
+        if founders and (not self.identity.founders or sorted(founders) < sorted(self.identity.founders)):
             self.identity.founders = founders
             self.keep()
             self.members.stored.keep()
@@ -42,7 +38,7 @@ class ClusterId:
 
     def tick(self) -> None:
         """Found the cluster when a majority of its nodes is connected."""
-        voices = self._voices() if self.identity.run and not self.identity.founders else None
+        voices = self._voices() if not self.identity.founders else None
         if not voices:
             self._met_s = None
             return

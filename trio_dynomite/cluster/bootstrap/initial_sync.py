@@ -138,7 +138,7 @@ class InitialSync:
         self.losses.begin_serving(self.sources, missing)
         if not roster.has_served:
             self.partitions.note_minority()
-        data_ring.complete(own.view, roster.turn.now_ms, is_guess=is_guess, began_ms=began_ms)
+        data_ring.complete(own.view, is_guess=is_guess, began_ms=began_ms)
         self.sources.complete()
         self.quorum_check.check()
         self.keep()

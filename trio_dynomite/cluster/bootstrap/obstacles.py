@@ -63,8 +63,8 @@ class Obstacles:
             formers -= {part.guessed}
         if not formers:
             return f"this node has the data of {part.guessed}, which has no records of them"
-        sources = (formers & read) - self.sources.useless
-        is_lacking = not sources or self._must_find(part)
+        sources = (formers & read) - self.sources.empty
+        is_lacking = not (sources and self._is_found(part))
         reason = self._why_moved(sorted(formers - read)) if is_lacking else ""
         return reason or self._why_handed_over(part, formers, sources)
 
@@ -146,7 +146,7 @@ class Obstacles:
 
     def _why_others_lack(self, part: Missing, read: set[str]) -> str:
         """Why an empty node must not serve a range that nodes with data lack. They would trust it."""
-        sources = read - self.sources.useless
+        sources = read - self.sources.empty
         if not self._must_find(part):
             return ""
         replicas = [self.roster.peers[name] for name in sorted(part.replicas & sources)]
@@ -157,5 +157,9 @@ class Obstacles:
     def _must_find(self, part: Missing) -> bool:
         """Whether a complete copy is still needed. A node that keeps no data goes on unattended."""
         is_careful = self.identity.is_durable or self.data_ring.may_predate_moves
+        return is_careful and not self._is_found(part)
+
+    def _is_found(self, part: Missing) -> bool:
+        """Whether it was complete here or at a peer that was read, or its loss was accepted."""
         known = [self.data_ring.held, self.roster.own.data.found, self.sources.given_up]
-        return is_careful and not are_covered(((part.slots[0], part.slots[-1]),), known)
+        return are_covered(((part.slots[0], part.slots[-1]),), known)

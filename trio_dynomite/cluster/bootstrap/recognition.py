@@ -123,7 +123,7 @@ class Recognition:
 
     def _why_second(self, name: str, peer: Peer | None, run: int, *, is_expected: bool) -> Refuse | None:
         """Why another process is the node `name`; None if this one can be."""
-        if not run or not self.identity.run:
+        if not run:
             return None
         if name == self.roster.node.name and run != self.identity.run:
             node = self.roster.node

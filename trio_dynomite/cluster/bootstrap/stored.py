@@ -55,10 +55,9 @@ class StoredState:
         self.horizon.recall(kept.get("unknown_until", {}).items())
         members.discovery.seeds.recall(() if is_copy else kept.get("seeds", ()))
         members.stored.begin(had_no_seeds="awaited" in kept)
-        if self.identity.run:
-            self.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
-            if store.start.has_lost_data:
-                self.runs.since_ms = since_ms_of(store.last_members) if store.last_members else 0
+        self.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
+        if store.start.has_lost_data:
+            self.runs.since_ms = since_ms_of(store.last_members) if store.last_members else 0
         ranges = kept.get("holdings")
         if is_copy:  # it needs no former replica, and its new peers must not seem to be older
             ranges = ranges | {"began_ms": 0} if ranges and members.stored.last_ring.has_other_slots else None
@@ -70,12 +69,11 @@ class StoredState:
 
     def _read_ids(self, kept: dict[str, Any], *, is_copy: bool, is_own: bool) -> None:
         identity, store = self.identity, self.roster.store
-        if identity.run:
-            identity.founders = frozenset(() if is_copy else kept["founders"])
-            if self.members.table.has_seeds and store.last_members and not identity.founders:
-                # The members can outlive the data. Without their id, they could get into another cluster.
-                identity.founders = frozenset(founders_of(store.last_members, self.roster.settings.cluster))
-            identity.data = kept["data"] if is_own else identity.run
+        identity.founders = frozenset(() if is_copy else kept["founders"])
+        if self.members.table.has_seeds and store.last_members and not identity.founders:
+            # The members can outlive the data. Without their id, they could get into another cluster.
+            identity.founders = frozenset(founders_of(store.last_members, self.roster.settings.cluster))
+        identity.data = kept["data"] if is_own else identity.run
         self._kept_loss = kept.get("last_loss", 0)
         identity.is_upgraded = legacy.is_upgraded(kept, store)
 
@@ -108,7 +106,7 @@ class StoredState:
             stored["last_loss"] = self.last_loss
         if store.capabilities.is_scannable:
             stored |= self._about_data()
-        if identity.run and (encoded := msgspec.msgpack.encode(stored)) != store.metadata.identity:
+        if (encoded := msgspec.msgpack.encode(stored)) != store.metadata.identity:
             store.metadata.keep_identity(encoded)
         self.members.stored.keep_age()
 

@@ -43,11 +43,9 @@ class Handshake:
     histories: Histories
     losses: Losses
 
-    def claim(self, caller: Peer | None = None, *, callee: str | None = None) -> list[Any] | None:
-        """The identity for a call to `callee`, or for the answer to a caller; None if none is sent."""
+    def claim(self, caller: Peer | None = None, *, callee: str | None = None) -> list[Any]:
+        """The identity for a call to `callee`, or for the answer to a caller."""
         ids = self.identity
-        if not ids.run:
-            return None
         expects = None if callee is None else self.recognition.expectation(callee)
         return Claim(ids.run, ids.data, ids.founders, self.histories.own(caller, callee), expects).packed()
 
@@ -130,7 +128,7 @@ class Handshake:
         )
         return next((reason for reason in reasons if reason is not None), None)
 
-    def welcome(self, peer: Peer, claim: Claim) -> list[Any] | None:
+    def welcome(self, peer: Peer, claim: Claim) -> list[Any]:
         """Accept the identity of a caller, and return the one for the answer."""
         self.cluster_id.join(claim.founders)
         if claim.history is not None:

@@ -167,8 +167,8 @@ class Common:
 
     def _sent(self, then: Callable[[], None] = lambda: None, *, is_data: bool) -> None:
         """Note who has missed data. A peer that has not answered is not up, or gets everything anew."""
-        for peer in self.broadcasts.neighbours.peers.values():
-            peer.lacks_libraries |= is_data and not peer.is_up
+        for peer in self.broadcasts.neighbours.peers.values() if is_data else ():
+            peer.lacks_libraries |= not peer.is_up
         then()
 
     def send_ahead(self, topic: bytes, message: Entries) -> None:

@@ -83,12 +83,8 @@ class DataRing:
     """The slots that the data has completely: those of `ring`, and former ones until they are handed over."""
     former_ring: View | None = None
     """`ring` at the start."""
-    held_ms: int = 0
-    """Since when the data has had `ring`; 0 without one."""
     began_ms: int = 0
     """`Runs.since_ms` when the node began to serve without a ring, until it has met all others."""
-    first_ring: int = 0
-    """The number of `ring`, if the data began empty with it, and has nothing of the rings before."""
     is_guess: bool = False
     """The node may be wiped or restored: it has begun `ring` without seeds that it still lacks."""
     may_predate_moves: bool = False
@@ -112,16 +108,10 @@ class DataRing:
         if "ring" in stored and not store.is_superseded:
             self.owner, self.ring, self._missing = stored["owner"], _ring_of(stored, view), None
             self.former_ring, self.is_guess = self.ring, stored.get("is_guess", False)
-            self.began_ms, self.held_ms = stored.get("began_ms", 0), stored.get("held_ms", 0)
-            self.first_ring = stored.get("first_ring", 0)
+            self.began_ms = stored.get("began_ms", 0)
             self.may_predate_moves = store.start.may_lack_writes or stored.get("may_predate_moves", False)
             self.may_predate_moves |= self.owner == self.me and self.syncs < self.saved_syncs
             self.held = union(stored.get("held", _slots_of(self.owner, self.ring)))
-
-    def presume(self, view: View) -> None:
-        """Take data that names no ring to have this one. It cannot tell which empty ranges it had before."""
-        self._hold(view)
-        self.first_ring = view.ring
 
     def remember(self, last_members: bytes, cluster: str, view: View) -> None:
         """Note the ring of data that was lost, unless it had a plan."""
@@ -138,10 +128,8 @@ class DataRing:
             return {}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         unsure = {"is_guess": self.is_guess, "may_predate_moves": self.may_predate_moves}
-        origin = {"began_ms": self.began_ms, "first_ring": self.first_ring, "syncs": self.syncs}
-        return (
-            unsure | origin | {"owner": self.owner, "ring": ring, "held": self.held, "held_ms": self.held_ms}
-        )
+        origin = {"began_ms": self.began_ms, "syncs": self.syncs}
+        return unsure | origin | {"owner": self.owner, "ring": ring, "held": self.held}
 
     # What peers show
 
@@ -161,25 +149,12 @@ class DataRing:
         """Note that the data is not from before a change of the ring."""
         self.may_predate_moves = False
 
-    def is_no_source(self, ring: int) -> bool:
-        """Whether a node with this ring must not rely on this one for the ranges of a former ring."""
-        return self.ring is None or ring == self.first_ring != 0
-
     # Copying
 
-    def complete(self, view: View, now_ms: int, *, is_guess: bool = False, began_ms: int = 0) -> None:
+    def complete(self, view: View, *, is_guess: bool = False, began_ms: int = 0) -> None:
         """Note that the data has all of this node's ranges in `view`. The keywords are as the fields."""
         self.is_guess, self.began_ms = self.is_guess or is_guess, began_ms or self.began_ms
         self.syncs = max(self.syncs, self.saved_syncs) + 1
-        if self.ring is None or self.ring.ring != view.ring:
-            self.held_ms = now_ms
-        if self.ring is None:
-            self.first_ring, self.held = view.ring, ()
-        elif view.ring != self.first_ring:
-            self.first_ring = 0
-        self._hold(view)
-
-    def _hold(self, view: View) -> None:
         self.owner, self.ring, self._missing = self.me, view, None
         self.held = union(self.held + _slots_of(self.me, view))
 
@@ -194,7 +169,7 @@ class DataRing:
     def take_back(self) -> None:
         """Note that the data has no range completely after all."""
         self.ring = self.former_ring = self._missing = None
-        self.began_ms = self.first_ring = self.held_ms = 0
+        self.began_ms = 0
         self.held = ()
 
     # What is missing

@@ -87,9 +87,7 @@ class RecordServer:
             self.on_sync(asked)
         else:
             page.latecomers = tuple(self.horizon.latecomers())
-            page.unknown_until = dict(page.latecomers).get(self.acceptor.peer.name, b"")
-            page.held, page.held_ms = self.data_ring.held, self.data_ring.held_ms
-            page.is_no_source = self.data_ring.is_no_source(self.acceptor.peer.ring)
+            page.held, page.is_no_source = self.data_ring.held, self.data_ring.ring is None
             self.acceptor.peer.synced_view = self.roster.own.view_number
             self.roster.coordinator.unsettled.hold_page(
                 self.acceptor.peer,

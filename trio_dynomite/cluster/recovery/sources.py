@@ -24,8 +24,8 @@ class Sources:
     """Peers that this node has copied from since its ring last changed."""
     withheld: dict[str, set[int]] = field(factory=dict)
     """For some of them, the slots that they have not sent completely, because of writes in doubt."""
-    useless: set[str] = field(factory=set)
-    """Those that lacked their former ranges."""
+    empty: set[str] = field(factory=set)
+    """Those whose data had no ring, so that they cannot have handed anything over."""
     given_up: Spans = ()
     """The slots whose loss an operator has accepted since the last initial sync."""
     possible_owners: set[str] = field(factory=set)
@@ -68,13 +68,9 @@ class Sources:
             self.seen_with_keys.add(name)
         self.is_wiped |= knows_lost_run and name in self.seen_with_keys
 
-    def note_page(self, name: str, held_ms: int, *, is_no_source: bool) -> None:
-        """Note whether a peer should have its former ranges.
-
-        After an undone edit, a backup has the same first ring as data that has just begun. But it is older
-        than the edit."""
-        predates_edit = not self.data_ring.first_ring and 0 < held_ms < self.data_ring.held_ms
-        (self.useless.add if is_no_source and not predates_edit else self.useless.discard)(name)
+    def note_page(self, name: str, *, has_ring: bool) -> None:
+        """Note what a peer says of its data in a sync."""
+        (self.empty.discard if has_ring else self.empty.add)(name)
 
     def note_read(self, name: str, withheld: set[int]) -> None:
         """Note a complete sync with a peer."""

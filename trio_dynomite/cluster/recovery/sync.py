@@ -78,8 +78,9 @@ class Sync:
     cutoffs: PeerHorizon = field(init=False)
     _is_peer_recovering: bool = False
     """At the last question."""
-    _asked: tuple[dict[int, int], bool] = field(factory=lambda: ({}, False))
-    """The digests of the last question if it wanted cutoffs, and whether they are mixed."""
+    _asked: dict[int, int] = field(factory=dict)
+    """The digests of the last question, if it wanted cutoffs."""
+    _is_mixed: bool = False
     _named: list[NamedSlot] = field(factory=list)
     """Slots that differ, and whose keys are compared before the next slots."""
     _named_a_page: int = SLOTS_A_PAGE // 8
@@ -159,7 +160,7 @@ class Sync:
         digests = self.roster.store.slot_digests(slots, is_mixed=is_mixed)
         is_part = self._parts is not None
         wants = not known and self.cutoffs.is_wanted
-        self._asked = (dict(zip(slots, digests, strict=True)) if wants else {}), is_mixed
+        self._asked, self._is_mixed = (dict(zip(slots, digests, strict=True)) if wants else {}), is_mixed
         self.link.sync(
             slots, digests, self._answered, known, is_mixed=is_mixed, is_part=is_part, wants_cutoffs=wants
         )
@@ -173,17 +174,16 @@ class Sync:
             self._fail()
             return
         self.token, self.primaries, self.ring = page.view_number, page.primaries, page.ring
-        self.horizon.hear([(self.roster.node.name, page.unknown_until), *page.latecomers])
+        self.horizon.hear(page.latecomers)
         if page.withheld:  # during a change of the ring, the peer names those of all its routes
             self.withheld.update(set(page.withheld).intersection(self.slots))
-        self.sources.note_page(self.peer.name, page.held_ms, is_no_source=page.is_no_source)
-        if page.held is not None:
-            self._held = common(self._held, page.held)
+        self.sources.note_page(self.peer.name, has_ring=not page.is_no_source)
+        self._held = common(self._held, page.held)
         if self._parts is not None:
             self._learn_part(page, self._parts.slot)
             return
         for cutoff, slots in page.equal_cutoffs:
-            self.cutoffs.take_equal(unpack(cutoff), slots, self._asked[0], is_mixed=self._asked[1])
+            self.cutoffs.take_equal(unpack(cutoff), slots, self._asked, is_mixed=self._is_mixed)
         self._learn_page(page)
 
     def _learn_page(self, page: Slots) -> None:
