@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from trio_dynomite import __version__
 from trio_dynomite.admin.reports import FRESH_S, Received
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.server.report.report import PeerProgress, Report
 from trio_dynomite.server.statistics.history import POINTS, STEP_S
 
@@ -106,7 +106,7 @@ def _seen(server: Server, node: Node, heard: Received | None) -> dict[str, Any]:
         "state": None if state is NodeState.UNKNOWN else state.name,
         "since": since_ms / 1000,
         "reason": reason,
-        "stores": not (engine.own.handicap if peer is None else peer.handicap) & Ability.NO_ACKS,
+        "stores": not (engine.own.handicap if peer is None else peer.handicap) & Condition.NO_ACKS,
         "heard_seconds": None if heard is None else round(max(0.0, engine.turn.mono_s - heard.when_s), 1),
     }
 

@@ -21,7 +21,7 @@ from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.liveness.settings import RosterSettings
 from trio_dynomite.cluster.replication.replica import Replica
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.store import Store
 from trio_dynomite.turn import Turn
@@ -80,9 +80,9 @@ class Roster:
 
     def are_in_order(self, node_id: int) -> bool:
         """As in `Conflicts`. A peer that has not connected in this run is taken to write like this node."""
-        return bool(self.own.abilities & Ability.ONLY_QUORUMS) and any(
+        return bool(self.own.flags & Condition.ONLY_QUORUMS) and any(
             [
-                peer.abilities & Ability.ONLY_QUORUMS or not peer.abilities
+                peer.flags & Condition.ONLY_QUORUMS or not peer.flags
                 for peer in self.peers.values()
                 if peer.node.id == node_id and not self.is_far(peer)
             ]

@@ -213,7 +213,7 @@ def _add_loans(engine: Engine) -> None:
     spanning = Spanning(router, engine.roster, engine.load, borrower, engine.parking)
     lender = engine.walker.surveyor.lender = Lender(post, recalls, engine.disk)
     router.loans = Loans(spanning, borrower, lender, recalls)
-    engine.own.abilities |= Ability.LOANS | LOANS_IN_USE
+    engine.own.flags |= Ability.LOANS | LOANS_IN_USE
     engine.calls.lent_among = recalls.lent_among
     engine.quorums.on_loan = recalls.read_again
     blocking.when_free, blocking.is_for_borrower = recalls.when_free, spanning.is_for_borrower

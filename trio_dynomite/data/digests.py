@@ -6,7 +6,7 @@ all 96 bits of a timestamp and all 64 of its factor have an effect. The digest t
 hash of the sum, and misses a difference with a chance of about 2**-64.
 
 Versions before 0.3.0 have stored only the lowest 64 bits of each slot's sum. Until a node has recomputed
-these (`Ability.SHORT_SUMS`), its slots are compared by those bits, the **truncated** digest. It has 16 bits
+these (`Condition.SHORT_SUMS`), its slots are compared by those bits, the **truncated** digest. It has 16 bits
 of a timestamp's milliseconds, and misses about one write in 4000.
 
 WATCH compares 63 bits of a key's digest.

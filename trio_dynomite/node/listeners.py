@@ -84,7 +84,7 @@ class Listeners:
         accept_of_shard = partial(self._accept_client, of_shard=True)
         add(self.shards, ports, accept_of_shard, _PLAIN_REDIS, is_tls=is_tls)
         if self.shards:
-            server.engine.own.abilities |= Ability.SHARDS
+            server.engine.own.flags |= Ability.SHARDS
         is_tls = "sentinel_port" in instead
         add(self.clients, (own.sentinel_port, 0), self._accept_sentinel, _PLAIN_REDIS, is_tls=is_tls)
         if own.memcached_port or own.memcached_tls_port:
@@ -108,7 +108,7 @@ class Listeners:
                 listener.open()
             for listener in self.shards:
                 if why := listener.open_if_free():
-                    self.server.engine.own.abilities &= ~Ability.SHARDS
+                    self.server.engine.own.flags &= ~Ability.SHARDS
                     self.server.troubles.reasons["shard_port_closed"] = partial(str, why)
                     log.warning("cluster clients are served at client_port: set shard_port", reason=why)
             task_status.started()

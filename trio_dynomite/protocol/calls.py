@@ -354,7 +354,7 @@ class Branch(Fields):
 
 
 class Compare(NodeCall):
-    """A step of anti-entropy on slots. Its digests are truncated while a node has `Ability.SHORT_SUMS`."""
+    """A step of anti-entropy on slots. Its digests are truncated while a node has `Condition.SHORT_SUMS`."""
 
     is_mixed: ClassVar[bool] = False
 

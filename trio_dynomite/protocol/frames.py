@@ -53,11 +53,11 @@ _TOKEN = 4
 
 
 class Ability(enum.IntEnum):
-    """The bits of a node's report, beside `BASELINE`. A peer that has not reported yet has none.
+    """What a node can do. That depends on its engine, its settings or its version.
 
-    They are combined as plain numbers: operations on an `IntFlag` run in Python."""
+    These bits, `BASELINE` and those of `Condition` are the flags of its report. They are combined as plain
+    numbers: operations on an `IntFlag` run in Python."""
 
-    # What the node can do. That depends on its engine, its settings or its version.
     SHARDS = 4  # the node listens at its `shard_port`; no frame depends on it
     GUARDS = 8192  # guarded frames, and the calls that end a doubt; all nodes of a cluster or none
     PARTS = 1 << 19  # the node compares a huge slot part by part
@@ -65,7 +65,10 @@ class Ability(enum.IntEnum):
     LOANS = 1 << 21  # loans, and requests on keys of several primaries; all nodes of a cluster or none
     SMALL_KEYS = 1 << 25  # its strings take the memory that they take in the native core
 
-    # Its status, which changes while it runs.
+
+class Condition(enum.IntEnum):
+    """The flags of a node's report that change while it runs."""
+
     NO_QUORUM = 8  # the node may lack acknowledged writes, and must not count for quorums
     CATCHING_UP = 16  # beside NO_QUORUM: it will count soon, so requests wait for it
     COPIES = 32  # the node has yet to copy new slots or missed writes: as a primary, it would let writes wait
@@ -82,7 +85,7 @@ class Ability(enum.IntEnum):
     WAS_ALONE = 1 << 30  # the node may have taken writes without most of their local replicas
 
 
-HANDICAPS = int(Ability.LOW_MEMORY | Ability.NO_WRITES | Ability.NO_ACKS)
+HANDICAPS = int(Condition.LOW_MEMORY | Condition.NO_WRITES | Condition.NO_ACKS)
 """The flags of a node that cannot write everything. It reports one: the larger, the less it can."""
 BASELINE = sum([1 << bit for bit in (0, 1, 6, 10, 12, 15, 23, 24, 28, 29)])
 """The bits that every node of 0.3.0 reports, and still tests in its peers: groups, databases, passing over

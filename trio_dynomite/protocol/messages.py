@@ -151,8 +151,8 @@ class Report(Message):
     view_number: int
     ring: int
     has_all_data: bool
-    abilities: int = 0
-    """See `frames.Ability`."""
+    flags: int = 0
+    """See `frames.Ability` and `frames.Condition`."""
     steady_ms: int | None = None
 
 
@@ -211,7 +211,7 @@ class Hello(Message):
     ring: int
     has_all_data: bool
     member: bytes | None = None
-    abilities: int = 0
+    flags: int = 0
     steady_ms: int | None = None
     identity: Any = None
 
@@ -226,7 +226,7 @@ class Welcome(Message):
     view_number: int
     ring: int
     has_all_data: bool
-    abilities: int = 0
+    flags: int = 0
     steady_ms: int | None = None
     identity: Any = None
 
@@ -421,7 +421,7 @@ class SyncSlots(Message):
     slots: list[int]
     digests: list[int]
     is_mixed: bool = False
-    """Otherwise they are truncated, since one of the nodes has `Ability.SHORT_SUMS`."""
+    """Otherwise they are truncated, since one of the nodes has `Condition.SHORT_SUMS`."""
     known: tuple[KnownKeys, ...] = ()
     """For each slot, if these were named."""
     is_part: bool = False

@@ -390,7 +390,7 @@ def native_server(server: Server) -> NativeServer | None:
     native = NativeServer(core, server, Bundles(core, engine.forwarder, engine.quorums))
     core.when_here, core.when_writable, core.is_wary = native.when_here, store.when_writable, store.is_wary
     engine.serving.bundles = native.for_groups
-    engine.own.abilities |= int(Ability.ANY_GROUPS)
+    engine.own.flags |= int(Ability.ANY_GROUPS)
     return native
 
 

@@ -57,7 +57,7 @@ class Shares:
         """Note if the primaries have changed."""
         engine = self.engine
         view = engine.own.view.ring, engine.own.view_number
-        if view == self._view or not (engine.own.abilities & Ability.SHARDS and self.has_slots):
+        if view == self._view or not (engine.own.flags & Ability.SHARDS and self.has_slots):
             return
         self._view, routes = view, engine.table.routes
         if self._layout.own:

@@ -30,7 +30,7 @@ def listening() -> Cluster:
     """A cluster whose nodes listen at their shard ports."""
     cluster = Cluster()
     for server in cluster.servers.values():
-        server.engine.own.abilities |= Ability.SHARDS
+        server.engine.own.flags |= Ability.SHARDS
     cluster.pass_time(1)
     return cluster
 
@@ -169,7 +169,7 @@ def test_a_node_is_a_replica_of_one_shard(cluster: Cluster) -> None:
 def test_a_primary_without_a_shard_port_is_not_listed_as_a_replica(without: int) -> None:
     cluster = Cluster()
     for name in {*cluster.names} - {cluster.names[without]}:
-        cluster.servers[name].engine.own.abilities |= Ability.SHARDS
+        cluster.servers[name].engine.own.flags |= Ability.SHARDS
     cluster.pass_time(1)
 
     ranges = ask(cluster.client(cluster.names[0]), "CLUSTER", "SLOTS")

@@ -13,11 +13,11 @@ from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.liveness.timekeeper import Timekeeper
 from trio_dynomite.cluster.recovery.syncs import Syncs
 from trio_dynomite.cluster.roster import Roster
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.protocol.messages import Accepts, Report
 
-_LACKS_WRITES = int(Ability.LACKS_WRITES)
-_NO_NEED = int(Ability.NO_NEED)
+_LACKS_WRITES = int(Condition.LACKS_WRITES)
+_NO_NEED = int(Condition.NO_NEED)
 
 
 @define(eq=False)
@@ -44,7 +44,7 @@ class Heartbeats:
                 link.ping()
 
     def _may_sleep(self, peer: Peer) -> bool:
-        if self.roster.neighbours.needs(peer) or not peer.abilities & _NO_NEED or peer.hints:
+        if self.roster.neighbours.needs(peer) or not peer.flags & _NO_NEED or peer.hints:
             return False
         return (
             peer.has_sent_common
@@ -62,10 +62,10 @@ class Heartbeats:
         """Return this node's report to a peer."""
         report = self.roster.own.report(self.roster.turn)
         if not self.roster.neighbours.needs(peer):
-            report.abilities |= _NO_NEED
+            report.flags |= _NO_NEED
         sync = self.syncs.under_way.get(peer.name)
         if sync is not None and sync.has_differences:
-            report.abilities |= _LACKS_WRITES
+            report.flags |= _LACKS_WRITES
         return report
 
     def hear(self, peer: Peer, report: Report, accepts: Accepts = (), *, asked_s: float = -inf) -> None:
@@ -73,13 +73,13 @@ class Heartbeats:
 
         `asked_s` is when this node asked for the report, if it did."""
         state, ring, has_all_data = report.state, report.ring, report.has_all_data
-        if not report.abilities & _NO_NEED:
+        if not report.flags & _NO_NEED:
             self.roster.neighbours.wake(peer)
         self.timekeeper.hear(peer, report, asked_s)
         counted, rank = peer.counts_for_quorums, peer.rank
-        peer.abilities = report.abilities
+        peer.flags = report.flags
         peer.lacks_since_s = (
-            min(peer.lacks_since_s, self.roster.turn.mono_s) if report.abilities & _LACKS_WRITES else inf
+            min(peer.lacks_since_s, self.roster.turn.mono_s) if report.flags & _LACKS_WRITES else inf
         )
         if counted is not peer.counts_for_quorums:
             peer.unsync()  # it has learned writes that this node may lack, too

@@ -13,7 +13,7 @@ OLDEST_PEER = "0.3.0"
 def why_too_old(greeting: Hello | Welcome | AskMembers | MemberList) -> str | None:
     """Return why its sender cannot run beside this node; None if it can. Both nodes show this text."""
     if isinstance(greeting, Hello | Welcome):
-        is_old = greeting.abilities & BASELINE != BASELINE
+        is_old = greeting.flags & BASELINE != BASELINE
     else:  # these have no abilities; a question without a member is of `check`, not of a node
         is_old = bool(greeting.members) and Claim.read(greeting.identity).history is None
     if not is_old:

@@ -10,7 +10,7 @@ from attrs import define
 from trio_dynomite.cluster.links.acceptor import Acceptor
 from trio_dynomite.cluster.liveness.neighbours import Neighbours
 from trio_dynomite.cluster.liveness.peer import Peer
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Condition
 
 
 @define(eq=False)
@@ -41,6 +41,6 @@ class LongScripts:
             [
                 name
                 for name, peer in self.neighbours.peers.items()
-                if peer.abilities & Ability.NO_NEED or peer in new
+                if peer.flags & Condition.NO_NEED or peer in new
             ]
         )

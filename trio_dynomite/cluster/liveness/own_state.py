@@ -6,7 +6,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.replica_state import RangeState, ReplicaState
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.frames import BASELINE, Ability
+from trio_dynomite.protocol.frames import BASELINE, Condition
 from trio_dynomite.protocol.messages import Report
 from trio_dynomite.topology.spans import Spans, common, union
 from trio_dynomite.topology.view import View
@@ -31,7 +31,7 @@ class OwnState:
     """Grows whenever this node sees another primary on any route. 0 is never used."""
     primaries: list[str] = field(factory=list)
     """The name of each route's primary, as this node sees it."""
-    abilities: int = BASELINE | Ability.ONLY_QUORUMS
+    flags: int = BASELINE | Condition.ONLY_QUORUMS
     """The bits that this node reports, beside those that follow from other fields."""
 
     @property
@@ -54,14 +54,14 @@ class OwnState:
     @property
     def rank(self) -> int:
         """As in `Peer`."""
-        return self.handicap | Ability.COPIES * self.is_copying
+        return self.handicap | Condition.COPIES * self.is_copying
 
     def report(self, turn: Turn) -> Report:
         """Return what every heartbeat has."""
         report = Report(self.state, turn.now_ms, self.view_number, self.view.ring, self.has_all_data)
-        report.abilities, report.steady_ms = self.abilities | self.rank, int(turn.steady_ms)
+        report.flags, report.steady_ms = self.flags | self.rank, int(turn.steady_ms)
         if self.data.no_quorum:
-            report.abilities |= int(Ability.NO_QUORUM)
+            report.flags |= int(Condition.NO_QUORUM)
         if self.data.will_count_soon:
-            report.abilities |= int(Ability.CATCHING_UP)
+            report.flags |= int(Condition.CATCHING_UP)
         return report

@@ -14,7 +14,7 @@ from trio_dynomite.cluster.links.link import LOST, Asked, Link
 from trio_dynomite.cluster.liveness.neighbours import Contact
 from trio_dynomite.cluster.liveness.settings import RosterSettings
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.protocol.frames import HANDICAPS, Ability
+from trio_dynomite.protocol.frames import HANDICAPS, Ability, Condition
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -63,7 +63,7 @@ class Peer(Contact):
     synced: bool = False
     """This node has all of its data, and neither its state nor the primaries have changed since."""
     lacks_since_s: float = inf
-    """The monotonic time since which it reports `Ability.LACKS_WRITES`."""
+    """The monotonic time since which it reports `Condition.LACKS_WRITES`."""
     was_learned: bool = False
     """This node has completed a sync with it since the start."""
     has_sent_common: bool = False
@@ -104,8 +104,8 @@ class Peer(Contact):
     """Monotonic time at which its ring or this node's last changed."""
     has_all_data: bool = True
     """It has all data of its part of the ring."""
-    abilities: int = 0
-    """The bits of its last report (`frames.Ability`); 0 before the first."""
+    flags: int = 0
+    """The bits of its last report (`Ability`, `Condition`); 0 before the first."""
     clock: Offset = field(factory=Offset)
     """Its monotonic clock, as in its last link that has opened."""
     unanswered: list[Asked] = field(factory=list)
@@ -140,37 +140,37 @@ class Peer(Contact):
     @property
     def takes_any_groups(self) -> bool:
         """Whether its groups may have any commands, or only reads."""
-        return bool(self.abilities & Ability.ANY_GROUPS)
+        return bool(self.flags & Ability.ANY_GROUPS)
 
     @property
     def compares_parts(self) -> bool:
         """Whether it compares a huge slot part by part (`recovery/parts.py`)."""
-        return bool(self.abilities & Ability.PARTS)
+        return bool(self.flags & Ability.PARTS)
 
     @property
     def counts_for_quorums(self) -> bool:
         """Whether it is up, and does not report that it may lack acknowledged writes."""
-        return self.is_up and not self.abilities & Ability.NO_QUORUM
+        return self.is_up and not self.flags & Condition.NO_QUORUM
 
     @property
     def handicap(self) -> int:
         """0 if it can write; otherwise the larger, the less it can."""
-        return self.abilities & HANDICAPS
+        return self.flags & HANDICAPS
 
     @property
     def rank(self) -> int:
         """The first replica with the lowest rank is primary."""
-        return self.abilities & (HANDICAPS | Ability.COPIES)
+        return self.flags & (HANDICAPS | Condition.COPIES)
 
     @property
     def acknowledges(self) -> bool:
         """Whether it is up, and stores the writes that it gets."""
-        return self.is_up and not self.abilities & Ability.NO_ACKS
+        return self.is_up and not self.flags & Condition.NO_ACKS
 
     @property
     def is_catching_up(self) -> bool:
         """Whether it is connected, and will soon count for quorums."""
-        return self.is_open and bool(self.abilities & Ability.CATCHING_UP)
+        return self.is_open and bool(self.flags & Condition.CATCHING_UP)
 
     @property
     def is_open(self) -> bool:

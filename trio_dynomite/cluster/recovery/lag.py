@@ -1,7 +1,7 @@
 """A node that returns from a cut or a pause **lags**: it catches up before it is primary again.
 
 A primary serves only when it has read a majority, so writes would wait for the whole backlog. A lagging node
-reports `Ability.COPIES` instead, and is primary only if no replica in sync is up. It still counts for
+reports `Condition.COPIES` instead, and is primary only if no replica in sync is up. It still counts for
 quorums. No promise depends on this: a wrong guess costs a handover and its return.
 
 The node decides when it hears from a peer again, before it answers. Until then, it cannot tell whether the

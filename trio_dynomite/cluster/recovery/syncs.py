@@ -82,7 +82,7 @@ class Syncs:
 
     def let_settle(self, primary: Peer, spans: Spans) -> None:
         """Like `let_finish`, until a primary from which this node takes over has settled its last writes."""
-        if primary.is_serving and self.roster.own.abilities & Ability.GUARDS:
+        if primary.is_serving and self.roster.own.flags & Ability.GUARDS:
             self._unanswered.append(primary)
             self.roster.broadcasts.send(primary, Settle(spans), lambda _: self._unanswered.remove(primary))
             self._hold()

@@ -46,7 +46,7 @@ from trio_dynomite.protocol.calls import (
     SlotDifference,
     SlotKeys,
 )
-from trio_dynomite.protocol.frames import PAGE_BYTES, Ability
+from trio_dynomite.protocol.frames import PAGE_BYTES, Ability, Condition
 from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.sizes import is_divisible, weight_of_any
 from trio_dynomite.storage.verify import Verifier, complete_sums
@@ -58,7 +58,7 @@ if TYPE_CHECKING:
 
 Sums = Callable[[int], Iterable[tuple[bytes, int]]]
 """Like `Store.digests`."""
-_SHORT_SUMS = int(Ability.SHORT_SUMS)
+_SHORT_SUMS = int(Condition.SHORT_SUMS)
 _RECORDS_A_TICK = 2000
 """About how many records are read in a tick to complete short sums."""
 _PARTS_S = 30.0
@@ -129,9 +129,9 @@ class AntiEntropy:
         broadcasts.listen_late(CompareKeys, self._on_keys)
         if not self.roster.store.capabilities.is_remote:
             broadcasts.listen_late(ComparePart, self._on_part)
-            self.roster.own.abilities |= int(Ability.PARTS)
+            self.roster.own.flags |= int(Ability.PARTS)
         if self.roster.store.short_sums:
-            self.roster.own.abilities |= _SHORT_SUMS
+            self.roster.own.flags |= _SHORT_SUMS
 
     @property
     def is_under_way(self) -> bool:
@@ -362,7 +362,7 @@ class AntiEntropy:
     def _may_complete_sums(self) -> bool:
         """Whether sums of an older version are left, and the node has started and can store new ones."""
         roster = self.roster
-        is_left = bool(roster.own.abilities & _SHORT_SUMS)
+        is_left = bool(roster.own.flags & _SHORT_SUMS)
         return is_left and roster.has_served and not roster.store.health.has_unstored
 
     def _complete_sums(self) -> None:
@@ -370,7 +370,7 @@ class AntiEntropy:
         roster = self.roster
         complete_sums(roster.store, _RECORDS_A_TICK)
         if not roster.store.short_sums:
-            roster.own.abilities &= ~_SHORT_SUMS
+            roster.own.flags &= ~_SHORT_SUMS
             roster.log("digest.upgraded")
 
     def _verify(self) -> None:

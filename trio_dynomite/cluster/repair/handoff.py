@@ -17,7 +17,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.repair.comparison import Comparison, Repairing
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.tombstones import Sweep
 from trio_dynomite.topology.spans import common
@@ -169,7 +169,7 @@ class Handoff:
             peer.name
             for peer in holders
             if not (peer.is_serving and peer.has_same_ring and peer.has_all_data)
-            or peer.abilities & Ability.UNSAVED
+            or peer.flags & Condition.UNSAVED
         ]
 
     def _begin(self) -> None:

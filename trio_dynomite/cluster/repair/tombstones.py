@@ -26,7 +26,7 @@ from trio_dynomite.cluster.links.clocks import Clocks
 from trio_dynomite.cluster.recovery.horizon import Horizon
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.storage.tombstones import (
     slots_with_garbage,
     worth_reading,
@@ -174,7 +174,7 @@ class TombstoneCollection:
         absent: list[str] = []
         for peer, compared in shared.items():
             common = wanted.intersection(compared) | self.horizon.still_to_get(peer, wanted)
-            may_collect = peer.is_serving and not peer.abilities & Ability.KEEPS_TOMBSTONES
+            may_collect = peer.is_serving and not peer.flags & Condition.KEEPS_TOMBSTONES
             if common and may_collect and peer.has_same_ring and peer.link is not None:
                 lost = (peer.hints.refused, peer.hints.expired)
                 participants[peer.name] = Participant(peer, peer.link, common, lost)

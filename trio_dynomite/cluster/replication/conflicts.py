@@ -79,7 +79,7 @@ class Conflicts:
     are_in_order: Callable[[int], bool] = lambda node: False
     """Whether this node and the one with this id cannot have acknowledged concurrent writes."""
     had_minority: Callable[[int], bool] = lambda node: True
-    """Whether this node or the one with this id has `Ability.WAS_ALONE`."""
+    """Whether this node or the one with this id has `Condition.WAS_ALONE`."""
     alone_until: Callable[[str], int] = lambda name: 0
     """The timestamp until which a member knew no other (`recovery/horizon.py`)."""
     keep: Callable[[], None] = lambda: None

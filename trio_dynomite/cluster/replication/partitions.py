@@ -11,7 +11,7 @@ from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.replication.conflicts import Conflicts
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Condition
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
@@ -58,7 +58,7 @@ class Partitions:
     def met(self, peer: Peer) -> None:
         """Note that a link has opened."""
         if all([one.is_open and not one.hints for one in self.roster.awake]):  # none has missed a write
-            self.roster.own.abilities &= ~int(Ability.WAS_ALONE)
+            self.roster.own.flags &= ~int(Condition.WAS_ALONE)
         self.conflicts.met(peer.node.id, is_far=self.roster.is_far(peer))
 
     def note_minority(self) -> None:
@@ -68,19 +68,19 @@ class Partitions:
         groups = [names for names in self.roster.local_groups() if me.name in names]
         is_alone = any([2 * len(present.intersection(names)) <= len(names) for names in groups])
         if is_alone:
-            own.abilities |= int(Ability.WAS_ALONE)
+            own.flags |= int(Condition.WAS_ALONE)
 
     def _had_minority(self, node_id: int) -> bool:
         both = [
-            self.roster.own.abilities,
-            *[peer.abilities for peer in self.roster.awake if peer.node.id == node_id],
+            self.roster.own.flags,
+            *[peer.flags for peer in self.roster.awake if peer.node.id == node_id],
         ]
-        return any([abilities & Ability.WAS_ALONE for abilities in both])
+        return any([flags & Condition.WAS_ALONE for flags in both])
 
     def stored(self) -> dict[str, Any]:
         """What must outlive this run."""
         own = self.roster.own
-        return {"was_alone": bool(own.abilities & Ability.WAS_ALONE)} | self.conflicts.stored(
+        return {"was_alone": bool(own.flags & Condition.WAS_ALONE)} | self.conflicts.stored(
             own.view.nodes.values()
         )
 

@@ -101,7 +101,7 @@ class Eviction:
     def __attrs_post_init__(self) -> None:
         self.remote_reads = RemoteReads(self.keyspace, self.turn, self.table, self.broadcasts)
         if isinstance(self.store, NativeStore):
-            self.garbage.roster.own.abilities |= int(Ability.SMALL_KEYS)
+            self.garbage.roster.own.flags |= int(Ability.SMALL_KEYS)
 
     @property
     def store(self) -> Store:
@@ -189,7 +189,7 @@ class Eviction:
             self.share = sum([route.is_ready for route in held]) / max(1, len(held))
             usage.draws = min(round(self.samples / (self.share or 1)), _DRAWS_MAX)
             peers = [peer for route in held for peer in route.everywhere() if peer.ring]
-            surcharge = 0 if all([peer.abilities & Ability.SMALL_KEYS for peer in peers]) else _SURCHARGE
+            surcharge = 0 if all([peer.flags & Ability.SMALL_KEYS for peer in peers]) else _SURCHARGE
             if surcharge != usage.surcharge and isinstance(self.store, NativeStore):
                 usage.surcharge = surcharge
                 self._count_again()

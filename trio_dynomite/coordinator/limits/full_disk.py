@@ -28,7 +28,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     needs_memory,
     only_reads,
 )
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
@@ -123,8 +123,8 @@ class FullDisk:
         """The flag that says how far this node cannot write; 0 if it can."""
         store = self.roster.store
         if store.health.failure is not None:
-            return int(Ability.NO_ACKS if store.health.has_unstored else Ability.NO_WRITES)
-        return 0 if store.health.shortage is None else int(Ability.LOW_MEMORY)
+            return int(Condition.NO_ACKS if store.health.has_unstored else Condition.NO_WRITES)
+        return 0 if store.health.shortage is None else int(Condition.LOW_MEMORY)
 
     def _changed(self, failure: str | None) -> None:
         if failure is not None:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Condition
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 FULL_RATIO = 0.9
 """Memory is nearly full from this part of its limit on."""
-_NEAR_LIMIT = int(Ability.NEAR_LIMIT)
+_NEAR_LIMIT = int(Condition.NEAR_LIMIT)
 _HEARTBEATS = 3
 """After that many, replicas that became full together with this node have said so."""
 
@@ -39,7 +39,7 @@ class FullMemory:
     @property
     def is_busy(self) -> bool:
         """Whether there is something to report or to decide."""
-        was_near = bool(self.roster.own.abilities & _NEAR_LIMIT)
+        was_near = bool(self.roster.own.flags & _NEAR_LIMIT)
         return self._due_s < inf or was_near != self._is_near_limit
 
     @property
@@ -55,7 +55,7 @@ class FullMemory:
         """Compare this node with the other replicas."""
         own, eviction, now_s = self.roster.own, self.eviction, self.roster.turn.mono_s
         is_near = self._is_near_limit
-        own.abilities = own.abilities & ~_NEAR_LIMIT | _NEAR_LIMIT * is_near
+        own.flags = own.flags & ~_NEAR_LIMIT | _NEAR_LIMIT * is_near
         has_successor = is_near and self._has_successor()
         if eviction.refuses_writes:
             eviction.was_full = True
@@ -66,11 +66,11 @@ class FullMemory:
         elif self.handicap or not has_successor:
             self._due_s = inf
         elif now_s >= self._due_s:
-            self.handicap = int(Ability.LOW_MEMORY)
+            self.handicap = int(Condition.LOW_MEMORY)
         else:
             self._due_s = min(self._due_s, now_s + _HEARTBEATS * self.roster.settings.heartbeat_s)
 
     def _has_successor(self) -> bool:
         """Whether a replica with room could take over keys of this primary."""
         peers = [peer for route in self.eviction.table.routes if route.is_primary for peer in route.copies]
-        return any([one.is_serving and not (one.handicap or one.abilities & _NEAR_LIMIT) for one in peers])
+        return any([one.is_serving and not (one.handicap or one.flags & _NEAR_LIMIT) for one in peers])

@@ -42,7 +42,7 @@ from trio_dynomite.data.stamp import (
     partial_cutoff,
 )
 from trio_dynomite.protocol.calls import AskMixedSlotDigests
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.storage.tombstones import slots_with_garbage
 from trio_dynomite.storage.usage import NO_EVICTION
 
@@ -197,7 +197,7 @@ class EarlyCollection:
     ) -> Question | None:
         """Decide which replicas must agree. Return None if one of them cannot be asked."""
         replicas, mixes = list(route.everywhere()), self.roster.replica.mixes_slots_with
-        are_kept = any([peer.abilities & Ability.KEEPS_TOMBSTONES for peer in replicas])
+        are_kept = any([peer.flags & Condition.KEEPS_TOMBSTONES for peer in replicas])
         if are_kept and not (may_leave_out and self._must_evict_unseen_keys):  # as in a minority
             return None
         links = {

@@ -217,7 +217,7 @@ class Doubts:
             if doubt.is_in_minority and not was_in_minority:
                 self._wake()
             judges = self._judges(doubt)
-            may_guard = self.roster.own.abilities & Ability.GUARDS
+            may_guard = self.roster.own.flags & Ability.GUARDS
             if not (judges and may_guard) or self._ends_deadlock(doubt):
                 self._end(doubt, "doubt.kept")
             elif not doubt.is_asking and self.roster.turn.mono_s >= doubt.next_s:

@@ -28,7 +28,7 @@ from trio_dynomite.coordinator.replication.gate import Act, WriteGate
 from trio_dynomite.data.effect import FIELDS, Flat, newest_clock, selected
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import Confirm, Settle
-from trio_dynomite.protocol.frames import GUARDED, JOINT, Ability, decode_body, encode_body
+from trio_dynomite.protocol.frames import GUARDED, JOINT, Ability, Condition, decode_body, encode_body
 from trio_dynomite.protocol.messages import Gap, Guard, Slots
 from trio_dynomite.topology.divided import parts_beside
 
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
 
-_NOT_ONLY_QUORUMS = ~int(Ability.ONLY_QUORUMS)
+_NOT_ONLY_QUORUMS = ~int(Condition.ONLY_QUORUMS)
 
 
 @define(eq=False)
@@ -110,7 +110,7 @@ class Unsettled(WriteGate):
     def __attrs_post_init__(self) -> None:
         able = self.roster.store.capabilities
         if able.is_scannable and able.has_stamps:  # caches cannot copy a primary's records
-            self.roster.own.abilities |= int(Ability.GUARDS)
+            self.roster.own.flags |= int(Ability.GUARDS)
         self.roster.broadcasts.listen_late(Confirm, self._on_confirm)
         self.roster.broadcasts.listen_late(Settle, self._on_settle)
 
@@ -122,7 +122,7 @@ class Unsettled(WriteGate):
         # A majority has the journal's effects already.
         if not (self._has_written_alone or batch.is_all_guarded or batch.origin):
             self._has_written_alone = self.doubts.has_changed = True
-            self.roster.own.abilities &= _NOT_ONLY_QUORUMS
+            self.roster.own.flags &= _NOT_ONLY_QUORUMS
         queue = self._pending.get(route)
         if queue is None and not (batch.guarded and route.is_guarded):
             if route.is_in_doubt:
@@ -369,7 +369,7 @@ class Unsettled(WriteGate):
         if stored := store.metadata.unsettled():
             doubts, terms, *more = decode_body(stored)
             if more and more[0]:
-                self.roster.own.abilities &= _NOT_ONLY_QUORUMS
+                self.roster.own.flags &= _NOT_ONLY_QUORUMS
             store.rewinds.load(more[1] if more[1:] else [])
             self.doubts.terms.load(terms)
             for packed in doubts:

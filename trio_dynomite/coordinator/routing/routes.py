@@ -28,7 +28,7 @@ from trio_dynomite.coordinator.routing.levels import (
 )
 from trio_dynomite.coordinator.routing.succession import Succession
 from trio_dynomite.model import Level, NodeState
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Ability, Condition
 from trio_dynomite.topology.spans import Spans
 from trio_dynomite.topology.view import Placement
 
@@ -153,7 +153,7 @@ class Route:
             self._look_back(has_all_data)
         self.serves = self.is_replica and is_normal and (has_all_data or self.me not in self.unsynced)
         self._count_replicas(own)
-        self.is_guarded = bool(own.abilities & Ability.GUARDS) and len(self.order) >= _GUARDED_FROM
+        self.is_guarded = bool(own.flags & Ability.GUARDS) and len(self.order) >= _GUARDED_FROM
         self.check_ready()
 
     def check_ready(self) -> None:
@@ -306,7 +306,7 @@ class Route:
         }
         # If the primary cannot store either, its error says more.
         is_left_out = (
-            own.handicap == Ability.NO_ACKS and self.primary is not None and self.primary.acknowledges
+            own.handicap == Condition.NO_ACKS and self.primary is not None and self.primary.acknowledges
         )
         here = {self.local: int(self.is_replica and not is_left_out)}
         self.writers = {dc: len(_writers(open_)) + here.get(dc, 0) for dc, open_ in others.items()}

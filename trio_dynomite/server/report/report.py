@@ -17,7 +17,7 @@ from trio_dynomite.data.stamp import pack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import AskReport
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.server.answers.info.node import resident_bytes
 from trio_dynomite.server.redaction import REDACTED
 from trio_dynomite.server.report.events import Event, events_of
@@ -235,7 +235,7 @@ def standing(route: Route, own: OwnState) -> Standing:
         has_primary &= not route.primary.handicap
     else:
         primary, has_primary = NO_PRIMARY, False
-    serves = route.serves and own.handicap != Ability.NO_ACKS
+    serves = route.serves and own.handicap != Condition.NO_ACKS
     serving = int(serves) + sum([route.may_know(peer) and peer.acknowledges for peer in route.copies])
     short = route.write_shortfall
     if not (route.is_primary or route.has_left):  # only the primary's former replicas count: see `unready`

@@ -12,12 +12,12 @@ WAY = "upgrade all nodes to 0.3.0 first"
 
 
 @pytest.mark.parametrize("abilities", [0, 7], ids=["0.1.0", "0.2.0"])
-def test_older_peer_is_refused_in_both_directions(abilities: int) -> None:
+def test_older_peer_is_refused_in_both_directions(flags: int) -> None:
     cluster = SimCluster.started()
     cluster.kill("c1")
 
     cluster.start("c1")
-    cluster._node("c1").engine.own.abilities = abilities
+    cluster._node("c1").engine.own.flags = abilities
     cluster.wait(3)
 
     assert WAY in cluster.why_not_ready("c1")
@@ -42,8 +42,8 @@ def test_questions_of_the_last_release_and_of_check_are_answered() -> None:
 
 
 def test_report_has_the_bits_that_the_last_release_tests() -> None:
-    abilities = SimCluster.started()._node("a1").engine.roster.peers["b1"].abilities
+    abilities = SimCluster.started()._node("a1").engine.roster.peers["b1"].flags
     expected = 0x3180_9443 | 1 << 13 | 1 << 21 | 1 << 22
 
-    assert abilities & expected == expected
+    assert flags & expected == expected
     assert not any([bit & (BASELINE | LOANS_IN_USE) for bit in Ability])

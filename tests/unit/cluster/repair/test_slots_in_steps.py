@@ -71,7 +71,7 @@ def test_one_comparison_repairs_a_busy_slot(
     here, there = (node.engine for node in simulation.nodes.values())
     slot = here.store.slot_of(KEYS[0])
     for engine, lost in ((here, lost_here), (there, lost_there)):
-        engine.own.abilities &= ~0 if has_parts else ~Ability.PARTS
+        engine.own.flags &= ~0 if has_parts else ~Ability.PARTS
         for key in lost:
             engine.store.forget(slot, key)
     simulation.run_for(1.0)
@@ -159,8 +159,8 @@ def test_outdated_copy_keeps_live_keys_if_the_tombstone_cutoffs_of_peers_differ(
         there.store.set_cutoff(slot, cutoff_at(here.turn.now_ms - age_ms))
     here.own.data = here.own.data.outdated({slot})
     if not has_parts:
-        older.roster.peers[here.node.name].abilities &= ~Ability.PARTS
-        peers[older.node.name].abilities &= ~Ability.PARTS
+        older.roster.peers[here.node.name].flags &= ~Ability.PARTS
+        peers[older.node.name].flags &= ~Ability.PARTS
 
     syncs.copy_again(peers[newer.node.name], [slot])
     while len(here.store.records[slot]) > len(KEYS) - STEP:

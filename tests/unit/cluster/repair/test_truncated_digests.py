@@ -11,7 +11,7 @@ from trio_dynomite.data.record import DIGEST_MASK
 from trio_dynomite.data.stamp import COUNTER_BITS, NODE_BITS
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.arrays import elements
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
@@ -101,7 +101,7 @@ def test_peers_that_still_recompute_their_sums_are_compared_by_truncated_digests
     simulation = a_cluster()
     monkeypatch.setattr(AntiEntropy, "_complete_sums", lambda self: None)
     for node in simulation.nodes.values():
-        node.engine.own.abilities |= Ability.SHORT_SUMS
+        node.engine.own.flags |= Condition.SHORT_SUMS
     simulation.run_for(1.0)
     miss_a_write(simulation, "string")
     way(simulation, "string")

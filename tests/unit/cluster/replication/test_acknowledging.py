@@ -5,7 +5,7 @@ import pytest
 from tests.unit.cluster.peer_subject import A, B, acquainted
 from trio_dynomite.coordinator.limits import full_disk
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import Condition
 
 
 def test_unstored_effects_are_not_acknowledged() -> None:
@@ -17,7 +17,7 @@ def test_unstored_effects_are_not_acknowledged() -> None:
     assert reply == []
     assert pair.record(B, pair.key_led_by(A))[1] == b"v", "it is there all the same"
     own_key = pair.key_led_by(B)
-    pair.engines[B].roster.peers[A].abilities |= Ability.NO_ACKS  # A is no better, so B stays primary
+    pair.engines[B].roster.peers[A].flags |= Condition.NO_ACKS  # A is no better, so B stays primary
     pair.turn(B, pair.engines[B].tick)
     refused = pair.call(B, Level.DC_ONE, b"SET", own_key, b"v")
     assert refused == [

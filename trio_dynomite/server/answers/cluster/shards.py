@@ -106,8 +106,8 @@ def counted_replicas(table: RouteTable, now_s: float) -> list[Node]:
 def has_two(node: Node, roster: Roster) -> bool:
     """Whether `node` has a separate port as a primary."""
     peer = peer_of(node, roster)
-    abilities = roster.own.abilities if peer is None else peer.abilities
-    return bool(node.shard_port and abilities & Ability.SHARDS)
+    abilities = roster.own.flags if peer is None else peer.flags
+    return bool(node.shard_port and flags & Ability.SHARDS)
 
 
 def endpoints(nodes: list[Node], roster: Roster) -> list[Endpoint]:
