@@ -270,3 +270,15 @@ def test_an_outdated_node_makes_no_peer_wait_for_an_edit_that_has_ended(loss: st
     while cluster.now_s < end_s:
         assert "ranges_changing:0" in client.ask("INFO dynomite")
         cluster.wait(0.002)
+
+
+def test_a_restarted_node_keeps_a_deleted_one_that_still_runs() -> None:
+    story = check("wait 2; edit a1 b1 c1; restart a1 b1 c1; wait 10; end", nodes="a1 a2 b1 c1")
+    cluster = story.stage.cluster
+    downs = cluster.logged("peer.down", "a1")
+
+    story.then("restart a1; wait 3; end")
+
+    assert cluster.logged("peer.down", "a1") == downs
+    assert not cluster.logged("peer.refused", "a1")
+    assert set(cluster.ask_each("a2", [f"SET {key} v" for key in range(20)])) == {"OK"}

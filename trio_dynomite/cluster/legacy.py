@@ -67,5 +67,5 @@ def presume_ranges(sources: Sources, store: Store, view: View) -> None:
         data_ring.complete(view)
         return
     for node in view.nodes.values():
-        if node is not me and (node.datacenter, node.rack) == (me.datacenter, me.rack):
+        if node is not me and node.place == me.place:
             sources.note_possible_owner(node.name)

@@ -60,7 +60,7 @@ class Supervisor:
             return
         try:
             node = self.peer.node
-            place, names = (node.datacenter, node.rack), (node.name, node.host)
+            place, names = node.place, (node.name, node.host)
             others = self.cluster.members.table.known.keys() - {node.name}
             line = await self.caller.call(self._connect, place, names, others)
         except trio.TooSlowError:

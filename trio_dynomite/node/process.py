@@ -182,7 +182,7 @@ class NodeProcess:
             server.certificate_days = certificates.days_left
             server.troubles.reasons["certificates_unused"] = lambda: certificates.failure
         node, cluster = self.engine.node, self.engine.cluster
-        security = Security(settings=settings.peers, place=(node.datacenter, node.rack))
+        security = Security(settings=settings.peers, place=node.place)
         self.handshakes = Handshakes(self.hub)
         output_max = 2 * settings.limits.peer_output
         self.caller = Caller(

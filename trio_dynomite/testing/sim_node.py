@@ -33,6 +33,7 @@ from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.alarm import SimAlarm
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.disk import SimDirectory, SimDisk
+from trio_dynomite.testing.invariants import Invariants
 from trio_dynomite.testing.network import Nobody
 from trio_dynomite.testing.server import SimServer
 from trio_dynomite.topology.partitioner import Partitioner
@@ -158,6 +159,7 @@ class SimNode:
     _has_turn_ahead: bool = False
     is_paused: bool = False
     _busy: int = 0
+    _invariants: Invariants = field(init=False)
     _flushes: int = 0
     _waiting: list[Callable[[], None]] = field(factory=list)
 
@@ -190,7 +192,7 @@ class SimNode:
         self.front.scripts.quick_clock = lambda: 0.0  # commands take no time here
         # The speed of this machine must change no story.
         self.front.statistics.tallies.on_slow_pipeline = lambda: None
-        self.connections = {}
+        self.connections, self._invariants = {}, Invariants(self.engine)
         alarm = SimAlarm(simulation.timeline, self.run_turn())
         raw.ticker.set_alarm = lambda when_s: alarm.set(
             when_s + self.behind_s + _ROUNDED_S * (self.behind_s > 0)
@@ -232,6 +234,7 @@ class SimNode:
         self.engine.keyspace.clock.observe(self.engine.store.newest)
         self.engine.failover.set_state(NodeState.JOINING)
         self.raw.gossip.send = self._send_datagram
+        self.engine.cluster.tick()  # as in a process, before the first call
         run_number = self.run_number
         begin_ticks = partial(self.run_turn(), self.raw.ticker.begin)
         simulation.timeline.after(simulation.rng.uniform(0, TICK_S), begin_ticks)
@@ -388,6 +391,7 @@ class SimNode:
         end_turn(raw.end, self._flush)
         self.reply_gate.end_turn()
         raw.flushed()
+        self._invariants.check()
         raw.ticker.look()
         if raw.has_more() and not self._has_turn_ahead:
             self._has_turn_ahead = True

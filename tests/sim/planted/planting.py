@@ -1,9 +1,11 @@
 """Planted bugs: how many short storms does it take until one of them breaks a promise?"""
 
 import os
+from unittest.mock import patch
 
 import pytest
 
+from trio_dynomite.testing.invariants import Invariants
 from trio_dynomite.testing.stories.generator import draw
 from trio_dynomite.testing.stories.story import BrokenPromiseError
 from trio_dynomite.testing.storms.forms import SHORT
@@ -12,6 +14,7 @@ from trio_dynomite.testing.storms.kinds import STORMS
 SEEDS_MAX = int(os.environ.get("PLANTED_SEEDS", "250"))
 
 
+@patch.object(Invariants, "check", lambda self: None)  # the checkers must see it as clients do
 def find(name: str, kind: str, known: int) -> None:
     """Fail unless a storm of this kind, or a random `story`, finds what was planted.
 

@@ -103,18 +103,14 @@ class Obstacles:
         members, peers, here = (
             self.members,
             self.roster.peers.values(),
-            (self.roster.node.datacenter, self.roster.node.rack),
+            self.roster.node.place,
         )
         has_joined = members.table.has_seeds and any(peer.is_serving for peer in peers)
         return ", ".join(
             peer.name
             for peer in peers
             if (peer.name in self.sources.possible_owners or has_joined)
-            and (
-                not members.table.has_seeds
-                or peer.name in part.replicas
-                or (peer.node.datacenter, peer.node.rack) == here
-            )
+            and (not members.table.has_seeds or peer.name in part.replicas or peer.node.place == here)
             and peer.name not in self.sources.read
             and self.detector.may_have_data(peer)
         )

@@ -134,8 +134,8 @@ class QuorumCheck:
         If this node knows only its own rack, which is one replica, half of the seeds are enough, or no list.
         So is no list if it knows nodes that only have called it: their list may name many more."""
         members, peers = self.members, self.roster.peers.values()
-        place = members.table.own.datacenter, members.table.own.rack
-        is_one_rack = {(peer.node.datacenter, peer.node.rack) for peer in peers} == {place}
+        place = members.table.own.place
+        is_one_rack = {peer.node.place for peer in peers} == {place}
         has_met_none = members.table.known.keys() <= members.table.listed.keys()
         cannot_count = members.discovery.lacks_list and (is_one_rack or not has_met_none)
         if not (

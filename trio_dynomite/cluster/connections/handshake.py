@@ -123,9 +123,7 @@ class Handshake:
             return f"you say that you are {name}, and that you are {claimed[0].name}"
         known = self.members.table.known
         # The known host counts, because a caller can claim to have moved to any address.
-        reasons = (
-            certified(one.name, known.get(one.name, one).host, (one.datacenter, one.rack)) for one in claimed
-        )
+        reasons = (certified(one.name, known.get(one.name, one).host, one.place) for one in claimed)
         return next((reason for reason in reasons if reason is not None), None)
 
     def welcome(self, peer: Peer, claim: Claim) -> list[Any]:

@@ -14,7 +14,7 @@ def why_too_old(greeting: Hello | Welcome | AskMembers | MemberList) -> str | No
     """Return why its sender cannot run beside this node; None if it can. Both nodes show this text."""
     if isinstance(greeting, Hello | Welcome):
         is_old = greeting.flags & BASELINE != BASELINE
-    else:  # these have no abilities; a question without a member is of `check`, not of a node
+    else:  # these have no flags; a question without a member is of `check`, not of a node
         is_old = bool(greeting.members) and Claim.read(greeting.identity).history is None
     if not is_old:
         return None

@@ -10,7 +10,6 @@ from attrs import define, field
 from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Settings
-from trio_dynomite.membership.member import Status
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import PEER_PORT
 from trio_dynomite.testing.storms.storm import Storm
@@ -118,12 +117,13 @@ class GrowingStorm(Storm):
         other = self.simulation.nodes[
             self.rng.choice([name for name in self.simulation.nodes if name != victim])
         ]
-        members = other.engine.cluster.members
-        other.turn(lambda: members.admission.forget(victim))
-        if members.table.known[victim].status is not Status.FORGOTTEN:
-            self.workload.fault(f"{victim} was not forgotten: {members.admission.why_keep(victim)}")
+        replies: list[str | None] = []
+        other.turn(lambda: other.engine.moves.lost.forget(victim, replies.append, accepts_loss=True))
         del self.simulation.nodes[victim]
         self.joined.remove(victim)
+        self.simulation.run_for(5.0)
+        if replies != [None] or victim in other.engine.roster.peers:
+            self.workload.fault(f"{victim} was not forgotten: {replies}")
 
     def _datacenters(self) -> dict[str, list[str]]:
         """The present nodes of each datacenter."""

@@ -192,5 +192,5 @@ class MovingStorm(GrowingStorm):
             lambda: all([node.engine.repair.handoff.is_done for node in nodes]), "handoff does not end"
         )
         for rack in self._plan.racks().values():
-            if 0 in plan.slot_counts(rack, OWNED).values():
+            if 0 in self._plan.slot_counts(rack, OWNED).values():
                 self.workload.fault(f"a node has got no slots: {rack}")

@@ -3,7 +3,7 @@
 import pytest
 
 from trio_dynomite.cluster.links.versions import why_too_old
-from trio_dynomite.protocol.frames import BASELINE, LOANS_IN_USE, Ability
+from trio_dynomite.protocol.frames import BASELINE, LOANS_IN_USE, Ability, Condition
 from trio_dynomite.protocol.messages import AskMembers, Claim, History, MemberList
 from trio_dynomite.testing.sim_cluster import SimCluster
 
@@ -11,13 +11,13 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 WAY = "upgrade all nodes to 0.3.0 first"
 
 
-@pytest.mark.parametrize("abilities", [0, 7], ids=["0.1.0", "0.2.0"])
+@pytest.mark.parametrize("flags", [0, 7], ids=["0.1.0", "0.2.0"])
 def test_older_peer_is_refused_in_both_directions(flags: int) -> None:
     cluster = SimCluster.started()
     cluster.kill("c1")
 
     cluster.start("c1")
-    cluster._node("c1").engine.own.flags = abilities
+    cluster._node("c1").engine.own.flags = flags
     cluster.wait(3)
 
     assert WAY in cluster.why_not_ready("c1")
@@ -42,8 +42,8 @@ def test_questions_of_the_last_release_and_of_check_are_answered() -> None:
 
 
 def test_report_has_the_bits_that_the_last_release_tests() -> None:
-    abilities = SimCluster.started()._node("a1").engine.roster.peers["b1"].flags
+    flags = SimCluster.started()._node("a1").engine.roster.peers["b1"].flags
     expected = 0x3180_9443 | 1 << 13 | 1 << 21 | 1 << 22
 
     assert flags & expected == expected
-    assert not any([bit & (BASELINE | LOANS_IN_USE) for bit in Ability])
+    assert not any([bit & (BASELINE | LOANS_IN_USE) for bit in (*Ability, *Condition)])

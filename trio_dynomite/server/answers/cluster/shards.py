@@ -106,7 +106,7 @@ def counted_replicas(table: RouteTable, now_s: float) -> list[Node]:
 def has_two(node: Node, roster: Roster) -> bool:
     """Whether `node` has a separate port as a primary."""
     peer = peer_of(node, roster)
-    abilities = roster.own.flags if peer is None else peer.flags
+    flags = roster.own.flags if peer is None else peer.flags
     return bool(node.shard_port and flags & Ability.SHARDS)
 
 

@@ -4,7 +4,6 @@ import pytest
 
 from trio_dynomite.testing.sim_cluster import SimCluster
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 KEYS = [f"key:{number}" for number in range(20)]
 
 

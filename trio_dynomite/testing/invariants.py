@@ -1,0 +1,102 @@
+"""The rules of the core that one node's state must satisfy after each turn. The simulator asserts them.
+
+Each message names the module that states the rule. What only clients can see, such as a lost write, is left
+to the checkers of stories and storms.
+"""
+
+from __future__ import annotations
+
+import msgspec
+from attrs import define, field
+
+from trio_dynomite.cluster.replica_state import RangeState, ReplicaState
+from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.routing.levels import UNREACHABLE
+from trio_dynomite.coordinator.routing.routes import Route
+from trio_dynomite.model import Level, NodeState
+from trio_dynomite.topology.plan import Plan
+from trio_dynomite.topology.view import View
+
+
+@define(eq=False)
+class Invariants:
+    """Watches one run of a node. Costly checks run only when their values have changed."""
+
+    engine: Engine
+    _data: ReplicaState = field(factory=ReplicaState)
+    _view: View | None = None
+    _plan: Plan | None = None
+    _latecomers: list[tuple[str, bytes]] = field(factory=list)
+
+    def check(self) -> None:
+        """Raise AssertionError if a rule is broken."""
+        own, cluster = self.engine.own, self.engine.cluster
+        if not cluster.stored.is_read:
+            return
+        plan = cluster.members.table.plans.plan
+        if own.data is not self._data or own.view is not self._view or plan is not self._plan:
+            self._check_replica_state()
+            if plan is not None:
+                self._check_plan(plan)
+            self._data, self._view, self._plan = own.data, own.view, plan
+        if self.engine.store.disputed_until:
+            self._check_latecomers()
+        self._require(own.is_copying or not own.data.is_lagging, "replica_state.py: a lagging node says so")
+        for route in self.engine.table.routes:
+            if route.is_ready:
+                self._check_primary(route)
+
+    def _require(self, holds: object, rule: str) -> None:
+        if not holds:
+            raise AssertionError(f"{self.engine.node.name} has broken a rule of {rule}")
+
+    def _check_replica_state(self) -> None:
+        own, data, data_ring = self.engine.own, self.engine.own.data, self.engine.cluster.data_ring
+        if data_ring.ring is not None or own.state is NodeState.NORMAL:
+            self._require(
+                data.missing == data_ring.missing_slots(own.view),
+                "replica_state.py: what the stored data lacks is missing",
+            )
+        self._require(
+            data.recovery.value >= self._data.recovery.value, "replica_state.py: a run recovers once"
+        )
+        if data.is_recovering and self.engine.roster.has_served:
+            self._require(data.no_quorum, "replica_state.py: a recovering node counts for no quorum")
+
+    def _check_plan(self, plan: Plan) -> None:
+        before, nodes = self._plan, self.engine.own.view.nodes
+        self._require(
+            before in (None, plan) or (before and plan.supersedes(before)),
+            "moves/: no plan follows a later one",
+        )
+        switching = {share.place for share in plan.shares if share.former != share.tokens}
+        self._require(len(switching) <= 1, "moves/: one rack switches at a time")
+        if owners := {one.name: one.tokens for one in plan.shares if one.tokens and one.name in nodes}:
+            ring = {name: node.tokens for name, node in nodes.items() if node.tokens}
+            self._require(ring == owners, "moves/: only the plan says who owns what")
+
+    def _check_latecomers(self) -> None:
+        latecomers, store = self.engine.cluster.horizon.latecomers(), self.engine.store
+        if latecomers != self._latecomers and store.capabilities.is_scannable:
+            self._latecomers, stored = latecomers, msgspec.msgpack.decode(store.metadata.identity)
+            self._require(stored["unknown_until"] == dict(latecomers), "horizon.py: latecomers are stored")
+
+    def _check_primary(self, route: Route) -> None:
+        own = self.engine.own
+        self._require(
+            route.is_replica and own.state is NodeState.NORMAL, "failover.py: a primary is a serving replica"
+        )
+        if own.data.missing and self.engine.store.capabilities.is_scannable:
+            self._require(
+                own.state_of(route.spans) is not RangeState.MISSING,
+                "replica_state.py: no write runs on a missing range",
+            )
+        if own.data.is_lagging:
+            in_sync = [peer for peer in route.copies if peer.may_be_primary and not peer.rank]
+            self._require(not in_sync, "replica_state.py: a replica in sync is primary before a lagging one")
+        if route.acks[Level.DC_QUORUM] != UNREACHABLE:
+            accepting = sum([peer.agrees(route.number) for peer in route.copies])
+            self._require(accepting >= route.others_needed, "failover.py: a majority accepts a ready primary")
+            self._require(not own.data.no_quorum, "replica_state.py: a recovering node takes no quorum write")
+            if route.formers:
+                self._require(route.has_left, "joint_quorum.py: quorums wait until the former ring is left")
