@@ -2,7 +2,7 @@
 
 Whatever else is in their directory belongs to the operator. So do the backups of other data: a node that was
 wiped must not replace them by empty ones. A file in each backup has the ids of its data
-(`cluster/map/identity.py`), and a backup continues those with which it shares one.
+(`cluster/identity.py`), and a backup continues those with which it shares one.
 """
 
 from collections.abc import Iterable

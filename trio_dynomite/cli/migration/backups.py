@@ -49,7 +49,7 @@ class _Backup:
     store: Store
     fingerprint: str
     identity: dict[str, Any]
-    """As `cluster/map/identity.py` stores it."""
+    """As `cluster/identity.py` stores it."""
     slots: set[int] | None
     """The slots that it has completely; None: an older version has made it, which stored no ring."""
     ring: View | None

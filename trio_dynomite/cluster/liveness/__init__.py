@@ -1,1 +1,1 @@
-"""Liveness: what a node knows of a peer (`peer.py`), and what it reports of itself (`own_state.py`)."""
+"""Liveness: whether a peer is up (`failure_detector.py`), and how long its answer counts (`leases.py`)."""

@@ -37,7 +37,7 @@ class LastRing:
 
     @property
     def identity(self) -> dict[str, Any]:
-        """What `Identity.keep` has stored; empty if nothing."""
+        """What `StoredState.keep` has stored; empty if nothing."""
         stored = self.store.metadata.identity
         return dict(msgspec.msgpack.decode(stored)) if stored else {}
 

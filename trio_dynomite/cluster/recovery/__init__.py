@@ -1,1 +1,2 @@
-"""Recovery: whether a node's data is complete (`holdings.py`), and how it gets the rest (`sync.py`)."""
+"""Recovery: what a node's data has (`data_ring.py`), how it gets the rest (`syncs.py`), and what it must drop
+on the way (`horizon.py`)."""

@@ -1,8 +1,8 @@
 """Decide which peers a node syncs with (`sync.py`), and note what it then knows of them.
 
 A neighbour is read again whenever its link, its ring or either node's view of the primaries has changed. The
-last page names the routes for which it accepts this node as primary. So a sync is also how a new primary is
-elected: it acts when it has read a majority that accepts it.
+last page names the routes for which it accepts this node as primary. A new primary
+acts when it has read a majority that accepts it.
 """
 
 from __future__ import annotations
