@@ -51,6 +51,7 @@ from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
+from trio_dynomite.protocol.calls import CheckToken
 from trio_dynomite.protocol.frames import LOANS_IN_USE, Ability
 
 
@@ -199,6 +200,7 @@ def _add_peers(engine: Engine, unconfirmed: UnconfirmedWrites | None) -> None:
     engine.receiver = Receiver(
         engine.own, engine.table, engine.sender, engine.read_your_writes, unconfirmed, engine.disk.takes
     )
+    engine.broadcasts.listen(CheckToken, engine.receiver.check_token)
     engine.link_events = LinkEvents(
         turn, engine.failover, engine.common, unsettled, engine.blocking, engine.acknowledgements
     )

@@ -556,6 +556,14 @@ class Settle(NodeCall):
     spans: tuple[tuple[int, int], ...]
 
 
+class CheckToken(NodeCall):
+    """Asks whether a frame with this token and effects on these keys would count for a quorum."""
+
+    name = b"token"
+    token: int
+    keys: list[bytes]
+
+
 class KeepWrites(NodeCall):
     """Offers the writes of a doubt. The answer is True if they were merged, False if records are needed
     instead of `effects`."""

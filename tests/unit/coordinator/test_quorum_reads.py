@@ -52,37 +52,34 @@ def test_quorum_read_includes_a_write_that_arrives_in_the_same_loop_iteration(
     assert answers == [b"$3\r\nnew\r\n"]
 
 
-@pytest.mark.parametrize("missed", ["nothing", "a write", "a write that arrives first"])
-def test_write_that_changed_nothing_is_confirmed_anew_only_if_it_has_missed_no_write(
-    cluster: Simulation, missed: str
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_write_that_changed_nothing_outlasts_a_new_ring_unless_its_primary_was_replaced(
+    cluster: Simulation, is_replaced: bool
 ) -> None:
-    """A new ring drops the questions for digests. Another primary may have written the key before."""
+    """A new ring drops the questions for digests."""
     cluster.ask("d1r1n1", QUORUM, b"SET", b"k", b"old")
     cluster.run_for(0.5)
-    record = newer(cluster, b"k", b"new")
     primary, *others = sorted(
         cluster.nodes.values(), key=lambda one: not one.engine.table.of_key(b"k").is_ready
     )
-    written = {"nothing": [], "a write": others}.get(missed, [primary, *others])
     answers: list[bytes] = []
+    for node in others if is_replaced else ():
+        node.engine.own.view_number += 1
+        node.engine.table.of_key(b"k").succession.fence(node.engine.own.view_number)
 
     def turn() -> None:
         args = [b"SET", b"k", b"own", b"NX", b"GET"]
         assert (
             primary.engine.router.submit(lookup(args), args, Client(QUORUM, QUORUM, answers.append)) is None
         )
-        for node in written:
-            node.engine.store.merge(node.engine.store.slot_of(b"k"), b"k", record)
         route = primary.engine.table.of_key(b"k")
         for peer in route.copies:
             peer.has_same_ring = False
             peer.link.forget_digests()
         for peer in route.copies:
             peer.has_same_ring = True
-        if written:  # as by its sync in the new ring
-            primary.engine.store.merge(primary.engine.store.slot_of(b"k"), b"k", record)
 
     primary.turn(turn)
     cluster.run_for(0.5)
     (answer,) = answers
-    assert answer.startswith(b"-NOREPLICAS" if written else b"$3\r\nold")
+    assert answer.startswith(b"-NOREPLICAS" if is_replaced else b"$3\r\nold")

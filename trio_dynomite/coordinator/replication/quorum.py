@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.links.link import NO_LANE, UNREADABLE
+from trio_dynomite.cluster.links.link import NO_LANE, Link
 from trio_dynomite.cluster.replication.batch import Batch, Waiter, nothing_done
 from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.row import Gather, Row
@@ -23,13 +23,11 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     INTERNAL,
     RUNS_SCRIPTS,
     TRY_READING,
-    VERSIONS,
 )
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
-from trio_dynomite.coordinator.requests.router import ask
-from trio_dynomite.coordinator.requests.versions import have_same_values, value_version, versions_in
 from trio_dynomite.coordinator.routing.term import Term
 from trio_dynomite.model import Level
+from trio_dynomite.protocol.calls import CheckToken
 from trio_dynomite.protocol.replies import error, is_error, is_failure
 
 if TYPE_CHECKING:
@@ -272,16 +270,16 @@ class Confirmation(WriteReply):
     """The reply of a write that changed nothing.
 
     A new ring ends the comparison, and the command cannot run again, because the client's later commands may
-    have run. But its reply is still valid if the new primaries confirm the values that it has seen."""
+    have run. The replicas then judge it like the last writes before a switch: by its primary's token."""
 
-    forwarder: Forwarder = field(kw_only=True)
-    _seen: int = field(init=False)
-    """The digest of the records that the reply was made from."""
-    _ran_ms: int = field(init=False)
+    _tokens: list[tuple[Link, int]] = field(init=False)
+    """Those of the replicas that accepted this node when the write ran."""
 
     def __attrs_post_init__(self) -> None:
-        replica = self.comparing.replica
-        self._seen, self._ran_ms = replica.digest_of(self._what), replica.keyspace.now_ms
+        route = self.route
+        self._tokens = [
+            (one.link, one.token) for one in route.copies if one.link and one.agrees(route.number)
+        ]
 
     def _ask_all(self, compared: list[Peer]) -> None:
         """Too few replicas may serve reads for a moment, while the ring changes."""
@@ -291,31 +289,28 @@ class Confirmation(WriteReply):
             self.comparing.turn.soon(partial(self.try_again, nobody_to_compare_with(self.level)))
 
     def try_again(self, reason: str) -> None:
-        """Compare with the primaries of the new ring, if this node still knows what the write has seen."""
+        """Answer when the keys are settled, and a majority says that no other primary has acted."""
         if self.is_over:
             return
-        replica = self.comparing.replica
-        if not self.keys or self._seen == UNREADABLE or replica.digest_of(self._what) != self._seen:
+        route, verdicts = self.route, Batch(outstanding=len(self._tokens))
+        is_possible = self.keys and self.level is Level.DC_QUORUM and len(self._tokens) >= route.others_needed
+        if not is_possible or route.succession.term != self.term:
             self._fail(reason)
             return
-        self.compared, self.differing = [], []  # their answers count no more
-        seen = [value_version(replica.store, key, self._ran_ms) for key in self.keys]
-        self.forwarder.parking.call(partial(self._ask_primaries, seen, reason))
+        self.compared, self.differing, self.waiting_for = [], [], 2  # their digests count no more
 
-    def _ask_primaries(self, seen: list[int], reason: str) -> None:
-        if self.is_over:
-            return
-        router, level = self.forwarder.router, self.level
-        if any([one.read_shortfall[level] and one.may_recover for one in router.table.of_keys(self.keys)]):
-            self.forwarder.parking.call(partial(self._ask_primaries, seen, reason))
-        else:
-            waiter = ReplyTo(partial(self._primaries_answered, seen, reason))
-            ask(router, VERSIONS, [VERSIONS.name.encode(), *self.keys], (level, level), waiter)
+        def note(has_failed: object) -> None:
+            if self.is_over:
+                return
+            if has_failed:
+                self._fail(reason)
+            else:
+                self._one_less(self._conclude)
 
-    def _primaries_answered(self, seen: list[int], reason: str, reply: bytes) -> None:
-        if not self.is_over:
-            is_valid = not is_error(reply) and have_same_values(seen, versions_in(reply))
-            self._finish(self.reply if is_valid else self.failure(reason))
+        verdicts.waiting.append((route.others_needed, ReplyTo(note), b""))
+        for link, token in self._tokens:  # ahead of the sync that ends these tokens
+            link.ask_ahead(CheckToken(token, self.keys), partial(_count_verdict, verdicts))
+        self.comparing.unsettled.hold_keys(self.keys, partial(note, False), partial(note, True))
 
     def _finish(self, reply: bytes) -> None:
         """Answer. If a replica differed, check that no other node was primary meanwhile."""
@@ -324,6 +319,13 @@ class Confirmation(WriteReply):
     def failure(self, reason: str) -> bytes:
         """Return an error: nothing was changed."""
         return nothing_done(reason)
+
+
+def _count_verdict(verdicts: Batch, counts: object, clock: int = 0) -> None:
+    if counts is True:
+        verdicts.acked()
+    else:
+        verdicts.lost()
 
 
 @define(eq=False)
@@ -509,7 +511,9 @@ class Quorums:
             return full
         keys = self._keys_on(route, row, args)
         keys = keys + self.found_beside(route, keys)
-        confirmation = self._confirmation(route, caller.write_level, keys)
+        confirmation = Confirmation(
+            self.comparing, route, caller.write_level, keys, term=route.succession.term
+        )
         confirmation.reply = reply
         waiter = _waiter(caller, announcer)
         if (others := self.executor.listed_in_turn.get(route)) is not None:
@@ -517,10 +521,6 @@ class Quorums:
             waiter = ReplyTo(partial(self._answer_after_list, terms, caller.write_level, waiter))
         confirmation.begin(waiter, compared)
         return None
-
-    def _confirmation(self, route: Route, level: Level, keys: list[bytes]) -> Confirmation:
-        term = route.succession.term
-        return Confirmation(self.comparing, route, level, keys, term=term, forwarder=self.forwarder)
 
     def _answer_after_list(self, terms: list[Term], level: Level, waiter: Waiter, reply: bytes) -> None:
         if is_failure(reply):
@@ -556,7 +556,7 @@ class Quorums:
 
         def compare() -> None:
             if is_valid() and (compared := route.compared(level)):
-                confirmation = self._confirmation(route, level, [])
+                confirmation = Confirmation(self.comparing, route, level, [], term=route.succession.term)
                 confirmation.begin(ReplyTo(lambda failure: then(not failure and is_valid())), compared)
             else:
                 then(is_valid())

@@ -19,6 +19,7 @@ from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.coordinator.routing.table import RouteTable
 from trio_dynomite.data.effect import FIELDS, last_clock, newest_clock
+from trio_dynomite.protocol.calls import CheckToken
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.own_state import OwnState
@@ -41,9 +42,15 @@ class Receiver:
 
     def counts(self, token: int, effects: Flat) -> bool:
         """Whether the sender of a frame was a valid primary."""
-        if not effects or token > self.own.view_number:
+        return bool(effects) and self._counts_on(token, self._routes_of_frame(token, effects))
+
+    def check_token(self, call: CheckToken) -> bool:
+        """Like `counts`, for a write that has no effects."""
+        return self._counts_on(call.token, self.table.of_keys(call.keys))
+
+    def _counts_on(self, token: int, routes: list[Route]) -> bool:
+        if token > self.own.view_number:
             return False
-        routes = self._routes_of_frame(token, effects)
         return all([one.succession.counts(token, one.primary, is_primary=one.is_primary) for one in routes])
 
     def _routes_of_frame(self, token: int, effects: Flat) -> list[Route]:

@@ -11,7 +11,6 @@ from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.record import digest, is_live, newest
 from trio_dynomite.data.stamp import milliseconds
 from trio_dynomite.protocol.arrays import elements
-from trio_dynomite.storage.store import Store
 
 _HALF = 1 << 32
 
@@ -41,23 +40,9 @@ def versions_in(reply: bytes) -> list[int]:
     return [int(element[1:]) for element in elements(reply)]
 
 
-def value_version(store: Store, key: bytes, at_ms: int) -> int:
-    """Return the version of the present record of `key`; 0 if it had no value at that time."""
-    return _of_value(store.get(store.slot_of(key), key), at_ms)
-
-
-def have_same_values(seen: list[int], versions: list[int]) -> bool:
-    """Whether keys with these `versions` are as `value_version` has seen them."""
-    return seen == [one if one & 1 else 0 for one in versions]
-
-
-def _of_value(record: Any, at_ms: int) -> int:
-    return mixed(digest(record)) | 1 if is_live(record, at_ms) else 0
-
-
 def _version(ks: Any, slot: int, record: Any) -> int:
-    if of_value := _of_value(record, ks.now_ms):
-        return of_value
+    if is_live(record, ks.now_ms):
+        return mixed(digest(record)) | 1
     deleted = _deleted(ks, slot, record) or ks.store.cutoffs[slot]
     return milliseconds(ks.clock.last) % _HALF * _HALF + (mixed(deleted) % _HALF & ~1)
 
