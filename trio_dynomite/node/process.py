@@ -273,10 +273,8 @@ class NodeProcess:
 
     async def note_stop(self) -> None:
         """Note that the files have every write, if the node has stored them all."""
-        store = self.engine.store
-        # The file of the members may have been refused or deleted.
-        if store.metadata.members and not uses_files(self.settings):
-            store.metadata.on_members(store.metadata.members)
+        if not uses_files(self.settings):
+            self.engine.store.metadata.copy_members_again()
         if self.raw.has_stored_all(has_opened=self._has_noted_start):
             await self._note_run(has_stopped=True)
 

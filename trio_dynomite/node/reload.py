@@ -13,7 +13,7 @@ from attrs import define, evolve, field
 from trio_dynomite import descriptors
 from trio_dynomite.config import Settings
 from trio_dynomite.config.changes import Change
-from trio_dynomite.config.edits import ACCESS, AnyEdit
+from trio_dynomite.config.edits import ACCESS, USERS, AnyEdit
 from trio_dynomite.config.file import ConfigFile
 from trio_dynomite.errors import ConfigError
 from trio_dynomite.logs import get_logger
@@ -28,7 +28,7 @@ from trio_dynomite.topology.listed import NONE_STAYS, digest_of
 from trio_dynomite.wording import quoted_value
 
 log = get_logger()
-_USERS = ("access.requirepass", "access.users")
+_USERS = (f"{ACCESS}.requirepass", f"{ACCESS}.{USERS}")
 """The settings that define users. Another node may have written the one that a rewrite leaves alone."""
 _NODES = "nodes"
 _UNREADABLE = (

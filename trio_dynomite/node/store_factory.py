@@ -85,13 +85,15 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
         store.other_data, store.is_superseded = files.text, files.are_newer
         if engine == kinds.ROCKSDB:
             store.health.damage, store.health.keep_damage = read_damage(path), partial(write_damage, path)
-        members = last_members(path) if files.text else b""  # or it could begin another cluster
+        in_file = last_members(path)
+        members = in_file if files.text else b""  # or it could begin another cluster
         if settings.storage.engine in (kinds.REDIS, kinds.ROCKSDB) and settings.records_outlive_node:
-            members = copy_members(path, store)
+            members = in_file
+            copy_members(path, store)
         if not is_cache(settings):
             boot = last_run.boot_id()
             store.start = store.start.after(last, members, engine=engine, place=place_of(settings), boot=boot)
-            store.start = store.start.remembering(last_members(path))
+            store.start = store.start.remembering(in_file)
             if not uses_files(settings):
                 remember_members(path, store, log_event)
             elif not store.capabilities.is_remote:
@@ -208,11 +210,14 @@ def _on_redis(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
     def on_server(partitioner: Partitioner) -> Store:
         slot_of = compiled("ring", "slot_function", attrgetter("slot"))(partitioner)  # a fetch calls it often
         driver, cache_bytes = RedisDriver(slot_of), settings.storage.cache
-        store = listed_store_class()(
-            slot_of, driver=driver, cache_bytes=cache_bytes, now_ms=wall_ms, room=room
+        return listed_store_class()(
+            slot_of,
+            driver=driver,
+            cache_bytes=cache_bytes,
+            now_ms=wall_ms,
+            room=room,
+            partitioner=partitioner.fingerprint.encode(),
         )
-        store.partitioner = partitioner.fingerprint.encode()
-        return store
 
     return on_server
 

@@ -54,15 +54,9 @@ def remember_members(folder: Path, store: Store, log: Callable[..., None]) -> No
     store.metadata.on_members = keep
 
 
-def remembered_members(folder: Path) -> bytes:
-    """Return what `remember_members` has kept, even if the node has another engine now."""
-    members = last_members(folder)
-    return members if is_beside_disks(members) else b""
-
-
 def _drop_remembered(folder: Path) -> None:
     """Delete what `remember_members` has kept."""
-    if remembered_members(folder):
+    if is_beside_disks(last_members(folder)):
         with suppress(OSError):
             (folder / MEMBERS).unlink()
 
@@ -72,12 +66,11 @@ def _report(store: Store, log: Callable[..., None], reason: str) -> None:
     log("members.file_failed", reason=reason)
 
 
-def copy_members(folder: Path, store: Store) -> bytes:
-    """Keep a copy of the members of a RocksDB or a Redis in `folder`. Return the last one.
+def copy_members(folder: Path, store: Store) -> None:
+    """Keep a copy of the members of a RocksDB or a Redis in `folder`.
 
     Failures are not reported, since the store has the members, too."""
     store.metadata.on_members = lambda members: _keep_members(folder / MEMBERS, lambda reason: None, members)
-    return last_members(folder)
 
 
 def last_members(folder: Path) -> bytes:

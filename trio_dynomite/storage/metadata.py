@@ -57,6 +57,11 @@ class Metadata:
         self.on_members(members)
         self.write(Item.MEMBERS)
 
+    def copy_members_again(self) -> None:
+        """Renew the file of the members, which may have been refused or deleted."""
+        if self.members:
+            self.on_members(self.members)
+
     def keep_libraries(self, libraries: bytes) -> None:
         """Store the libraries of functions."""
         self.libraries = libraries
