@@ -9,7 +9,7 @@ from trio_dynomite.membership.member import Member, decode_member, encode_member
 from trio_dynomite.model import NodeState
 
 
-class _Stored(msgspec.Struct, frozen=True):
+class Stored(msgspec.Struct, frozen=True):
     """The stored form. Unknown fields are ignored."""
 
     cluster: str
@@ -24,7 +24,7 @@ class _Stored(msgspec.Struct, frozen=True):
     """As in `DataRing`."""
 
 
-_decoder = msgspec.msgpack.Decoder(_Stored)
+_decoder = msgspec.msgpack.Decoder(Stored)
 
 
 def encode_members(
@@ -42,34 +42,29 @@ def encode_members(
     packed = [encode_member(evolve(member, state=NodeState.UNKNOWN)) for member in members]
     ids = tuple(sorted(founders))
     return msgspec.msgpack.encode(
-        _Stored(cluster, node, packed, plan, ids, is_beside_disks, since_ms, saved_syncs)
+        Stored(cluster, node, packed, plan, ids, is_beside_disks, since_ms, saved_syncs)
     )
+
+
+def decode_stored(data: bytes) -> Stored:
+    """Return all that was stored with the members; the defaults if nothing was."""
+    return _decoder.decode(data) if data else Stored("", "", [])
 
 
 def is_beside_disks(data: bytes) -> bool:
     """Whether these are the members of a node that keeps no data, while others do. They must outlive it."""
-    return bool(data) and _decoder.decode(data).is_beside_disks
+    return decode_stored(data).is_beside_disks
 
 
 def founders_of(data: bytes, cluster: str) -> tuple[int, ...]:
     """Return the founders of the cluster that the members belong to, if it has this name."""
-    stored = _decoder.decode(data)
+    stored = decode_stored(data)
     return stored.founders if stored.cluster == cluster else ()
-
-
-def since_ms_of(data: bytes) -> int:
-    """Return the age of the cluster that was stored with the members."""
-    return _decoder.decode(data).since_ms
-
-
-def saved_syncs_of(data: bytes) -> int:
-    """Return how many initial syncs had reached the disk when the members were stored."""
-    return _decoder.decode(data).saved_syncs if data else 0
 
 
 def plan_of_other_cluster(data: bytes, cluster: str) -> bytes:
     """Return what a node knew of the plan, if its data was copied to begin a cluster with another name."""
-    stored = _decoder.decode(data)
+    stored = decode_stored(data)
     return b"" if stored.cluster == cluster else stored.plan
 
 
@@ -77,7 +72,7 @@ def decode_members(data: bytes, cluster: str) -> tuple[str, list[Member], bytes]
     """Return the node that stored the members, the members, and what it knew of the plan.
 
     There are none if the data was copied to begin a cluster with another name."""
-    stored = _decoder.decode(data)
+    stored = decode_stored(data)
     if stored.cluster != cluster:
         return stored.node, [], b""
     return stored.node, [decode_member(packed) for packed in stored.members], stored.plan

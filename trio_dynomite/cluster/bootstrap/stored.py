@@ -22,7 +22,7 @@ from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.replication.partitions import Partitions
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.data.stamp import milliseconds
-from trio_dynomite.membership.stored import founders_of, is_beside_disks, since_ms_of
+from trio_dynomite.membership.stored import decode_stored, founders_of, is_beside_disks
 
 
 @define(eq=False)
@@ -55,9 +55,7 @@ class StoredState:
         self.horizon.recall(kept.get("unknown_until", {}).items())
         members.discovery.seeds.recall(() if is_copy else kept.get("seeds", ()))
         members.stored.begin(had_no_seeds="awaited" in kept)
-        self.runs.begin({} if is_copy else kept, now_ms, is_own=is_own, is_restored=store.is_restored)
-        if store.start.has_lost_data:
-            self.runs.since_ms = since_ms_of(store.last_members) if store.last_members else 0
+        self._begin_run({} if is_copy else kept, is_own=is_own)
         ranges = kept.get("holdings")
         if is_copy:  # it needs no former replica, and its new peers must not seem to be older
             ranges = ranges | {"began_ms": 0} if ranges and members.stored.last_ring.has_other_slots else None
@@ -66,6 +64,14 @@ class StoredState:
         if is_own and not is_copy:
             self.partitions.recall(kept)
         self.keep()
+
+    def _begin_run(self, kept: dict[str, Any], *, is_own: bool) -> None:
+        store, now_ms = self.roster.store, self.roster.turn.now_ms
+        if store.start.has_lost_data:
+            since_ms = decode_stored(store.last_members).since_ms
+        else:
+            since_ms = kept.get("since_ms", 0) if kept or store.is_restored else now_ms
+        self.runs.begin(kept, now_ms, since_ms=since_ms, is_own=is_own, is_restored=store.is_restored)
 
     def _read_ids(self, kept: dict[str, Any], *, is_copy: bool, is_own: bool) -> None:
         identity, store = self.identity, self.roster.store

@@ -18,7 +18,7 @@ from attrs import define, frozen
 from trio_dynomite.cluster.replica_state import ALL_SLOTS
 from trio_dynomite.membership.member import Member, decode_member, encode_member
 from trio_dynomite.membership.ring import is_on_ring, nodes_of
-from trio_dynomite.membership.stored import decode_members, saved_syncs_of
+from trio_dynomite.membership.stored import decode_members, decode_stored
 from trio_dynomite.model import FormerRange, Node
 from trio_dynomite.topology.spans import Spans, union, without
 from trio_dynomite.topology.view import Placement, View
@@ -104,7 +104,7 @@ class DataRing:
 
     def recall(self, stored: Mapping[str, Any], store: Store, view: View) -> None:
         """Read what `stored` has returned."""
-        self.syncs, self.saved_syncs = stored.get("syncs", 0), saved_syncs_of(store.last_members)
+        self.syncs, self.saved_syncs = stored.get("syncs", 0), decode_stored(store.last_members).saved_syncs
         if "ring" in stored and not store.is_superseded:
             self.owner, self.ring, self._missing = stored["owner"], _ring_of(stored, view), None
             self.former_ring, self.is_guess = self.ring, stored.get("is_guess", False)

@@ -60,7 +60,8 @@ class LostRanges:
         """Note if a peer's data is from before a loss in these slots. Return whether that is news."""
         lost_ms = missed_loss_ms(history.found_ms, history.lost_ranges, self.known, slots)
         copy = [history.found_ms, lost_ms]
-        if copy == self.returns.last(name, history) or not lost_ms:
+        self.returns.hear(name, history)
+        if copy == self.returns.last(name) or not lost_ms:
             return False
         self.returns.note(name, history, copy)
         return True

@@ -22,10 +22,13 @@ class Returns:
     _unread: dict[str, tuple[tuple[int, ...], Copy]] = field(factory=dict)
     """With the start of the peer's run."""
 
-    def last(self, name: str, history: History) -> Copy | None:
-        """Return the copy that has counted already, for a peer that tells this history."""
+    def hear(self, name: str, history: History) -> None:
+        """Forget a peer's unread copy if its history shows that the run has ended."""
         if name in self._unread and self._unread[name][0] != history.runs_ms[-1:]:
             del self._unread[name]
+
+    def last(self, name: str) -> Copy | None:
+        """Return the copy of a peer that has counted already."""
         return self._unread[name][1] if name in self._unread else self.read.get(name)
 
     def note(self, name: str, history: History, copy: Copy) -> None:

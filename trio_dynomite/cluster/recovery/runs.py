@@ -48,12 +48,14 @@ class Runs:
     """For peers that have gone back in time: when a run began that this node has met, and their data does not
     know. It is stored, because a peer may crash before it has noted that."""
 
-    def begin(self, stored: Mapping[str, Any], now_ms: int, *, is_own: bool, is_restored: bool) -> None:
+    def begin(
+        self, stored: Mapping[str, Any], now_ms: int, *, since_ms: int, is_own: bool, is_restored: bool
+    ) -> None:
         """Add this run. It begins after the earlier ones, whatever the clock says."""
         earlier_ms = stored.get("runs_ms", [0]) if is_own else [0]
         self._runs_ms = (*earlier_ms, max(now_ms, earlier_ms[-1] + 1))[-_RUNS_MAX:]
         self.restored_ms = now_ms if is_restored else 0
-        self.since_ms = stored.get("since_ms", 0) if stored or is_restored else now_ms
+        self.since_ms = since_ms
         self._met_ms = dict(stored.get("peers_started_ms", {}))
         self._lost_ms = dict(stored.get("peers_lost_ms", {}))
 

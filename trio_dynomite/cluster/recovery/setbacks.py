@@ -84,7 +84,8 @@ class Setbacks:
         ends = [
             one[1] for one in self._of_peers.get(name, ()) if _has(one, writes_ms) and _has(one, blanks_ms)
         ]
-        before = self.returns.last(name, history)
+        self.returns.hear(name, history)
+        before = self.returns.last(name)
         if not ends:
             return False
         # If all replicas were down, the blank of this start prolongs the setback. That is no new loss.
