@@ -124,6 +124,12 @@ def _unopened(own: Mapping[str, Any], *, is_alone: bool) -> Problem:
     return _problem("keys_unavailable", CRITICAL, [own["name"]], own["since"], text, detail, advice)
 
 
+def _is_takeover(datacenter: Document, lost: Sequence[Document], lasted_s: float) -> bool:
+    """Whether these ranges have enough replicas, and their new primaries are not overdue yet."""
+    needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
+    return lasted_s < _TAKEOVER_S and all([one["is_readable"] and one["serving"] >= needed for one in lost])
+
+
 def _unavailable(
     document: Document, troubles: Mapping[str, Sequence[Trouble]], settings: Settings
 ) -> Iterator[Problem]:
@@ -143,7 +149,6 @@ def _unavailable(
         first = min(begun, default=document["time"])
         since = max([*(nodes[name]["since"] for name in missing), *full.values()], default=first)
         where = f" in {datacenter['name']}" if len(document["datacenters"]) > 1 else ""
-        needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
         here = [node for node in nodes.values() if node["datacenter"] == datacenter["name"]]
         is_whole = _INCOMPLETE.isdisjoint([one.kind for one in reported])
         may_be_takeover = is_whole and not _is_cut(reported, nodes)
@@ -152,9 +157,7 @@ def _unavailable(
         elif full and all([part["is_readable"] for part in lost]):
             missing = list(dict.fromkeys([*full, *missing]))
             text, details = f"Writes fail{where}", (_NO_ROOM, f"Make room on {words.names(list(full))}.", "")
-        elif all([part["is_readable"] and part["serving"] >= needed for part in lost]) and (
-            may_be_takeover and document["time"] - since < _TAKEOVER_S
-        ):
+        elif may_be_takeover and _is_takeover(datacenter, lost, document["time"] - since):
             text, details = f"Some writes wait{where}", (_TAKEOVER if missing else _COPYING, "", "")
         else:
             text = f"Clients{where} get NOREPLICAS"
