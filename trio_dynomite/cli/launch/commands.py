@@ -115,7 +115,7 @@ def run_one(settings: Settings, options: argparse.Namespace) -> int:
     reload = Reload(options.node, own, file.load, file)
 
     # With this node's engine as the default, it would misjudge which other nodes keep their data.
-    shared = evolve(own, storage=settings.storage, redis=settings.redis, memcached=settings.memcached)
+    shared = evolve(settings, limits=own.limits, rocksdb=own.rocksdb, tls=own.tls)
 
     async def serve() -> int:
         return await foreground.run(
