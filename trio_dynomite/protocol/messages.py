@@ -466,8 +466,8 @@ class Slots(Message):
     """Only 0.3.0 uses it."""
     is_no_source: bool = False
     """The sender's data has no ring."""
-    held: tuple[tuple[int, int], ...] = ()
-    """The slots that the sender has completely, as first and last ones. Older versions do not tell."""
+    held: tuple[tuple[int, int], ...] | None = None
+    """The slots that the sender has completely, as first and last ones."""
     held_ms: int = 0
     """Only 0.3.0 uses it."""
 

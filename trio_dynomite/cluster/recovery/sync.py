@@ -178,7 +178,7 @@ class Sync:
         if page.withheld:  # during a change of the ring, the peer names those of all its routes
             self.withheld.update(set(page.withheld).intersection(self.slots))
         self.sources.note_page(self.peer.name, has_ring=not page.is_no_source)
-        self._held = common(self._held, page.held)
+        self._held = common(self._held, page.held or ())
         if self._parts is not None:
             self._learn_part(page, self._parts.slot)
             return
