@@ -1,0 +1,404 @@
+"""An exhaustive model of the cluster map with the replica states: does a move keep every quorum write?
+
+It follows one range on three racks. `ReplicaState`, the plan, its changes and steps, and `lacking_for_quorum`
+are the real code. The rest has the rules of `coordinator/moves/`, `routing/joint_quorum.py`,
+`cluster/bootstrap/` and `repair/handoff.py`. Each node hears of a new ring at any time. Any replica may be
+primary, and a write reaches only a majority. A node may be wiped, go back to a backup, or be away and return.
+
+Left out are votes, forced versions, deletions, snapshots, cold starts and cuts of single links. Writes and
+syncs are single steps, so none is in doubt (`test_failover_model.py`). Nodes know their peers' states at
+once, always notice lost data, and agree on the ring within `timeouts.warm_up` if they are connected. LAGGING
+only orders the primaries, so nothing here depends on it.
+
+`MODEL_SIZE=3` searches two writes instead of one, and also replaces nodes of two racks together.
+"""
+
+import os
+from collections import deque
+from collections.abc import Collection, Iterator
+from functools import cache
+from itertools import combinations
+from typing import Any, NamedTuple
+
+import pytest
+from attrs import frozen
+
+from trio_dynomite.cluster.replica_state import ALL_SLOTS, RangeState, ReplicaState
+from trio_dynomite.coordinator.routing.joint_quorum import lacking_for_quorum
+from trio_dynomite.protocol.calls import Progress
+from trio_dynomite.topology import changes, steps
+from trio_dynomite.topology.plan import OWNED, Plan, Share, stretches
+
+SIZE = int(os.environ.get("MODEL_SIZE", "2"))
+STALE, ABSENT, UNCOPIED, DELETED, STUCK = (
+    "a quorum read misses a write",
+    "a write finds its key absent",
+    "a node owns what it has not copied",
+    "the last copy of a write is deleted",
+    "the move cannot end",
+)
+COPY, LEAVE, UNSYNCED, FORMERS, GATE, SOURCE, RECOVER, LAST_COPY, HAND_OVER = (
+    "a rack switches when its learners have copied",
+    "quorums wait until most former replicas have moved",
+    "a new replica counts for reads after its initial sync",
+    "an initial sync reads the former replicas",
+    "no write runs on a MISSING range",
+    "a MISSING range waits for a complete copy",
+    "a node that has lost writes counts when it has read enough replicas",
+    "a node that may have the last copy keeps its slots",
+    "a former owner deletes only what the replicas have",
+)
+Ring = frozenset[str]
+"""The replicas of the range, which is slot 0."""
+NOBODY: Ring = frozenset()
+FIRST: Ring = frozenset({"a1", "b1", "c1"})
+IN_SYNC = ReplicaState().completed()
+
+
+def share(name: str, token: int = 16383) -> Share:
+    return Share(name, ("dc", name[0]), 1, (token,), (token,), (token,))
+
+
+THREE = Plan(0, 1, True, ()).with_shares(map(share, FIRST))
+REPLACING = changes.take_place(THREE, "a2", ("dc", "a"), "a1")
+PLANS = {
+    "stay": THREE,
+    "replace": REPLACING,
+    "add a rack": changes.join(THREE, "d1", ("dc", "d")),
+    "remove a rack": changes.remove(THREE, ["a1"], whole_racks=True),
+    "forget with an heir": THREE.with_shares([share("a1", 8191), share("a2")]),
+    "forget a rack": THREE,
+    "replace two": changes.take_place(REPLACING, "b2", ("dc", "b"), "b1"),
+}
+
+
+@cache
+def ring_of(plan: Plan) -> Ring:
+    parts = [part for rack in plan.racks().values() for part in stretches(rack, OWNED, plan.positions)]
+    return frozenset(name for slots, name in parts if 0 in slots)
+
+
+@cache
+def learners(plan: Plan) -> Ring:
+    return frozenset(move.learner for move in plan.moves() if 0 in move.slots)
+
+
+@cache
+def next_plan(plan: Plan, reports: tuple[tuple[str, bool, bool, bool], ...], down: Ring) -> Plan | None:
+    progress = {name: Progress(0, 0, False, full, copied, empty, "") for name, full, copied, empty in reports}
+    return steps.next_step(plan, progress, down).plan
+
+
+@cache
+def forgetting(plan: Plan, running: Ring) -> Plan:
+    return (
+        changes.lose(plan, "a1", running) if changes.has_heirs(plan, "a1") else changes.forget(plan, ["a1"])
+    )
+
+
+def is_majority(found: Collection[str], ring: Ring) -> bool:
+    return not lacking_for_quorum(ring, found, ring)
+
+
+class Node(NamedTuple):
+    name: str
+    data: ReplicaState
+    writes: frozenset[int] = frozenset()
+    """Write 0 is older than the move and the backups."""
+    holds: bool = False
+    """As `DataRing.held`."""
+    ring: Ring = FIRST
+    formers: frozenset[Ring] = frozenset()
+    serves: bool = True
+    has_copied: bool = False
+
+    @property
+    def counts(self) -> bool:
+        return self.serves and not self.data.no_quorum
+
+    def is_new(self, name: str) -> bool:
+        return any(name not in former for former in self.formers)
+
+
+def at_first(name: str) -> Node:
+    return Node(name, IN_SYNC, frozenset([0] if name in FIRST else []), name in FIRST)
+
+
+class State(NamedTuple):
+    plan: Plan
+    nodes: tuple[Node, ...]
+    """The members."""
+    rings: tuple[Ring, ...] = (FIRST,)
+    written: int = 0
+    away: str = ""
+    dead: str = ""
+    faults: frozenset[str] = frozenset()
+
+    def with_node(self, node: Node, **fields: Any) -> "State":
+        node = node._replace(**fields)
+        return self._replace(nodes=tuple([node if one.name == node.name else one for one in self.nodes]))
+
+    def with_plan(self, plan: Plan) -> "State":
+        members = tuple([one for one in self.nodes if plan.share(one.name)])
+        return self._replace(
+            plan=plan, nodes=members, rings=tuple(dict.fromkeys([*self.rings, ring_of(plan)]))
+        )
+
+    def up(self) -> list[Node]:
+        return [one for one in self.nodes if one.name not in (self.away, self.dead)]
+
+    def reached_by(self, node: Node) -> list[Node]:
+        return [node] if node.name == self.away else self.up()
+
+    def has_left(self, node: Node) -> bool:
+        """As `Route.has_left`. A replica may have been seen to move before it went away."""
+        moved = [one.name for one in self.nodes if one.ring == node.ring]
+        return all(is_majority(moved, former & names(self.nodes)) for former in node.formers)
+
+    def looked_back(self) -> "State":
+        """As `Route._look_back`, as early as possible."""
+        state = self
+        for node in [one for one in self.nodes if one.formers]:
+            synced = [one.name for one in self.nodes if one.ring == node.ring and one.data.is_complete]
+            if not any(map(node.is_new, node.ring.difference(synced))) and self.has_left(node):
+                state = state.with_node(node, formers=frozenset())
+        return state
+
+
+def names(nodes: Collection[Node]) -> Ring:
+    return frozenset([one.name for one in nodes])
+
+
+def writes_of(nodes: Collection[Node]) -> frozenset[int]:
+    return frozenset[int]().union(*[one.writes for one in nodes])
+
+
+Events = Iterator[tuple[str, State]]
+
+
+class AnomalyError(AssertionError):
+    """A broken promise, and the shortest way to it."""
+
+
+@frozen
+class Model:
+    scenario: str
+    faults: str = ""
+    """Each of "loss" and "absence" may happen once."""
+    without: str = ""
+
+    def explore(self) -> int:
+        """Check all states, and return their number."""
+        plan = PLANS[self.scenario]
+        start = State(plan, tuple([at_first(one.name) for one in plan.shares]))
+        ways, queue = {start: "start"}, deque([start])
+        while queue:
+            state = queue.popleft()
+            way, events = ways[state], list(self.progress(state))
+            # No event of `progress` undoes another, so the move ends unless they run out before.
+            if anomaly := self.anomaly(state) or ("" if events or may_rest(state) else STUCK):
+                raise AnomalyError(f"{anomaly}: {way}")
+            for event, after in [*events, *self.writes(state), *self.failures(state)]:
+                known = len(ways)
+                ways.setdefault(following := after.looked_back(), f"{way}; {event}")
+                if len(ways) > known:
+                    queue.append(following)
+        return len(ways)
+
+    def anomaly(self, state: State) -> str:
+        if len(writes_of(state.nodes)) <= state.written:
+            return DELETED
+        for node in state.nodes:
+            if node.name in ring_of(state.plan) and 0 not in node.writes and "loss" not in state.faults:
+                return UNCOPIED
+            if self.may_write(node) and 0 not in node.writes:  # at DC_ONE, it needs no other node
+                return ABSENT
+            for group in self.quorums(state, node):
+                is_unsynced = any(node.is_new(one.name) and not one.data.is_complete for one in group)
+                if len(writes_of(group)) <= state.written and (not is_unsynced or self.without == UNSYNCED):
+                    return f"{STALE} at {' and '.join(sorted(names(group)))}"
+        return ""
+
+    def may_write(self, node: Node) -> bool:
+        is_replica = node.serves and node.name in node.ring
+        return is_replica and (node.data.of(ALL_SLOTS) is not RangeState.MISSING or self.without == GATE)
+
+    def quorums(self, state: State, node: Node) -> list[tuple[Node, ...]]:
+        """The smallest majorities with which a replica may read or write."""
+        if node.name not in node.ring or not (state.has_left(node) or self.without == LEAVE):
+            return []
+        able = [one for one in state.up() if one.counts and one.ring == node.ring and one.name in node.ring]
+        return [group for group in combinations(able, len(node.ring) // 2 + 1) if node in group]
+
+    def writes(self, state: State) -> Events:
+        for primary in filter(self.may_write, state.up() if state.written < SIZE - 1 else ()):
+            for group in self.quorums(state, primary):
+                after = state._replace(written=state.written + 1)
+                for node in group:
+                    after = after.with_node(node, writes=node.writes | {after.written})
+                yield f"write to {' and '.join(sorted(names(group)))}", after
+
+    def failures(self, state: State) -> Events:
+        if self.scenario.startswith("forget") and not state.dead:
+            yield "a1 dies", state._replace(dead="a1")
+        # A loss after a death makes two lost racks, which may lose writes (`docs/guarantees.md`).
+        for fault in sorted({*self.faults.split()} - state.faults - ({"loss"} if state.dead else set())):
+            after = state._replace(faults=state.faults | {fault})
+            for node in state.up():
+                if fault == "absence":
+                    yield f"{node.name} is away", after._replace(away=node.name)
+                    continue
+                for how, old in ("wiped", Node(node.name, ReplicaState())), ("restored", at_first(node.name)):
+                    # It starts with the ring of any node, and knows no former one.
+                    for ring in dict.fromkeys([one.ring for one in state.up()]):
+                        data = old.data.lacking(() if old.holds else ALL_SLOTS).lost_writes()
+                        yield (
+                            f"{node.name} is {how}",
+                            after.with_node(old, data=data, ring=ring, serves=False),
+                        )
+
+    def progress(self, state: State) -> Events:
+        yield from self.versions(state)
+        for node in state.nodes:
+            if node.name == state.away:
+                yield f"{node.name} returns", state._replace(away="")
+            if node.name != state.dead:
+                for step in self.hear, self.copy, self.sync, self.hand_over:
+                    yield from [event for event in step(state, node) if event[1] != state]
+
+    def versions(self, state: State) -> Events:
+        """As `Moves`, `LostNodes` and `LastCopy`."""
+        plan, ring, up = state.plan, state.rings[-1], state.up()
+        down, unsure = names(state.nodes) - names(up), ring - names([one for one in up if one.counts])
+        is_safe = not is_majority(unsure, ring) or self.without == LAST_COPY
+        if state.dead and is_safe and (changed := forgetting(plan, names(up))) != plan:
+            yield "a1 is forgotten", state.with_plan(changed)
+        reports = []
+        for node in [one for one in up if one.ring == ring]:
+            is_full = node.counts and node.data.is_complete
+            has_copied = (
+                node.name not in learners(plan) or (node.has_copied and is_safe) or self.without == COPY
+            )
+            reports.append((node.name, is_full, is_full and has_copied, not (node.holds or node.writes)))
+        following = next_plan(plan, tuple(reports), down)
+        if following and (is_safe or down.isdisjoint(ring - ring_of(following))):
+            yield "a step" if ring_of(following) == ring else "a rack switches", state.with_plan(following)
+
+    def hear(self, state: State, node: Node) -> Events:
+        """As `InitialSync.ring_changed` and `Formers.of`."""
+        for ring in state.rings[state.rings.index(node.ring) + 1 :] if node.name != state.away else ():
+            missing = ALL_SLOTS if node.name in ring and not node.holds else ()
+            data = node.data.ring_changed(missing, {0} if missing else set(), is_serving=node.serves)
+            after = state.with_node(node, ring=ring, formers=node.formers | {node.ring}, data=data)
+            yield f"{node.name} hears", after
+
+    def copy(self, state: State, node: Node) -> Events:
+        """A pass of a learner, or the first sync of a node that lacks the range."""
+        is_learner = node.serves and node.name in learners(state.plan)
+        if not (is_learner or (node.name in node.ring and node.data.of(ALL_SLOTS) is RangeState.MISSING)):
+            return
+        for peer in [one for one in state.reached_by(node) if one.holds]:
+            event, after = f"{node.name} copies {peer.name}", node._replace(writes=node.writes | peer.writes)
+            if not is_learner:
+                yield event, state.with_node(after, data=node.data.copied(ALL_SLOTS))
+            elif peer.counts and peer.data.is_complete and peer.ring == node.ring and peer.name in node.ring:
+                yield event, state.with_node(after, data=node.data.learning({0}), has_copied=True)
+
+    def sync(self, state: State, node: Node) -> Events:
+        """Read all holders that are connected. Then as `InitialSync`, `Obstacles` and `QuorumCheck`."""
+        if node.name == state.away or (node.data.is_complete and not node.data.is_recovering):
+            return
+        is_replica = node.name in node.ring
+        holders = node.ring.union(*node.formers) if node.serves else names(state.nodes)
+        holders = (node.ring if self.without == FORMERS else holders) if is_replica else NOBODY
+        read = [one for one in state.up() if one.name in holders]
+        is_missing = is_replica and node.data.of(ALL_SLOTS) is RangeState.MISSING
+        if any(one.ring != node.ring for one in read) or (is_missing and self.without != SOURCE):
+            return
+        data, unread = node.data.completed(), node.ring - names(read)
+        if data.is_recovering:
+            waits = is_replica and is_majority(unread | {node.name}, node.ring) and self.without != RECOVER
+            data = data if waits else data.recovered(were_most_recovering=False)
+            data = data.judged("it may have lost writes" if waits else None, will_count_soon=False)
+        after = node._replace(data=data, writes=writes_of([node, *read]), holds=node.holds or is_replica)
+        yield f"{node.name} syncs", state.with_node(after, serves=True)
+
+    def hand_over(self, state: State, node: Node) -> Events:
+        if node.name in node.ring or node.data.learned or not (node.serves and node.data.is_complete):
+            return
+        replicas = [one for one in state.reached_by(node) if one.name in node.ring]
+        ready = [one for one in replicas if one.serves and one.ring == node.ring and one.data.is_complete]
+        event, after = f"{node.name} hands over", state.with_node(node, writes=frozenset(), holds=False)
+        if self.without == HAND_OVER:
+            yield event, after
+        elif names(ready) == node.ring:
+            yield event, after.with_node(ready[0], writes=ready[0].writes | node.writes)
+
+
+def may_rest(state: State) -> bool:
+    """Whether all is done, or the operator must decide since a dead node may have the last copy."""
+    replicas = [one for one in state.up() if one.name in state.rings[-1]]
+    if state.dead in state.rings[-1]:
+        return any(one.data.is_recovering for one in replicas)
+    return not state.plan.is_moving and all(one.data.of(ALL_SLOTS) is RangeState.IN_SYNC for one in replicas)
+
+
+MOVES = "replace", "add a rack", "remove a rack"
+CASES = [(name, fault) for name in MOVES for fault in ("loss", "absence")]
+CASES += [("stay", "loss absence"), ("forget with an heir", "loss"), ("forget a rack", "loss absence")]
+CASES += [("replace two", "")] if SIZE > 2 else []
+
+
+@pytest.mark.parametrize(("scenario", "faults"), CASES)
+def test_a_move_keeps_all_writes_and_ends(scenario: str, faults: str) -> None:
+    states = Model(scenario, faults).explore()
+    print(f"{scenario}, {faults}: {states} states")
+    assert states > 100
+
+
+@pytest.mark.xfail(raises=AnomalyError, strict=True, reason="real faults: see test_map_model_stories.py")
+@pytest.mark.parametrize(
+    ("scenario", "faults"), [("forget with an heir", "absence"), ("remove a rack", "loss absence")]
+)
+def test_a_move_keeps_a_write_whose_two_replicas_fail(scenario: str, faults: str) -> None:
+    Model(scenario, faults).explore()
+
+
+@pytest.mark.parametrize(
+    ("model", "anomaly"),
+    [
+        (Model("replace", without=COPY), UNCOPIED),
+        (Model("replace", without=LEAVE), STALE),
+        (Model("replace", without=UNSYNCED), STALE),
+        (Model("replace", "absence", FORMERS), STALE),
+        (Model("replace", "loss", GATE), ABSENT),
+        (Model("forget a rack", "loss absence", SOURCE), ABSENT),
+        (Model("stay", "loss absence", RECOVER), STALE),
+        (Model("forget a rack", "loss", LAST_COPY), DELETED),
+        (Model("remove a rack", "loss", HAND_OVER), DELETED),
+    ],
+    ids=lambda value: getattr(value, "without", ""),
+)
+def test_the_map_model_finds_an_anomaly_without_a_rule(model: Model, anomaly: str) -> None:
+    with pytest.raises(AnomalyError, match=anomaly):
+        model.explore()
+
+
+@pytest.mark.parametrize(
+    ("transition", "model", "anomaly"),
+    [
+        ("ring_changed", Model("replace"), STALE),
+        ("lacking", Model("replace"), STALE),
+        ("copied", Model("replace"), STUCK),
+        ("completed", Model("replace"), STUCK),
+        ("lost_writes", Model("stay", "loss absence"), STALE),
+        ("judged", Model("stay", "loss absence"), STALE),
+        ("recovered", Model("stay", "loss absence"), STUCK),
+    ],
+)
+def test_the_map_model_finds_a_transition_that_does_nothing(
+    transition: str, model: Model, anomaly: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(ReplicaState, transition, lambda self, *arguments, **keywords: self)
+    with pytest.raises(AnomalyError, match=anomaly):
+        model.explore()
