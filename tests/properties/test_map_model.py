@@ -27,7 +27,7 @@ from trio_dynomite.cluster.replica_state import ALL_SLOTS, RangeState, ReplicaSt
 from trio_dynomite.coordinator.routing.joint_quorum import lacking_for_quorum
 from trio_dynomite.protocol.calls import Progress
 from trio_dynomite.topology import changes, steps
-from trio_dynomite.topology.plan import OWNED, Plan, Share, stretches
+from trio_dynomite.topology.plan import FORMER, OWNED, Layout, Plan, Share, stretches
 
 SIZE = int(os.environ.get("MODEL_SIZE", "2"))
 STALE, ABSENT, UNCOPIED, DELETED, STUCK = (
@@ -37,10 +37,9 @@ STALE, ABSENT, UNCOPIED, DELETED, STUCK = (
     "the last copy of a write is deleted",
     "the move cannot end",
 )
-COPY, LEAVE, UNSYNCED, FORMERS, GATE, SOURCE, RECOVER, LAST_COPY, HAND_OVER = (
+COPY, LEAVE, FORMERS, GATE, SOURCE, RECOVER, LAST_COPY, HAND_OVER = (
     "a rack switches when its learners have copied",
-    "quorums wait until most former replicas have moved",
-    "a new replica counts for reads after its initial sync",
+    "quorums wait until most former replicas have moved, and were read",
     "an initial sync reads the former replicas",
     "no write runs on a MISSING range",
     "a MISSING range waits for a complete copy",
@@ -73,8 +72,8 @@ PLANS = {
 
 
 @cache
-def ring_of(plan: Plan) -> Ring:
-    parts = [part for rack in plan.racks().values() for part in stretches(rack, OWNED, plan.positions)]
+def ring_of(plan: Plan, layout: Layout = OWNED) -> Ring:
+    parts = [part for rack in plan.racks().values() for part in stretches(rack, layout, plan.positions)]
     return frozenset(name for slots, name in parts if 0 in slots)
 
 
@@ -111,10 +110,16 @@ class Node(NamedTuple):
     formers: frozenset[Ring] = frozenset()
     serves: bool = True
     has_copied: bool = False
+    has_read_formers: bool = False
 
     @property
     def counts(self) -> bool:
         return self.serves and not self.data.no_quorum
+
+    @property
+    def has_left(self) -> bool:
+        """As `Route.has_left`."""
+        return self.has_read_formers or not self.formers
 
     def is_new(self, name: str) -> bool:
         return any(name not in former for former in self.formers)
@@ -150,18 +155,13 @@ class State(NamedTuple):
     def reached_by(self, node: Node) -> list[Node]:
         return [node] if node.name == self.away else self.up()
 
-    def has_left(self, node: Node) -> bool:
-        """As `Route.has_left`. A replica may have been seen to move before it went away."""
-        moved = [one.name for one in self.nodes if one.ring == node.ring]
-        return all(is_majority(moved, former & names(self.nodes)) for former in node.formers)
-
     def looked_back(self) -> "State":
         """As `Route._look_back`, as early as possible."""
         state = self
         for node in [one for one in self.nodes if one.formers]:
             synced = [one.name for one in self.nodes if one.ring == node.ring and one.data.is_complete]
-            if not any(map(node.is_new, node.ring.difference(synced))) and self.has_left(node):
-                state = state.with_node(node, formers=frozenset())
+            if not any(map(node.is_new, node.ring.difference(synced))) and node.has_left:
+                state = state.with_node(node, formers=frozenset(), has_read_formers=False)
         return state
 
 
@@ -214,8 +214,7 @@ class Model:
             if self.may_write(node) and 0 not in node.writes:  # at DC_ONE, it needs no other node
                 return ABSENT
             for group in self.quorums(state, node):
-                is_unsynced = any(node.is_new(one.name) and not one.data.is_complete for one in group)
-                if len(writes_of(group)) <= state.written and (not is_unsynced or self.without == UNSYNCED):
+                if len(writes_of(group)) <= state.written:
                     return f"{STALE} at {' and '.join(sorted(names(group)))}"
         return ""
 
@@ -225,7 +224,7 @@ class Model:
 
     def quorums(self, state: State, node: Node) -> list[tuple[Node, ...]]:
         """The smallest majorities with which a replica may read or write."""
-        if node.name not in node.ring or not (state.has_left(node) or self.without == LEAVE):
+        if node.name not in node.ring or not (node.has_left or self.without == LEAVE):
             return []
         able = [one for one in state.up() if one.counts and one.ring == node.ring and one.name in node.ring]
         return [group for group in combinations(able, len(node.ring) // 2 + 1) if node in group]
@@ -275,7 +274,7 @@ class Model:
             yield "a1 is forgotten", state.with_plan(changed)
         reports = []
         for node in [one for one in up if one.ring == ring]:
-            is_full = node.counts and node.data.is_complete
+            is_full = node.counts and node.data.is_complete and node.has_left
             has_copied = (
                 node.name not in learners(plan) or (node.has_copied and is_safe) or self.without == COPY
             )
@@ -289,7 +288,9 @@ class Model:
         for ring in state.rings[state.rings.index(node.ring) + 1 :] if node.name != state.away else ():
             missing = ALL_SLOTS if node.name in ring and not node.holds else ()
             data = node.data.ring_changed(missing, {0} if missing else set(), is_serving=node.serves)
-            after = state.with_node(node, ring=ring, formers=node.formers | {node.ring}, data=data)
+            after = state.with_node(
+                node, ring=ring, formers=node.formers | {node.ring}, data=data, has_read_formers=False
+            )
             yield f"{node.name} hears", after
 
     def copy(self, state: State, node: Node) -> Events:
@@ -306,22 +307,29 @@ class Model:
 
     def sync(self, state: State, node: Node) -> Events:
         """Read all holders that are connected. Then as `InitialSync`, `Obstacles` and `QuorumCheck`."""
-        if node.name == state.away or (node.data.is_complete and not node.data.is_recovering):
+        if node.name == state.away or (
+            node.data.is_complete and node.has_left and not node.data.is_recovering
+        ):
             return
         is_replica = node.name in node.ring
         holders = node.ring.union(*node.formers) if node.serves else names(state.nodes)
+        holders |= ring_of(state.plan, FORMER) if node.data.is_recovering else NOBODY
         holders = (node.ring if self.without == FORMERS else holders) if is_replica else NOBODY
         read = [one for one in state.up() if one.name in holders]
         is_missing = is_replica and node.data.of(ALL_SLOTS) is RangeState.MISSING
         if any(one.ring != node.ring for one in read) or (is_missing and self.without != SOURCE):
             return
-        data, unread = node.data.completed(), node.ring - names(read)
+        data, members = node.data.completed(), names(state.nodes)
         if data.is_recovering:
-            waits = is_replica and is_majority(unread | {node.name}, node.ring) and self.without != RECOVER
+            unsure = members - names(state.up()) | {node.name}
+            rings = [one for one in (node.ring, ring_of(state.plan, FORMER)) if node.name in one]
+            waits = any(is_majority(unsure, one) for one in rings) and self.without != RECOVER
             data = data if waits else data.recovered(were_most_recovering=False)
             data = data.judged("it may have lost writes" if waits else None, will_count_soon=False)
         after = node._replace(data=data, writes=writes_of([node, *read]), holds=node.holds or is_replica)
-        yield f"{node.name} syncs", state.with_node(after, serves=True)
+        moved = [one.name for one in state.up() if one.ring == node.ring and (one.counts or one is node)]
+        has_read = bool(node.formers) and all(is_majority(moved, one & members) for one in node.formers)
+        yield f"{node.name} syncs", state.with_node(after, serves=True, has_read_formers=has_read)
 
     def hand_over(self, state: State, node: Node) -> Events:
         if node.name in node.ring or node.data.learned or not (node.serves and node.data.is_complete):
@@ -356,7 +364,6 @@ def test_a_move_keeps_all_writes_and_ends(scenario: str, faults: str) -> None:
     assert states > 100
 
 
-@pytest.mark.xfail(raises=AnomalyError, strict=True, reason="real faults: see test_map_model_stories.py")
 @pytest.mark.parametrize(
     ("scenario", "faults"), [("forget with an heir", "absence"), ("remove a rack", "loss absence")]
 )
@@ -369,7 +376,6 @@ def test_a_move_keeps_a_write_whose_two_replicas_fail(scenario: str, faults: str
     [
         (Model("replace", without=COPY), UNCOPIED),
         (Model("replace", without=LEAVE), STALE),
-        (Model("replace", without=UNSYNCED), STALE),
         (Model("replace", "absence", FORMERS), STALE),
         (Model("replace", "loss", GATE), ABSENT),
         (Model("forget a rack", "loss absence", SOURCE), ABSENT),
@@ -387,8 +393,8 @@ def test_the_map_model_finds_an_anomaly_without_a_rule(model: Model, anomaly: st
 @pytest.mark.parametrize(
     ("transition", "model", "anomaly"),
     [
-        ("ring_changed", Model("replace"), STALE),
-        ("lacking", Model("replace"), STALE),
+        ("ring_changed", Model("replace", "loss"), ABSENT),
+        ("lacking", Model("replace", "loss"), ABSENT),
         ("copied", Model("replace"), STUCK),
         ("completed", Model("replace"), STUCK),
         ("lost_writes", Model("stay", "loss absence"), STALE),

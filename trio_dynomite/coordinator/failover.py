@@ -157,6 +157,7 @@ class Failover:
         is_near = not self.roster.is_far(peer)
         return self.own.has_all_data and (
             (is_near and self.roster.own.data.is_recovering)
+            or peer in self.table.awaited_formers
             or any([peer in one.copies and one.lacks_serving for one in self.table.routes])
         )
 

@@ -1,7 +1,7 @@
 """Decide when a RECOVERING node counts for quorums again. It needs both of these:
 
 1. It has all writes that it acknowledged before its data went back in time. So the replicas that it has not
-   read must be too few to have made a majority with it.
+   read must be too few to have made a majority with it, in the present ring or the one before a switch.
 2. It knows its replicas. The ring of an empty or restored node is a guess while seeds are unmet, until a peer
    confirms it.
 """
@@ -19,6 +19,8 @@ from trio_dynomite.cluster.recovery.runs import Runs
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.recovery.unsaved import Unsaved
 from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.topology.plan import FORMER
+from trio_dynomite.topology.view import View
 
 
 @define(eq=False)
@@ -71,7 +73,7 @@ class QuorumCheck:
         if self.roster.settings.accepts_loss or not self.roster.store.capabilities.is_scannable:
             return ""
         awaited: set[str] = set()
-        for names in self.roster.local_groups():
+        for names in self.roster.local_groups() | self._former_groups():
             others = [self.roster.peers[name] for name in names if name in self.roster.peers]
             unread = [peer for peer in others if peer.name not in read]
             if self.roster.node.name in names and 2 * (len(unread) + 1) > len(names):
@@ -80,6 +82,14 @@ class QuorumCheck:
                 )
                 awaited.update([peer.name for peer in unread if is_awaited(peer)])
         return ", ".join(sorted(awaited))
+
+    def _former_groups(self) -> set[tuple[str, ...]]:
+        """Like `Roster.local_groups`, before a switch whose new owners have yet to take over."""
+        table, plan = self.members.table, self.members.table.plans.plan
+        if plan is None or all([share.former == share.tokens for share in plan.shares]):
+            return set()
+        former = View.of(table.plans.nodes(table.known, FORMER), self.roster.own.view.partitioner)
+        return {part.placement.in_datacenter(self.roster.node.datacenter) for part in former.ranges}
 
     def _are_most_recovering(self, names: tuple[str, ...]) -> bool:
         return 2 * (len(self.runs.were_recovering.intersection(names)) + 1) > len(names)

@@ -234,4 +234,6 @@ class Syncs:
         peer.agreed = frozenset(number for number, primary in agreed if primary == roster.node.name)
         if ended.records:
             roster.log("sync.done", peer=peer.name, records=ended.records)
+        if roster.coordinator.table.is_changing:  # quorums may have waited for this former replica
+            roster.coordinator.failover.routes_changed(peer)
         roster.coordinator.failover.synced()

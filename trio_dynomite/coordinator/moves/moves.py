@@ -143,11 +143,14 @@ class Moves:
         share = None if plan is None else plan.share(roster.node.name)
         is_leaving = share is not None and share.is_leaving and not share.tokens
         has_all_data = own.state is NodeState.NORMAL and own.has_all_data and not own.data.no_quorum
+        has_all_data &= not self.table.awaited_formers
         obstacle = self.learning.obstacle or (self.handoff.obstacle if is_leaving else "")
         if reason := self.cluster.initial_sync.waits_for or (
             own.data.no_quorum and f"a quorum {own.data.no_quorum}"
         ):
             obstacle = f"lacks data: {reason}"
+        elif formers := self.table.lacking_formers:
+            obstacle = f"must read {' or '.join(formers)}: start it, {self.last_copy.or_give_up()}"
         elif own.state is NodeState.STANDBY:
             obstacle = "is drained: let it serve again"
         has_hints = any(

@@ -4,8 +4,8 @@ For a moment, some nodes use the former ring and others the new one. So each par
 changed remembers the former ones. The rules:
 
 1. A new primary is ready only when it knows what the former replicas know.
-2. Quorum levels wait until a majority of the former replicas have moved, so that the former ring acknowledges
-   no more writes.
+2. Quorum levels wait until a majority of the former replicas have moved, and were read since. Then the former
+   ring acknowledges no more writes, and this node has all that it did. One that recovers does not count.
 3. A replica that is new to its part counts for writes immediately, and for reads after its initial sync. When
    all have synced, the former ones are forgotten.
 
@@ -46,7 +46,7 @@ class JointQuorum:
     peers: Mapping[str, Peer]
     """The roster's."""
     moved: set[str] = field(factory=set)
-    """Replicas that already use a later ring."""
+    """Replicas that were read when they already used a later ring."""
 
     @property
     def others(self) -> list[Peer]:
@@ -74,8 +74,8 @@ class JointQuorum:
         self.moved.update([peer.name for peer in self.others if self.has_moved(peer)])
 
     def has_moved(self, peer: Peer) -> bool:
-        """Whether a former replica uses this node's ring."""
-        return peer.is_open and peer.has_same_ring
+        """Whether a former replica uses this node's ring, and was read since."""
+        return peer.synced and peer.has_same_ring and peer.counts_for_quorums
 
     @property
     def is_left(self) -> bool:

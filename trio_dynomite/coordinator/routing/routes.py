@@ -146,11 +146,11 @@ class Route:
 
     def refresh(self, own: OwnState) -> None:
         """Update the route. `own` is this node's state."""
-        is_normal, has_all_data = own.state is NodeState.NORMAL, own.has_all_data
         self.is_catching_up = self.is_replica and own.data.will_count_soon
         self._choose_primary(own)
+        is_normal, has_all_data = own.state is NodeState.NORMAL, own.has_all_data
         if self.formers or self.unsynced:
-            self._look_back(has_all_data)
+            self._look_back(own)
         self.serves = self.is_replica and is_normal and (has_all_data or self.me not in self.unsynced)
         self._count_replicas(own)
         self.is_guarded = bool(own.flags & Ability.GUARDS) and len(self.order) >= _GUARDED_FROM
@@ -230,13 +230,14 @@ class Route:
         """The name of the primary; "" if it is this node, or if there is none."""
         return self.primary.name if self.primary is not None else ""
 
-    def _look_back(self, has_all_data: bool) -> None:
+    def _look_back(self, own: OwnState) -> None:
         """End the change of the ring once all replicas have finished it."""
         for former in self.formers:
             former.look()
         peers = [peer for peer in self.everywhere() if peer.name in self.unsynced]
         is_over = all([peer.is_open and peer.has_same_ring and peer.has_all_data for peer in peers])
-        if is_over and (has_all_data or self.me not in self.unsynced) and self.has_left:
+        is_over &= not own.data.is_recovering  # it may have to read the former ones
+        if is_over and (own.has_all_data or self.me not in self.unsynced) and self.has_left:
             self.formers, self.unsynced = (), frozenset()
 
     @property

@@ -41,10 +41,15 @@ class RouteTable:
         return any([route.formers or route.unsynced for route in self.routes])
 
     @property
-    def lacking_formers(self) -> list[str]:
-        """The former replicas that are not connected, and for lack of which a route has no quorum here."""
+    def awaited_formers(self) -> set[Peer]:
+        """The former replicas for lack of which a route has no quorum here."""
         formers = [one for route in self.routes if route.is_replica for one in route.formers]
-        return sorted({peer.name for one in formers for peer in one.awaited(one.moved) if not peer.is_up})
+        return {peer for one in formers for peer in one.awaited(one.moved)}
+
+    @property
+    def lacking_formers(self) -> list[str]:
+        """The names of those that are not connected."""
+        return sorted([peer.name for peer in self.awaited_formers if not peer.is_up])
 
     def become(self, other: RouteTable) -> None:
         """Take over the routes of another table."""

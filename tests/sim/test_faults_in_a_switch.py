@@ -1,13 +1,10 @@
-"""The counterexamples of `test_map_model.py`, played by real nodes.
+"""Two nodes fail while a rack switches to its new owners.
 
-In each, only two former replicas have a write, and both fail. One of them still has it on its disk, so
+Only two former replicas have a write, and both fail. One of them still has it on its disk, so
 quorum reads must be refused until it returns.
 """
 
-import pytest
-
 from trio_dynomite.testing.stories.checker import Outcome, check
-from trio_dynomite.testing.stories.story import BrokenPromiseError
 
 
 def written_in_the_former_ring() -> Outcome:
@@ -22,7 +19,6 @@ def test_one_former_replica_with_the_write_is_enough() -> None:
     written_in_the_former_ring().then("kill b1 c1; heal; start b1; wait 15; read a1 b1 c2")
 
 
-@pytest.mark.xfail(raises=BrokenPromiseError, strict=True, reason="a sync ends without the former majority")
 def test_a_new_owner_waits_for_a_former_replica_that_has_moved_but_was_not_read() -> None:
     outcome = written_in_the_former_ring().then("kill c1; heal")
     cluster = outcome.stage.cluster
@@ -31,6 +27,5 @@ def test_a_new_owner_waits_for_a_former_replica_that_has_moved_but_was_not_read(
     outcome.then("kill b1; wait 15; try-read a1 c2")
 
 
-@pytest.mark.xfail(raises=BrokenPromiseError, strict=True, reason="recovery counts only the present replicas")
 def test_a_wiped_node_waits_for_the_former_replica_that_has_its_writes() -> None:
     written_in_the_former_ring().then("kill b1 c1; wipe b1; heal; start b1; wait 15; try-read a1 b1 c2")
