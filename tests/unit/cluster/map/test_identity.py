@@ -17,6 +17,8 @@ RUNS = {A: 10, B: 20}
 def identified(kept: dict[str, object] | None = None) -> Pair:
     """Two nodes that have not met and tell who they are; B may have data of an earlier run."""
     pair = make_pair()
+    for engine in pair.engines.values():
+        engine.store.metadata.identity = b""
     if kept is not None:
         pair.engines[B].store.metadata.identity = msgspec.msgpack.encode(kept)
     for name, run in RUNS.items():
