@@ -15,8 +15,8 @@ from trio_dynomite.data.record import text
 from trio_dynomite.native.body import Pin
 
 from trio_dynomite.native.body cimport (
-    PART_BITS, PLACE_BITS, SET, Body, Spot, Walk, base_of, begin_notes, count_below, dead_count, due_ms, find_live,
-    forget, is_large, live_count, locate, next_cell, place_of, recount, replace, size_of, walk_from,
+    HASH, PART_BITS, PLACE_BITS, SET, Body, Spot, Walk, base_of, begin_notes, count_below, dead_count, due_ms,
+    find_live, forget, is_large, live_count, locate, next_cell, place_of, recount, replace, size_of, walk_from,
 )
 from trio_dynomite.native.buffers cimport write_number
 from trio_dynomite.native.cell cimport (
@@ -358,6 +358,8 @@ cdef class NativeCells(Body, Cells):
         while at + step <= len(values):
             cell = new_cell(text_of(values[at]), Stamp(0, 1))
             set_value(&cell, b"" if self.type == SET else values[at + 1])
+            if self.type == HASH and cell.type != BYTES:
+                raise TypeError("a field of a hash has a value that is no string")
             replace(self, locate(self, cell.element), &cell)
             at += step
 

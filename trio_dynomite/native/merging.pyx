@@ -16,7 +16,7 @@ from trio_dynomite.data.shelf import MemoryShelf
 from trio_dynomite.data.stream import StreamBody
 
 from trio_dynomite.native.body cimport (
-    SET, Body, Spot, base_of, dead_count, due_ms, live_count, locate, merge_cell, merge_tally,
+    HASH, SET, Body, Spot, base_of, dead_count, due_ms, live_count, locate, merge_cell, merge_tally,
 )
 from trio_dynomite.native.cell cimport (
     BYTES, NOTHING, Cell, decode, is_before, is_same, new_cell, read_stamp, set_value,
@@ -84,7 +84,7 @@ cdef int _check_cells(list payload, int kind, int type_) except -1:
     if has_values and not len(payload) & 1:
         raise ValueError("an element without a value")
     for at in range(1, len(payload)):
-        if has_values and not at & 1:
+        if has_values and not at & 1 and type_ != HASH:
             set_value(&cell, payload[at])
         else:
             text_of(payload[at])

@@ -7,7 +7,6 @@ from tests.unit.storage.store_subject import T0, flush, put, stamp, told
 from trio_dynomite.data.effect import CELLS, EXPIRE
 from trio_dynomite.data.record import COUNTS, VALUE, is_live
 from trio_dynomite.storage.expiry import expire
-from trio_dynomite.storage.memory import MemoryStore
 
 
 def test_flush_deletes_older_keys_despite_a_newer_deadline(make_store: MakeStore) -> None:
@@ -47,8 +46,10 @@ def test_renewing_a_ttl_does_not_grow_the_expiry_index(make_store: MakeStore) ->
 
 @pytest.mark.parametrize("value", [7, 0.5, None])
 @pytest.mark.parametrize("key", [b"k", b"new"])
-def test_damaged_effect_gives_a_hash_no_value_that_is_no_string(key: bytes, value: object) -> None:
-    store = MemoryStore(lambda key: 3)
+def test_damaged_effect_gives_a_hash_no_value_that_is_no_string(
+    make_store: MakeStore, key: bytes, value: object
+) -> None:
+    store = make_store(lambda key: 3)
     told(store, [CELLS, 3, b"k", 1, ["hash", b"a", b"old"], 0])
     before = store.slot_digests([3])
 
