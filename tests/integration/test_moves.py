@@ -23,7 +23,7 @@ SECTIONS: dict[str, dict[str, object]] = {
 
 
 def wait_for_share(node: LocalNode, slots: int) -> None:
-    """Wait until the node's plan gives it so many slots."""
+    """Wait until the node's cluster map gives it so many slots."""
 
     def targets() -> dict[str, int]:
         return {one["name"]: one["target_slots"] for one in get(node, "/api/plan").json().get("nodes", [])}

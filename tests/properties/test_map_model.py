@@ -1,11 +1,12 @@
 """An exhaustive model of the cluster map with the replica states: does a move keep every quorum write?
 
-It follows one range on three racks. `ReplicaState`, the plan, its changes and steps, and `lacking_for_quorum`
-are the real code. The rest has the rules of `coordinator/moves/`, `routing/joint_quorum.py`,
-`cluster/bootstrap/` and `repair/handoff.py`. Each node hears of a new ring at any time. Any replica may be
-primary, and a write reaches only a majority. A node may be wiped, go back to a backup, or be away and return.
+It follows one range on three racks. `ReplicaState`, the cluster map, its changes and steps, and
+`lacking_for_quorum` are the real code. The rest has the rules of `coordinator/moves/`,
+`routing/joint_quorum.py`, `cluster/bootstrap/` and `repair/handoff.py`. Each node hears of a new ring at any
+time. Any replica may be primary, and a write reaches only a majority. A node may be wiped, go back to a
+backup, or be away and return.
 
-Left out are votes, forced versions, deletions, snapshots, cold starts and cuts of single links. Writes and
+Left out are votes, forced epochs, deletions, snapshots, cold starts and cuts of single links. Writes and
 syncs are single steps, so none is in doubt (`test_failover_model.py`). Nodes know their peers' states at
 once, always notice lost data, and agree on the ring within `timeouts.warm_up` if they are connected. LAGGING
 only orders the primaries, so nothing here depends on it.
@@ -27,7 +28,7 @@ from trio_dynomite.cluster.replica_state import ALL_SLOTS, RangeState, ReplicaSt
 from trio_dynomite.coordinator.routing.joint_quorum import lacking_for_quorum
 from trio_dynomite.protocol.calls import Progress
 from trio_dynomite.topology import changes, steps
-from trio_dynomite.topology.plan import FORMER, OWNED, Layout, Plan, Share, stretches
+from trio_dynomite.topology.cluster_map import FORMER, OWNED, ClusterMap, Layout, Share, stretches
 
 SIZE = int(os.environ.get("MODEL_SIZE", "2"))
 STALE, ABSENT, UNCOPIED, DELETED, STUCK = (
@@ -58,9 +59,9 @@ def share(name: str, token: int = 16383) -> Share:
     return Share(name, ("dc", name[0]), 1, (token,), (token,), (token,))
 
 
-THREE = Plan(0, 1, True, ()).with_shares(map(share, FIRST))
+THREE = ClusterMap(0, 1, True, ()).with_shares(map(share, FIRST))
 REPLACING = changes.take_place(THREE, "a2", ("dc", "a"), "a1")
-PLANS = {
+MAPS = {
     "stay": THREE,
     "replace": REPLACING,
     "add a rack": changes.join(THREE, "d1", ("dc", "d")),
@@ -72,26 +73,34 @@ PLANS = {
 
 
 @cache
-def ring_of(plan: Plan, layout: Layout = OWNED) -> Ring:
-    parts = [part for rack in plan.racks().values() for part in stretches(rack, layout, plan.positions)]
+def ring_of(cluster_map: ClusterMap, layout: Layout = OWNED) -> Ring:
+    parts = [
+        part
+        for rack in cluster_map.racks().values()
+        for part in stretches(rack, layout, cluster_map.positions)
+    ]
     return frozenset(name for slots, name in parts if 0 in slots)
 
 
 @cache
-def learners(plan: Plan) -> Ring:
-    return frozenset(move.learner for move in plan.moves() if 0 in move.slots)
+def learners(cluster_map: ClusterMap) -> Ring:
+    return frozenset(move.learner for move in cluster_map.moves() if 0 in move.slots)
 
 
 @cache
-def next_plan(plan: Plan, reports: tuple[tuple[str, bool, bool, bool], ...], down: Ring) -> Plan | None:
+def next_map(
+    cluster_map: ClusterMap, reports: tuple[tuple[str, bool, bool, bool], ...], down: Ring
+) -> ClusterMap | None:
     progress = {name: Progress(0, 0, False, full, copied, empty, "") for name, full, copied, empty in reports}
-    return steps.next_step(plan, progress, down).plan
+    return steps.next_step(cluster_map, progress, down).cluster_map
 
 
 @cache
-def forgetting(plan: Plan, running: Ring) -> Plan:
+def forgetting(cluster_map: ClusterMap, running: Ring) -> ClusterMap:
     return (
-        changes.lose(plan, "a1", running) if changes.has_heirs(plan, "a1") else changes.forget(plan, ["a1"])
+        changes.lose(cluster_map, "a1", running)
+        if changes.has_heirs(cluster_map, "a1")
+        else changes.forget(cluster_map, ["a1"])
     )
 
 
@@ -130,7 +139,7 @@ def at_first(name: str) -> Node:
 
 
 class State(NamedTuple):
-    plan: Plan
+    cluster_map: ClusterMap
     nodes: tuple[Node, ...]
     """The members."""
     rings: tuple[Ring, ...] = (FIRST,)
@@ -143,10 +152,12 @@ class State(NamedTuple):
         node = node._replace(**fields)
         return self._replace(nodes=tuple([node if one.name == node.name else one for one in self.nodes]))
 
-    def with_plan(self, plan: Plan) -> "State":
-        members = tuple([one for one in self.nodes if plan.share(one.name)])
+    def with_map(self, cluster_map: ClusterMap) -> "State":
+        members = tuple([one for one in self.nodes if cluster_map.share(one.name)])
         return self._replace(
-            plan=plan, nodes=members, rings=tuple(dict.fromkeys([*self.rings, ring_of(plan)]))
+            cluster_map=cluster_map,
+            nodes=members,
+            rings=tuple(dict.fromkeys([*self.rings, ring_of(cluster_map)])),
         )
 
     def up(self) -> list[Node]:
@@ -189,8 +200,8 @@ class Model:
 
     def explore(self) -> int:
         """Check all states, and return their number."""
-        plan = PLANS[self.scenario]
-        start = State(plan, tuple([at_first(one.name) for one in plan.shares]))
+        cluster_map = MAPS[self.scenario]
+        start = State(cluster_map, tuple([at_first(one.name) for one in cluster_map.shares]))
         ways, queue = {start: "start"}, deque([start])
         while queue:
             state = queue.popleft()
@@ -209,7 +220,11 @@ class Model:
         if len(writes_of(state.nodes)) <= state.written:
             return DELETED
         for node in state.nodes:
-            if node.name in ring_of(state.plan) and 0 not in node.writes and "loss" not in state.faults:
+            if (
+                node.name in ring_of(state.cluster_map)
+                and 0 not in node.writes
+                and "loss" not in state.faults
+            ):
                 return UNCOPIED
             if self.may_write(node) and 0 not in node.writes:  # at DC_ONE, it needs no other node
                 return ABSENT
@@ -267,21 +282,23 @@ class Model:
 
     def versions(self, state: State) -> Events:
         """As `Moves`, `LostNodes` and `LastCopy`."""
-        plan, ring, up = state.plan, state.rings[-1], state.up()
+        cluster_map, ring, up = state.cluster_map, state.rings[-1], state.up()
         down, unsure = names(state.nodes) - names(up), ring - names([one for one in up if one.counts])
         is_safe = not is_majority(unsure, ring) or self.without == LAST_COPY
-        if state.dead and is_safe and (changed := forgetting(plan, names(up))) != plan:
-            yield "a1 is forgotten", state.with_plan(changed)
+        if state.dead and is_safe and (changed := forgetting(cluster_map, names(up))) != cluster_map:
+            yield "a1 is forgotten", state.with_map(changed)
         reports = []
         for node in [one for one in up if one.ring == ring]:
             is_full = node.counts and node.data.is_complete and node.has_left
             has_copied = (
-                node.name not in learners(plan) or (node.has_copied and is_safe) or self.without == COPY
+                node.name not in learners(cluster_map)
+                or (node.has_copied and is_safe)
+                or self.without == COPY
             )
             reports.append((node.name, is_full, is_full and has_copied, not (node.holds or node.writes)))
-        following = next_plan(plan, tuple(reports), down)
+        following = next_map(cluster_map, tuple(reports), down)
         if following and (is_safe or down.isdisjoint(ring - ring_of(following))):
-            yield "a step" if ring_of(following) == ring else "a rack switches", state.with_plan(following)
+            yield "a step" if ring_of(following) == ring else "a rack switches", state.with_map(following)
 
     def hear(self, state: State, node: Node) -> Events:
         """As `InitialSync.ring_changed` and `Formers.of`."""
@@ -295,7 +312,7 @@ class Model:
 
     def copy(self, state: State, node: Node) -> Events:
         """A pass of a learner, or the first sync of a node that lacks the range."""
-        is_learner = node.serves and node.name in learners(state.plan)
+        is_learner = node.serves and node.name in learners(state.cluster_map)
         if not (is_learner or (node.name in node.ring and node.data.of(ALL_SLOTS) is RangeState.MISSING)):
             return
         for peer in [one for one in state.reached_by(node) if one.holds]:
@@ -313,7 +330,7 @@ class Model:
             return
         is_replica = node.name in node.ring
         holders = node.ring.union(*node.formers) if node.serves else names(state.nodes)
-        holders |= ring_of(state.plan, FORMER) if node.data.is_recovering else NOBODY
+        holders |= ring_of(state.cluster_map, FORMER) if node.data.is_recovering else NOBODY
         holders = (node.ring if self.without == FORMERS else holders) if is_replica else NOBODY
         read = [one for one in state.up() if one.name in holders]
         is_missing = is_replica and node.data.of(ALL_SLOTS) is RangeState.MISSING
@@ -322,7 +339,7 @@ class Model:
         data, members = node.data.completed(), names(state.nodes)
         if data.is_recovering:
             unsure = members - names(state.up()) | {node.name}
-            rings = [one for one in (node.ring, ring_of(state.plan, FORMER)) if node.name in one]
+            rings = [one for one in (node.ring, ring_of(state.cluster_map, FORMER)) if node.name in one]
             waits = any(is_majority(unsure, one) for one in rings) and self.without != RECOVER
             data = data if waits else data.recovered(were_most_recovering=False)
             data = data.judged("it may have lost writes" if waits else None, will_count_soon=False)
@@ -348,7 +365,9 @@ def may_rest(state: State) -> bool:
     replicas = [one for one in state.up() if one.name in state.rings[-1]]
     if state.dead in state.rings[-1]:
         return any(one.data.is_recovering for one in replicas)
-    return not state.plan.is_moving and all(one.data.of(ALL_SLOTS) is RangeState.IN_SYNC for one in replicas)
+    return not state.cluster_map.is_moving and all(
+        one.data.of(ALL_SLOTS) is RangeState.IN_SYNC for one in replicas
+    )
 
 
 MOVES = "replace", "add a rack", "remove a rack"

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from trio_dynomite.protocol.calls import Progress
 from trio_dynomite.testing.storms.small_ring import FEW
 from trio_dynomite.topology import changes, steps
+from trio_dynomite.topology.cluster_map import OWNED, TARGET, ClusterMap, Share, decode_map
 from trio_dynomite.topology.partitioner import SLOT_COUNT
-from trio_dynomite.topology.plan import OWNED, TARGET, Plan, Share, decode_plan
 from trio_dynomite.topology.planner import owners_of
 
 PLACES = [("dc1", f"rack{number}") for number in (1, 2, 3)]
@@ -26,65 +26,68 @@ CHANGES = st.lists(
 )
 
 
-def first(slots: int) -> Plan:
+def first(slots: int) -> ClusterMap:
     last = (slots - 1,)
-    return Plan(0, 0, True, tuple([Share(place[1], place, 1, last, last, last) for place in PLACES]))
+    return ClusterMap(0, 0, True, tuple([Share(place[1], place, 1, last, last, last) for place in PLACES]))
 
 
-def stepped(plan: Plan) -> Plan:
-    return steps.next_step(plan, dict.fromkeys(steps.to_ask(plan), READY), ()).plan or plan
+def stepped(cluster_map: ClusterMap) -> ClusterMap:
+    return (
+        steps.next_step(cluster_map, dict.fromkeys(steps.to_ask(cluster_map), READY), ()).cluster_map
+        or cluster_map
+    )
 
 
-def finished(plan: Plan) -> Plan:
-    while (following := stepped(plan)) is not plan:
+def finished(cluster_map: ClusterMap) -> ClusterMap:
+    while (following := stepped(cluster_map)) is not cluster_map:
         assert len({one.place for one in following.shares if one.former != one.tokens}) <= 1
-        plan = following
-    assert not plan.is_moving
-    return plan
+        cluster_map = following
+    assert not cluster_map.is_moving
+    return cluster_map
 
 
-def changed(plan: Plan, what: str, number: int, weight: int, name: str) -> Plan:
-    share = plan.shares[number % len(plan.shares)]
-    has_others = any([one.tokens for one in plan.racks()[share.place] if one is not share])
+def changed(cluster_map: ClusterMap, what: str, number: int, weight: int, name: str) -> ClusterMap:
+    share = cluster_map.shares[number % len(cluster_map.shares)]
+    has_others = any([one.tokens for one in cluster_map.racks()[share.place] if one is not share])
     match what:
         case "join":
-            return changes.join(plan, name, share.place, weight)
+            return changes.join(cluster_map, name, share.place, weight)
         case "remove":
-            return changes.remove(plan, [share.name])
+            return changes.remove(cluster_map, [share.name])
         case "replace":
-            return changes.take_place(plan, name, share.place, share.name)
+            return changes.take_place(cluster_map, name, share.place, share.name)
         case "forget" if has_others:
-            return changes.forget(plan, [share.name])
+            return changes.forget(cluster_map, [share.name])
         case "cancel":
-            return changes.cancel(plan)
-    return stepped(plan)
+            return changes.cancel(cluster_map)
+    return stepped(cluster_map)
 
 
-def after(history: list[tuple[str, int, int]]) -> Plan:
-    plan = first(FEW)
+def after(history: list[tuple[str, int, int]]) -> ClusterMap:
+    cluster_map = first(FEW)
     for serial, change in enumerate(history):
         try:
-            following = changed(plan, *change, f"new{serial}")
-        except changes.PlanError:
+            following = changed(cluster_map, *change, f"new{serial}")
+        except changes.MapError:
             continue
         if change[0] not in ("step", "forget"):
             assert [one.tokens for one in following.shares if one.tokens] == [
-                one.tokens for one in plan.shares if one.tokens
+                one.tokens for one in cluster_map.shares if one.tokens
             ]
-        plan = decode_plan(following.encoded())
-    return plan
+        cluster_map = decode_map(following.encoded())
+    return cluster_map
 
 
 @pytest.mark.usefixtures("few_slots")
 @settings(max_examples=60)
 @given(CHANGES)
 def test_shares_become_equal_with_the_fewest_moves(history: list[tuple[str, int, int]]) -> None:
-    plan = changes.rebalance(after(history), {})
+    cluster_map = changes.rebalance(after(history), {})
 
-    for rack in plan.racks().values():
+    for rack in cluster_map.racks().values():
         total = sum([one.weight for one in rack if not one.is_leaving])
         exact = {one.name: 0 if one.is_leaving else FEW * one.weight / total for one in rack}
-        owned, target = plan.slot_counts(rack, OWNED), plan.slot_counts(rack, TARGET)
+        owned, target = cluster_map.slot_counts(rack, OWNED), cluster_map.slot_counts(rack, TARGET)
         assert all([abs(target[name] - exact[name]) < 1 for name in exact])
         # Each node keeps what its share rounded down allows, and as many as possible one slot more.
         spare = FEW - sum(map(int, exact.values()))
@@ -99,42 +102,46 @@ def test_shares_become_equal_with_the_fewest_moves(history: list[tuple[str, int,
 def test_all_moves_end_one_rack_after_the_other_and_keep_the_replicas(
     history: list[tuple[str, int, int]],
 ) -> None:
-    plan = finished(after(history))
+    cluster_map = finished(after(history))
 
-    assert [sum(plan.slot_counts(rack, OWNED).values()) for rack in plan.racks().values()] == [FEW] * 3
+    assert [sum(cluster_map.slot_counts(rack, OWNED).values()) for rack in cluster_map.racks().values()] == [
+        FEW
+    ] * 3
 
 
 def test_joining_node_keeps_its_highest_slots_when_more_nodes_join() -> None:
     """It copies them first."""
-    plan, highest = first(SLOT_COUNT), {}
+    cluster_map, highest = first(SLOT_COUNT), {}
     for name, place in [(f"{place[1]}-{number}", place) for number in range(3) for place in PLACES[:2]]:
-        plan = changes.join(plan, name, place, 1, None)
-        owners = owners_of(plan.racks()[place], TARGET)
+        cluster_map = changes.join(cluster_map, name, place, 1, None)
+        owners = owners_of(cluster_map.racks()[place], TARGET)
         highest[name, place] = [slot for slot, owner in enumerate(owners) if owner == name][-2048:]
 
     for (name, place), slots in highest.items():
-        owners = owners_of(plan.racks()[place], TARGET)
+        owners = owners_of(cluster_map.racks()[place], TARGET)
         assert {owners[slot] for slot in slots} == {name}
 
 
 @pytest.mark.parametrize("size", [7, 333])
 def test_the_largest_share_is_near_the_mean(size: int) -> None:
-    plan = first(SLOT_COUNT).with_shares([Share(f"new{number}", PLACES[0]) for number in range(1, size)])
+    cluster_map = first(SLOT_COUNT).with_shares(
+        [Share(f"new{number}", PLACES[0]) for number in range(1, size)]
+    )
 
-    counts = plan.slot_counts(changes.rebalance(plan, {}).racks()[PLACES[0]], TARGET)
+    counts = cluster_map.slot_counts(changes.rebalance(cluster_map, {}).racks()[PLACES[0]], TARGET)
 
     assert max(counts.values()) <= 1.02 * SLOT_COUNT / size
 
 
 def test_racks_that_grow_and_shrink_alike_keep_the_same_bounds() -> None:
-    plan = first(SLOT_COUNT)
+    cluster_map = first(SLOT_COUNT)
     for number in range(3):
         for at, place in enumerate(PLACES):
-            plan = changes.join(plan, f"{(number + at) % 3}-{at}", place)
-        plan = finished(plan)
-    plan = finished(changes.remove(plan, ["0-0", "1-1", "2-2"]))
+            cluster_map = changes.join(cluster_map, f"{(number + at) % 3}-{at}", place)
+        cluster_map = finished(cluster_map)
+    cluster_map = finished(changes.remove(cluster_map, ["0-0", "1-1", "2-2"]))
 
-    replicas = Counter(zip(*[owners_of(rack, OWNED) for rack in plan.racks().values()], strict=True))
+    replicas = Counter(zip(*[owners_of(rack, OWNED) for rack in cluster_map.racks().values()], strict=True))
 
     assert len(replicas) == 3
 
@@ -144,34 +151,35 @@ def test_joining_node_gets_no_other_slots_when_another_node_joins() -> None:
     two = changes.join(one, "a", PLACES[0])
 
     before, now = (
-        {slot for move in plan.moves() if move.learner == "b" for slot in move.slots} for plan in (one, two)
+        {slot for move in cluster_map.moves() if move.learner == "b" for slot in move.slots}
+        for cluster_map in (one, two)
     )
 
     assert now < before
 
 
 def test_a_new_rack_waits_until_it_is_as_large_as_the_others() -> None:
-    plan = changes.join(with_pairs(), "a", ("dc2", "rack1"))
+    cluster_map = changes.join(with_pairs(), "a", ("dc2", "rack1"))
 
-    assert "a" not in [move.learner for move in plan.moves()]
-    complete = changes.join(plan, "b", ("dc2", "rack1"))
+    assert "a" not in [move.learner for move in cluster_map.moves()]
+    complete = changes.join(cluster_map, "b", ("dc2", "rack1"))
     assert sorted([len(move.slots) for move in complete.moves() if move.source is None]) == [8192, 8192]
-    assert replace(changes.rebalance(plan, {}), incomplete=plan.incomplete) == plan
+    assert replace(changes.rebalance(cluster_map, {}), incomplete=cluster_map.incomplete) == cluster_map
 
 
-def with_pairs() -> Plan:
-    plan = first(SLOT_COUNT)
+def with_pairs() -> ClusterMap:
+    cluster_map = first(SLOT_COUNT)
     for at, place in enumerate(PLACES):
-        plan = changes.join(plan, f"second{at}", place, 3)
-    return finished(plan)
+        cluster_map = changes.join(cluster_map, f"second{at}", place, 3)
+    return finished(cluster_map)
 
 
 def test_a_new_rack_stops_waiting_when_another_rack_shrinks_to_its_size() -> None:
-    plan = changes.join(with_pairs(), "a", ("dc2", "rack1"))
+    cluster_map = changes.join(with_pairs(), "a", ("dc2", "rack1"))
 
-    assert plan.incomplete
-    assert not changes.remove(plan, ["second0"]).incomplete
-    assert not changes.forget(plan, ["second0"]).incomplete
+    assert cluster_map.incomplete
+    assert not changes.remove(cluster_map, ["second0"]).incomplete
+    assert not changes.forget(cluster_map, ["second0"]).incomplete
 
 
 def test_a_new_rack_waits_also_after_a_cancelled_attempt() -> None:
@@ -191,37 +199,41 @@ def test_a_cancel_restores_the_weights_of_racks_that_have_not_switched() -> None
 
 
 def test_a_node_that_replaces_a_leaving_one_gets_its_weight() -> None:
-    plan = changes.take_place(changes.remove(with_pairs(), ["second0"]), "a", PLACES[0], "second0")
+    cluster_map = changes.take_place(changes.remove(with_pairs(), ["second0"]), "a", PLACES[0], "second0")
 
-    assert plan.slot_counts(plan.racks()[PLACES[0]], TARGET) == {"a": 12288, "rack1": 4096, "second0": 0}
+    assert cluster_map.slot_counts(cluster_map.racks()[PLACES[0]], TARGET) == {
+        "a": 12288,
+        "rack1": 4096,
+        "second0": 0,
+    }
 
 
 def test_a_replacement_can_be_repeated_right_after_it_was_cancelled() -> None:
-    plan = changes.take_place(with_pairs(), "a", PLACES[0], "second0")
+    cluster_map = changes.take_place(with_pairs(), "a", PLACES[0], "second0")
 
-    assert changes.take_place(changes.cancel(plan), "a", PLACES[0], "second0") == plan
+    assert changes.take_place(changes.cancel(cluster_map), "a", PLACES[0], "second0") == cluster_map
 
 
 def test_a_node_stays_if_its_replacement_is_removed_before_the_switch() -> None:
     before = first(SLOT_COUNT)
     replacing = changes.take_place(before, "a", PLACES[0], "rack1")
 
-    plan = changes.remove(replacing, ["a"])
+    cluster_map = changes.remove(replacing, ["a"])
 
-    assert changes.remove(plan, ["a"]) == plan
-    assert finished(plan).shares == before.shares
+    assert changes.remove(cluster_map, ["a"]) == cluster_map
+    assert finished(cluster_map).shares == before.shares
     assert PLACES[0] not in finished(changes.remove(replacing, ["a"], whole_racks=True)).racks()
     for unwilling, names in ((replacing, ["a", "rack1"]), (stepped(replacing), ["a"])):
-        with pytest.raises(changes.PlanError, match="fewer replicas"):
+        with pytest.raises(changes.MapError, match="fewer replicas"):
             changes.remove(unwilling, names)
 
 
 def test_removing_the_last_node_of_a_rack_needs_whole_racks() -> None:
-    with pytest.raises(changes.PlanError, match="fewer replicas"):
+    with pytest.raises(changes.MapError, match="fewer replicas"):
         changes.remove(first(SLOT_COUNT), ["rack1"])
-    with pytest.raises(changes.PlanError, match="no rack"):
+    with pytest.raises(changes.MapError, match="no rack"):
         changes.remove(first(SLOT_COUNT), ["rack1", "rack2", "rack3"], whole_racks=True)
 
-    plan = finished(changes.remove(first(SLOT_COUNT), ["rack1", "rack2"], whole_racks=True))
+    cluster_map = finished(changes.remove(first(SLOT_COUNT), ["rack1", "rack2"], whole_racks=True))
 
-    assert [share.name for share in plan.shares] == ["rack3"]
+    assert [share.name for share in cluster_map.shares] == ["rack3"]

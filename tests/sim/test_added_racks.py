@@ -121,7 +121,7 @@ def test_a_replica_that_lost_writes_does_not_let_the_last_writer_be_forgotten() 
         assert "may have acknowledged writes" in cluster.ask(name, "CLUSTER FORGET b1")
 
 
-def test_the_first_plan_waits_for_the_former_quorum_that_it_removes() -> None:
+def test_the_first_map_waits_for_the_former_quorum_that_it_removes() -> None:
     cluster = waiting_for_b1_and_c1("d1 e1")
 
     reply = cluster.admin("a1", "/api/plan", remove="b1,c1", whole_racks=True)

@@ -50,7 +50,7 @@ def detail(cluster, node, kind):
     return " ".join([one["detail"] for one in cluster.status(node)["problems"] if one["kind"] == kind])
 
 
-def test_a_backup_from_before_the_first_plan_accepts_a_node_that_has_joined_its_rack():
+def test_a_backup_from_before_the_first_map_accepts_a_node_that_has_joined_its_rack():
     check(
         "backup old; add a2; settle; wait 3; kill; restore old a1; start; wait 8; expect-ready a2",
         nodes="a1",

@@ -115,7 +115,7 @@ TOKENS = {
     "nodes.b1.tokens": (63,),
     "nodes.c1.tokens": (63,),
 }
-"""A ring that a join changes at once. With a plan, the transaction would end long before the switch."""
+"""A ring that a join changes at once. With a map, the transaction would end long before the switch."""
 
 
 def appending(element: str) -> list[str]:

@@ -55,7 +55,7 @@ def plan(cluster, at="b1"):
 
 
 def shares(cluster, at="b1"):
-    """The slots that each node of the plan is going to have."""
+    """The slots that each node of the cluster map is going to have."""
     return {node["name"]: node["target_slots"] for node in plan(cluster, at)["nodes"]}
 
 
@@ -88,7 +88,7 @@ def test_nodes_without_tokens_divide_their_racks_and_clients_get_no_error():
     lines_seen, hurry_until_s = len(cluster.log), 0.0
 
     def send(client, commands, replies=()):
-        """Send slowly, but without a pause while the next step of the plan may come."""
+        """Send slowly, but without a pause while the next step of the cluster map may come."""
         nonlocal lines_seen, hurry_until_s
         seen.update(replies)
         if any([" plan." in line for line in cluster.log[lines_seen:]]):
@@ -273,7 +273,7 @@ def test_a_dead_node_is_replaced_also_as_the_first_change_and_stays_out():
     assert "c1" not in shares(cluster)
 
 
-def test_a_forgotten_owner_leaves_the_plan():
+def test_a_forgotten_owner_leaves_the_cluster_map():
     outcome = check("add a2; settle; write; kill a2; wait 3; forget a2", seeds="a1 b1")
 
     assert shares(outcome.stage.cluster) == {"a1": 64, "b1": 64, "c1": 64}
@@ -314,10 +314,10 @@ def test_dead_nodes_keep_their_slots_while_only_they_may_have_some_writes():
     assert cluster.ask("a1", f"GET {key}") == "new"
 
 
-# The plan itself
+# The cluster map itself
 
 
-def test_a_minority_changes_no_plan_and_clients_do_not_need_the_voters():
+def test_a_minority_changes_no_cluster_map_and_clients_do_not_need_the_voters():
     cluster = with_keys()
     change(cluster, "a1", rebalance=True)
     settle(cluster)
@@ -343,7 +343,7 @@ def test_a_change_that_a_majority_has_accepted_survives_its_proposer():
     cluster.wait_until(lambda: plan(cluster, "c1")["primaries"] == "one rack", every_s=0.5)
 
 
-def test_all_nodes_restart_with_their_plan_and_its_primaries():
+def test_all_nodes_restart_with_their_map_and_its_primaries():
     cluster = with_keys()
     join(cluster, "b2")
     change(cluster, "a1", primaries="one rack")

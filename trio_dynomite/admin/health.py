@@ -26,12 +26,12 @@ _NO_CLUSTER = "if no node has kept its data, delete `joins` or `replaces` from t
 def _why_no_tokens(engine: Engine) -> str:
     from_file, learning = engine.moves.from_file, engine.moves.learning
     if from_file.is_deleted:
-        has_left = engine.cluster.members.table.plans.has_left
+        has_left = engine.cluster.members.table.known_map.has_left
         return f"it was deleted from [[nodes]], and {'can be stopped' if has_left else 'hands its keys over'}"
     if names := ", ".join(from_file.with_other_list):
         return f"other nodes must restart with this node in [[nodes]] ({names})"
-    plan, node = engine.cluster.members.table.plans.plan, engine.node
-    if plan is not None and node.place in plan.incomplete:
+    cluster_map, node = engine.cluster.members.table.known_map.cluster_map, engine.node
+    if cluster_map is not None and node.place in cluster_map.incomplete:
         return why_incomplete(node.place)
     doing = learning.obstacle or (
         _HAS_COPIED if learning.slots and learning.has_copied else "copies the slots of its tokens"

@@ -1,4 +1,4 @@
-"""`trio-dynomite rebalance`: make the shares equal, or change the plan of the ring in another way."""
+"""`trio-dynomite rebalance`: make the shares equal, or change the cluster map in another way."""
 
 from argparse import ArgumentParser, Namespace
 

@@ -10,7 +10,7 @@ coordinator above them only through the protocols of `coordinator.py`. From the 
 * `replication/`: effects on their way to a replica, and into its store;
 * `recovery/`: syncs, and what collected tombstones mean for them;
 * `legacy.py`: the data of old releases;
-* `map/`: the members, and the plan that this node knows;
+* `map/`: the members, and the cluster map that this node knows;
 * `bootstrap/`: when a node may serve its ranges, and count for quorums;
 * `repair/`: what runs in the background: anti-entropy, handoff and the collection of tombstones;
 * `connections/`: the handshake and heartbeats, and which part gets each frame.

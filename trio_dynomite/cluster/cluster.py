@@ -102,7 +102,7 @@ class Cluster:
         )
         who, data = (roster, self.identity, members), (self.data_ring, sources)
         self.syncs = Syncs(
-            roster, sources, self.horizon, losses, lambda: members.table.plans.plan is not None
+            roster, sources, self.horizon, losses, lambda: members.table.known_map.cluster_map is not None
         )
         self.stored = StoredState(*who, *data, runs, self.horizon, losses, self.partitions)
         self.cluster_id, self.recognition = ClusterId(*who, sources, keep), Recognition(*who, sources, keep)

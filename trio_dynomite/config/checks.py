@@ -20,7 +20,7 @@ from trio_dynomite.config.settings import Cluster, Consistency, Limits, Repair, 
 from trio_dynomite.config.sources import Problem
 from trio_dynomite.membership.seeds import DnsSeeds, HttpSeeds, ListedSeeds
 from trio_dynomite.model import ENGINES, Level, node_id
-from trio_dynomite.topology.plan import WEIGHT_MAX
+from trio_dynomite.topology.cluster_map import WEIGHT_MAX
 
 Numbered = Sequence[tuple[int, NodeSettings]]
 _PLAIN_LEVELS = {"read": (Level.DC_ONE,), "write": (Level.DC_ONE, Level.DC_QUORUM)}

@@ -26,5 +26,5 @@ things happen in one place only:
 * `loans/spanning.py`: a request is sent to the borrower.
 * `loans/recalls.py`: a command waits for a lent key. Whatever reads or writes a key without
   `Dispatcher.dispatch_to` asks `are_free`.
-* `moves/voting.py`: the plan of the ring gets its next version.
+* `moves/voting.py`: the cluster map gets its next epoch.
 """

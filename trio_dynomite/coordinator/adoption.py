@@ -25,7 +25,7 @@ from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrite
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.topology.plan import FORMER
+from trio_dynomite.topology.cluster_map import FORMER
 from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
@@ -50,8 +50,8 @@ class Adoption:
     def adopt(self, nodes: list[Node]) -> None:
         """Use these nodes as the members of the cluster; this node is one of them.
 
-        It takes one turn. A node that has not served yet takes the former ring from the plan, or else from
-        the nodes that serve."""
+        It takes one turn. A node that has not served yet takes the former ring from the cluster map, or else
+        from the nodes that serve."""
         roster, me = self.roster, self.roster.node.name
         joined = [self.cluster.make_peer(node) for node in nodes if node.name not in (me, *roster.peers)]
         names = {node.name for node in nodes}
@@ -63,17 +63,19 @@ class Adoption:
             if node.name != me:
                 roster.peers[node.name].node = node
         roster.neighbours.members_changed()
-        view = self._view(nodes, self.table.view.epoch + 1)
+        view = self._view(nodes, self.table.view.generation + 1)
         self._set_table(make_routes(view, roster.node, roster.peers, roster.keyspace, self._before(view)))
         changes = {"joined": [peer.name for peer in joined], "left": [peer.name for peer in left]}
-        roster.log("ring.adopted", epoch=view.epoch, members=len(nodes), ring=f"{view.ring:x}", **changes)
+        roster.log(
+            "ring.adopted", epoch=view.generation, members=len(nodes), ring=f"{view.ring:x}", **changes
+        )
         for peer in joined:
             self.cluster.members.on_joined(peer)
         for peer in left:
             self._let_go(peer)
 
-    def _view(self, nodes: list[Node], epoch: int) -> View:
-        return View.of(nodes, self.table.view.partitioner, epoch, spread=self.roster.settings.spreads)
+    def _view(self, nodes: list[Node], generation: int) -> View:
+        return View.of(nodes, self.table.view.partitioner, generation, spread=self.roster.settings.spreads)
 
     def _before(self, view: View) -> RouteTable | None:
         """Return the route table of the former ring."""
@@ -81,8 +83,8 @@ class Adoption:
         if roster.has_served:
             return self.table
         members = self.cluster.members
-        if members.table.plans.plan is not None:
-            serving = members.table.plans.nodes(members.table.known, FORMER)
+        if members.table.known_map.cluster_map is not None:
+            serving = members.table.known_map.nodes(members.table.known, FORMER)
         elif not members.table.has_seeds:
             return None
         elif self.cluster.data_ring.ring is not None and view.ranges == self.table.view.ranges:

@@ -187,7 +187,7 @@ def _add_changes(engine: Engine) -> None:
     )
     engine.moves = Moves(roster, engine.cluster, table, engine.repair.handoff, engine.unsettled)
     members = engine.cluster.members.table
-    members.adopt, members.on_plan = engine.adoption.adopt, engine.moves.follow
+    members.adopt, members.on_map = engine.adoption.adopt, engine.moves.follow
 
 
 def _add_peers(engine: Engine, unconfirmed: UnconfirmedWrites | None) -> None:

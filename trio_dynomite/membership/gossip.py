@@ -80,7 +80,7 @@ class Gossip:
     exchange: Exchange
     rng: "random.Random"
     other_head: bytes = b""
-    """That of members with the other `cluster.primaries`, which a plan of the ring overrides."""
+    """That of members with the other `cluster.primaries`, which a cluster map overrides."""
     seeds: tuple[Address, ...] = ()
     """Addresses to compare with when no other member is known, and periodically."""
     on_busy: Callable[[str], None] = lambda name: None

@@ -15,7 +15,7 @@ class Stored(msgspec.Struct, frozen=True):
     cluster: str
     node: str
     members: list[bytes]
-    plan: bytes = b""
+    cluster_map: bytes = msgspec.field(default=b"", name="plan")
     founders: tuple[int, ...] = ()
     is_beside_disks: bool = False
     since_ms: int = 0
@@ -31,7 +31,7 @@ def encode_members(
     cluster: str,
     node: str,
     members: Iterable[Member],
-    plan: bytes = b"",
+    cluster_map: bytes = b"",
     founders: Iterable[int] = (),
     *,
     is_beside_disks: bool = False,
@@ -42,7 +42,7 @@ def encode_members(
     packed = [encode_member(evolve(member, state=NodeState.UNKNOWN)) for member in members]
     ids = tuple(sorted(founders))
     return msgspec.msgpack.encode(
-        Stored(cluster, node, packed, plan, ids, is_beside_disks, since_ms, saved_syncs)
+        Stored(cluster, node, packed, cluster_map, ids, is_beside_disks, since_ms, saved_syncs)
     )
 
 
@@ -62,17 +62,17 @@ def founders_of(data: bytes, cluster: str) -> tuple[int, ...]:
     return stored.founders if stored.cluster == cluster else ()
 
 
-def plan_of_other_cluster(data: bytes, cluster: str) -> bytes:
-    """Return what a node knew of the plan, if its data was copied to begin a cluster with another name."""
+def map_of_other_cluster(data: bytes, cluster: str) -> bytes:
+    """Return what a node knew of the map, if its data was copied to begin a cluster with another name."""
     stored = decode_stored(data)
-    return b"" if stored.cluster == cluster else stored.plan
+    return b"" if stored.cluster == cluster else stored.cluster_map
 
 
 def decode_members(data: bytes, cluster: str) -> tuple[str, list[Member], bytes]:
-    """Return the node that stored the members, the members, and what it knew of the plan.
+    """Return the node that stored the members, the members, and what it knew of the cluster map.
 
     There are none if the data was copied to begin a cluster with another name."""
     stored = decode_stored(data)
     if stored.cluster != cluster:
         return stored.node, [], b""
-    return stored.node, [decode_member(packed) for packed in stored.members], stored.plan
+    return stored.node, [decode_member(packed) for packed in stored.members], stored.cluster_map

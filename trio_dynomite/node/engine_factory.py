@@ -32,8 +32,8 @@ from trio_dynomite.protocol import replies
 from trio_dynomite.storage.memory import memory_store
 from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.store import Store
+from trio_dynomite.topology.cluster_map import with_owner
 from trio_dynomite.topology.partitioner import Partitioner, make
-from trio_dynomite.topology.plan import with_owner
 from trio_dynomite.topology.view import View
 from trio_dynomite.turn import Turn
 

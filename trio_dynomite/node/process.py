@@ -117,8 +117,8 @@ class NodeProcess:
     """Connects to other nodes."""
     admin: AdminTask = field(init=False)
     gossip: GossipTask = field(init=False)
-    _has_plan: trio.Event = field(factory=trio.Event, init=False)
-    """Set by the next change of the plan."""
+    _has_map: trio.Event = field(factory=trio.Event, init=False)
+    """Set by the next change of the cluster map."""
     is_normal: trio.Event = field(factory=trio.Event)
     _has_noted_start: bool = field(default=False, init=False)
     _left_behind: list[str] = field(factory=list, init=False)
@@ -152,7 +152,7 @@ class NodeProcess:
         engine.cluster.unsaved.sync = self._how_to_sync()
         self._make_connections()
         raw.on_state, engine.cluster.recognition.on_taken = self._on_state, self._on_taken
-        engine.moves.on_plan = self._on_plan
+        engine.moves.on_map = self._on_map
         self._make_gossip()
         observer = Observer(self.server, self._turn)
         self.admin = AdminTask(observer, lambda: drain(engine, self.hub.turn), self.certificates)
@@ -223,8 +223,8 @@ class NodeProcess:
         if state is NodeState.NORMAL:
             self.is_normal.set()
 
-    def _on_plan(self) -> None:
-        self._has_plan.set()
+    def _on_map(self) -> None:
+        self._has_map.set()
 
     def _on_taken(self, reason: str) -> None:
         self.services.nursery.start_soon(_end_as_second, reason)
@@ -323,8 +323,8 @@ class NodeProcess:
             self.admin.was_drained = False
             self.hub.turn(lambda: self.engine.failover.set_state(NodeState.STANDBY))
         while self.engine.moves.awaits_rack:
-            self._has_plan = trio.Event()
-            await self._has_plan.wait()
+            self._has_map = trio.Event()
+            await self._has_map.wait()
         await start("client listener", self.listeners.serve_clients)
 
     async def _read_disk(self) -> None:

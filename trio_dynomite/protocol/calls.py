@@ -306,7 +306,7 @@ class KnownMembers(Fields):
     digest: int
     members: list[bytes]
     """Empty if the digests are equal."""
-    plan: bytes = b""
+    cluster_map: bytes = b""
 
 
 class ExchangeMembers(NodeCall):
@@ -315,7 +315,7 @@ class ExchangeMembers(NodeCall):
     name, answer_form = b"members", KnownMembers
     digest: int
     members: list[bytes]
-    plan: bytes = b""
+    cluster_map: bytes = b""
 
     @classmethod
     def write_answer(cls, answer: KnownMembers) -> tuple[Any, ...]:
@@ -442,21 +442,21 @@ class RaiseCutoff(NodeCall):
     slots: list[int]
 
 
-# The plan of the ring (`coordinator/moves/`).
+# The cluster map (`coordinator/moves/`).
 
 
-class PlanChanged(NodeCall):
-    """Spreads a new version. The answer is False if the node lacks some of its members."""
+class MapChanged(NodeCall):
+    """Spreads a new epoch. The answer is False if the node lacks some of its members."""
 
     name = b"plan"
-    plan: bytes
+    cluster_map: bytes
 
 
 class Vote(Fields):
     """Answers `AskVote`. A ballot is a round and the id of its proposer."""
 
-    plan: bytes
-    """The voter's plan, whose next version the rest is about; empty before the first."""
+    cluster_map: bytes
+    """The voter's cluster map, whose next epoch the rest is about; empty before the first."""
     promised: tuple[int, int]
     accepted: tuple[int, int]
     proposal: bytes
@@ -467,9 +467,9 @@ class AskVote(NodeCall):
     """Asks for a promise, or with a proposal for its acceptance."""
 
     name, answer_form = b"vote", Vote
-    plan: bytes
+    cluster_map: bytes
     ring: int
-    """Without a plan, the voter must have this ring."""
+    """Without a cluster map, the voter must have this ring."""
     ballot: tuple[int, int]
     proposal: bytes
 
@@ -477,7 +477,7 @@ class AskVote(NodeCall):
 class Progress(Fields):
     """Answers `AskProgress`."""
 
-    version: int
+    epoch: int
     ring: int
     has_tokens: bool
     """Its configuration gives it tokens."""
@@ -496,7 +496,7 @@ class Progress(Fields):
     awaits_seeds: bool = False
     """It may be wiped or restored, and no seed has confirmed its ring."""
     node_list: int | None = None
-    """The digest of its `[[nodes]]`; 0 with seeds. 0.3.0 sends none, and takes no plan that follows files."""
+    """The digest of its `[[nodes]]`; 0 with seeds. 0.3.0 sends none, and takes no map that follows files."""
 
 
 class AskProgress(NodeCall):

@@ -255,7 +255,7 @@ class MemberList(Message):
     name: str
     members: list[bytes]
     identity: Any = None
-    plan: bytes = b""
+    cluster_map: bytes = b""
 
 
 class Refuse(Message):

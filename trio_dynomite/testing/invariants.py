@@ -14,7 +14,7 @@ from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.routing.levels import UNREACHABLE
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.model import Level, NodeState
-from trio_dynomite.topology.plan import Plan
+from trio_dynomite.topology.cluster_map import ClusterMap
 from trio_dynomite.topology.view import View
 
 
@@ -25,7 +25,7 @@ class Invariants:
     engine: Engine
     _data: ReplicaState = field(factory=ReplicaState)
     _view: View | None = None
-    _plan: Plan | None = None
+    _cluster_map: ClusterMap | None = None
     _latecomers: list[tuple[str, bytes]] = field(factory=list)
 
     def check(self) -> None:
@@ -33,12 +33,12 @@ class Invariants:
         own, cluster = self.engine.own, self.engine.cluster
         if not cluster.stored.is_read:
             return
-        plan = cluster.members.table.plans.plan
-        if own.data is not self._data or own.view is not self._view or plan is not self._plan:
+        cluster_map = cluster.members.table.known_map.cluster_map
+        if own.data is not self._data or own.view is not self._view or cluster_map is not self._cluster_map:
             self._check_replica_state()
-            if plan is not None:
-                self._check_plan(plan)
-            self._data, self._view, self._plan = own.data, own.view, plan
+            if cluster_map is not None:
+                self._check_map(cluster_map)
+            self._data, self._view, self._cluster_map = own.data, own.view, cluster_map
         if self.engine.store.disputed_until:
             self._check_latecomers()
         self._require(own.is_copying or not own.data.is_lagging, "replica_state.py: a lagging node says so")
@@ -63,15 +63,15 @@ class Invariants:
         if data.is_recovering and self.engine.roster.has_served:
             self._require(data.no_quorum, "replica_state.py: a recovering node counts for no quorum")
 
-    def _check_plan(self, plan: Plan) -> None:
-        before, nodes = self._plan, self.engine.own.view.nodes
+    def _check_map(self, cluster_map: ClusterMap) -> None:
+        before, nodes = self._cluster_map, self.engine.own.view.nodes
         self._require(
-            before in (None, plan) or (before and plan.supersedes(before)),
+            before in (None, cluster_map) or (before and cluster_map.supersedes(before)),
             "moves/: no plan follows a later one",
         )
-        switching = {share.place for share in plan.shares if share.former != share.tokens}
+        switching = {share.place for share in cluster_map.shares if share.former != share.tokens}
         self._require(len(switching) <= 1, "moves/: one rack switches at a time")
-        if owners := {one.name: one.tokens for one in plan.shares if one.tokens and one.name in nodes}:
+        if owners := {one.name: one.tokens for one in cluster_map.shares if one.tokens and one.name in nodes}:
             ring = {name: node.tokens for name, node in nodes.items() if node.tokens}
             self._require(ring == owners, "moves/: only the plan says who owns what")
 

@@ -29,7 +29,7 @@ def describe(view: View) -> str:
 def _heading(view: View) -> str:
     tag = view.partitioner.hash_tag or "none"
     nodes, ranges = _count(len(view.nodes), "node"), _count(len(view.ranges), "range")
-    return f"partitioner {view.partitioner.name}, hash tag {tag}, epoch {view.epoch}: {nodes}, {ranges}"
+    return f"partitioner {view.partitioner.name}, hash tag {tag}, epoch {view.generation}: {nodes}, {ranges}"
 
 
 def _count(number: int, noun: str) -> str:

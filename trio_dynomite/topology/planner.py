@@ -1,8 +1,9 @@
 """The planner: move the fewest slots that make the shares of a rack equal, by weight.
 
-Only nodes above their quota give slots, and only those below it take any, so no plan moves fewer. That leaves
-open which slots move. The planner follows a **guide**, another rack: if racks have the same bounds, a node
-shares its keys with only one node of each. Then it prefers the slots that are being copied already.
+Only nodes above their quota give slots, and only those below it take any, so no other choice moves fewer.
+That leaves open which slots move. The planner follows a **guide**, another rack: if racks have the same
+bounds, a node shares its keys with only one node of each. Then it prefers the slots that are being copied
+already.
 """
 
 from collections import Counter
@@ -13,46 +14,50 @@ from attrs import evolve
 from msgspec.structs import replace
 
 from trio_dynomite.model import Node
+from trio_dynomite.topology.cluster_map import OWNED, TARGET, ClusterMap, Layout, Place, Share, stretches
 from trio_dynomite.topology.partitioner import SLOT_COUNT
-from trio_dynomite.topology.plan import OWNED, TARGET, Layout, Place, Plan, Share, stretches
 
 Owners = list[str]
 """The owner of each slot."""
 _NOBODY = ""
 
 
-def balanced(plan: Plan, places: Iterable[Place]) -> Plan:
-    """Return the plan with even targets for these racks. If all nodes of one leave, its target is empty."""
-    return reduce(_with_even_rack, places, plan)
+def balanced(cluster_map: ClusterMap, places: Iterable[Place]) -> ClusterMap:
+    """Return the map with even targets for these racks. If all nodes of one leave, its target is empty."""
+    return reduce(_with_even_rack, places, cluster_map)
 
 
-def _with_even_rack(plan: Plan, place: Place) -> Plan:
-    racks = plan.racks()
+def _with_even_rack(cluster_map: ClusterMap, place: Place) -> ClusterMap:
+    racks = cluster_map.racks()
     rack = racks.pop(place, [])
     weights = {share.name: share.weight for share in rack if not share.is_leaving}
     if not weights:
-        return plan.with_shares([replace(share, target=()) for share in rack])
+        return cluster_map.with_shares([replace(share, target=()) for share in rack])
     guide = _guide(list(racks.values()), len(weights))
-    return with_target(plan, rack, _assigned(weights, owners_of(rack, OWNED), owners_of(rack, TARGET), guide))
+    return with_target(
+        cluster_map, rack, _assigned(weights, owners_of(rack, OWNED), owners_of(rack, TARGET), guide)
+    )
 
 
 def with_even_shares(nodes: Sequence[Node], weights: Mapping[str, int]) -> list[Node]:
     """Return the nodes with the tokens that they have when all have joined."""
     shares = [Share(node.name, node.place, weights[node.name]) for node in nodes]
-    plan = Plan(0, 0, spreads=True, shares=()).with_shares(shares)
-    targets = {share.name: share.target for share in balanced(plan, plan.racks()).shares}
+    cluster_map = ClusterMap(0, 0, spreads=True, shares=()).with_shares(shares)
+    targets = {share.name: share.target for share in balanced(cluster_map, cluster_map.racks()).shares}
     return [evolve(node, tokens=targets[node.name]) for node in nodes]
 
 
-def with_target(plan: Plan, rack: Sequence[Share], target: Owners) -> Plan:
-    """Return the plan with this target for a rack. If no slot moves, the tokens stay as they are."""
+def with_target(cluster_map: ClusterMap, rack: Sequence[Share], target: Owners) -> ClusterMap:
+    """Return the cluster map with this target for a rack. If no slot moves, the tokens stay as they are."""
     if target == owners_of(rack, OWNED):
-        return plan.with_shares([replace(share, target=share.tokens, former_weight=0) for share in rack])
+        return cluster_map.with_shares(
+            [replace(share, target=share.tokens, former_weight=0) for share in rack]
+        )
     tokens: dict[str, list[int]] = {share.name: [] for share in rack}
     for slot, (name, following) in enumerate(zip(target, [*target[1:], _NOBODY], strict=True)):
         if name != following:
             tokens[name].append(slot)
-    return plan.with_shares([replace(share, target=tuple(tokens[share.name])) for share in rack])
+    return cluster_map.with_shares([replace(share, target=tuple(tokens[share.name])) for share in rack])
 
 
 def owners_of(rack: Sequence[Share], layout: Layout) -> Owners:

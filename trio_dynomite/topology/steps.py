@@ -3,7 +3,7 @@
     copying ──all learners of a rack have copied──▶ switched ──the new owners have taken over──▶ handoff
 
 One rack switches at a time. So at most one replica of a key is new, and the others keep serving. A node that
-leaves stays in the plan until it has handed everything over, or is down.
+leaves stays in the cluster map until it has handed everything over, or is down.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -12,73 +12,82 @@ from attrs import frozen
 from msgspec.structs import replace
 
 from trio_dynomite.protocol.calls import Progress
-from trio_dynomite.topology.plan import FORMER, OWNED, TARGET, Layout, Place, Plan, Share
+from trio_dynomite.topology.cluster_map import FORMER, OWNED, TARGET, ClusterMap, Layout, Place, Share
 
 
 @frozen
 class Step:
     """What follows from the nodes' progress."""
 
-    plan: Plan | None = None
-    """The next version, if there is one."""
+    cluster_map: ClusterMap | None = None
+    """The next epoch, if there is one."""
     obstacle: str = ""
     """Why the move does not go on by itself."""
 
 
-def to_ask(plan: Plan) -> list[str]:
+def to_ask(cluster_map: ClusterMap) -> list[str]:
     """Return the nodes on whose progress the next step depends."""
-    switched = _switched(plan)
-    names = [name for place in switched for name in _takers(plan, place, FORMER, OWNED)]
+    switched = _switched(cluster_map)
+    names = [name for place in switched for name in _takers(cluster_map, place, FORMER, OWNED)]
     if not switched:
-        names += [name for place in _moving(plan) for name in _takers(plan, place, OWNED, TARGET)]
-    return sorted({*names, *[share.name for share in _emptied(plan)]})
+        names += [
+            name for place in _moving(cluster_map) for name in _takers(cluster_map, place, OWNED, TARGET)
+        ]
+    return sorted({*names, *[share.name for share in _emptied(cluster_map)]})
 
 
-def next_step(plan: Plan, progress: Mapping[str, Progress], down: Collection[str]) -> Step:
-    """Decide on the next version. `progress` has the nodes that have answered, and know this version."""
-    if switched := _switched(plan):
-        takers = [name for place in switched for name in _takers(plan, place, FORMER, OWNED)]
+def next_step(cluster_map: ClusterMap, progress: Mapping[str, Progress], down: Collection[str]) -> Step:
+    """Decide on the next epoch. `progress` has the nodes that have answered, and know this epoch."""
+    if switched := _switched(cluster_map):
+        takers = [name for place in switched for name in _takers(cluster_map, place, FORMER, OWNED)]
         if all([name in progress and progress[name].has_all_data for name in takers]):
-            return Step(plan.with_shares([replace(share, former=share.tokens) for share in plan.shares]))
+            return Step(
+                cluster_map.with_shares([replace(share, former=share.tokens) for share in cluster_map.shares])
+            )
         return Step(obstacle=_obstacle(takers, progress))
-    leavers = [share.name for share in _emptied(plan)]
+    leavers = [share.name for share in _emptied(cluster_map)]
     if gone := [name for name in leavers if (progress[name].is_empty if name in progress else name in down)]:
-        return Step(plan.without(gone))
+        return Step(cluster_map.without(gone))
     awaited: list[str] = []
-    for place in _moving(plan):
-        takers = _takers(plan, place, OWNED, TARGET)
+    for place in _moving(cluster_map):
+        takers = _takers(cluster_map, place, OWNED, TARGET)
         if all([name in progress and progress[name].has_copied for name in takers]):
-            rack = plan.racks()[place]
-            return Step(plan.with_shares([replace(one, tokens=one.target, former_weight=0) for one in rack]))
+            rack = cluster_map.racks()[place]
+            return Step(
+                cluster_map.with_shares([replace(one, tokens=one.target, former_weight=0) for one in rack])
+            )
         awaited += takers
     obstacle = _obstacle(awaited, progress) or _obstacle(leavers, progress, "let it connect, or stop it")
-    return Step(obstacle=obstacle or next(map(why_incomplete, plan.incomplete), ""))
+    return Step(obstacle=obstacle or next(map(why_incomplete, cluster_map.incomplete), ""))
 
 
-def _switched(plan: Plan) -> list[Place]:
-    return sorted({share.place for share in plan.shares if share.former != share.tokens})
+def _switched(cluster_map: ClusterMap) -> list[Place]:
+    return sorted({share.place for share in cluster_map.shares if share.former != share.tokens})
 
 
-def _moving(plan: Plan) -> list[Place]:
+def _moving(cluster_map: ClusterMap) -> list[Place]:
     """Return the racks that may switch next. Racks leave last, so that keys keep their replicas till then."""
-    places = sorted({one.place for one in plan.shares if one.target != one.tokens} - set(plan.incomplete))
-    racks = plan.racks()
+    places = sorted(
+        {one.place for one in cluster_map.shares if one.target != one.tokens} - set(cluster_map.incomplete)
+    )
+    racks = cluster_map.racks()
     staying = [place for place in places if any(map(TARGET, racks[place]))]
-    return staying or (places if any([share.tokens and share.target for share in plan.shares]) else [])
+    return staying or (places if any([share.tokens and share.target for share in cluster_map.shares]) else [])
 
 
-def _takers(plan: Plan, place: Place, before: Layout, after: Layout) -> list[str]:
+def _takers(cluster_map: ClusterMap, place: Place, before: Layout, after: Layout) -> list[str]:
     """Return the nodes that get slots of a rack. If the rack leaves, those that keep its keys."""
-    rack, staying = plan.racks()[place], [share for share in plan.shares if not share.is_leaving]
+    rack = cluster_map.racks()[place]
+    staying = [share for share in cluster_map.shares if not share.is_leaving]
     if any(map(after, rack)):
-        learners = {move.learner for move in plan.moves_between(rack, before, after)}
+        learners = {move.learner for move in cluster_map.moves_between(rack, before, after)}
         return [share.name for share in staying if share.name in learners]
     owners = [share for share in staying if share.tokens]
     return [share.name for share in [one for one in owners if one.place[0] == place[0]] or owners]
 
 
-def _emptied(plan: Plan) -> list[Share]:
-    return [share for share in plan.shares if share.is_leaving and not (share.tokens or share.former)]
+def _emptied(cluster_map: ClusterMap) -> list[Share]:
+    return [share for share in cluster_map.shares if share.is_leaving and not (share.tokens or share.former)]
 
 
 def _obstacle(

@@ -1,8 +1,8 @@
 """The cluster as one node sees it at one moment: which nodes own which part of the ring, in which order.
 
-A `View` never changes; a change of membership makes a new one with a higher epoch. It depends only on the
-nodes and the partitioner, so nodes that know the same members agree on every placement. Each datacenter has
-its own racks and tokens (Dynomite T1), so the ranges are cut at the boundaries of all.
+A `View` never changes; a change of membership makes a new one with a higher generation. It depends only on
+the nodes and the partitioner, so nodes that know the same members agree on every placement. Each datacenter
+has its own racks and tokens (Dynomite T1), so the ranges are cut at the boundaries of all.
 """
 
 from bisect import bisect_left
@@ -57,12 +57,12 @@ class Range:
 
 @frozen(kw_only=True)
 class View:
-    """The members of one epoch, and the placement that follows from them. Use `View.of` to create one.
+    """Some members, and the placement that follows from them. Use `View.of` to create one.
 
     `ranges` are in order and cover the ring, 0 to `ring_size` - 1, exactly once. `bounds` has the last
     position of each range, for bisection."""
 
-    epoch: int
+    generation: int
     partitioner: Partitioner
     nodes: Mapping[str, Node] = field(hash=False)
     ranges: tuple[Range, ...]
@@ -81,7 +81,7 @@ class View:
 
     @classmethod
     def of(
-        cls, nodes: Iterable[Node], partitioner: Partitioner, epoch: int = 0, *, spread: bool = True
+        cls, nodes: Iterable[Node], partitioner: Partitioner, generation: int = 0, *, spread: bool = True
     ) -> "View":
         """Make the view of these nodes, in any order; without `spread`, one rack has all primaries.
 
@@ -91,7 +91,7 @@ class View:
         by_name = _by_name(nodes)
         rings = _rings(by_name.values(), partitioner.ring_size, spread)
         return cls(
-            epoch=epoch,
+            generation=generation,
             partitioner=partitioner,
             nodes=MappingProxyType(by_name),
             ranges=tuple(_ranges(rings)),

@@ -46,7 +46,7 @@ def planned():
     return cluster
 
 
-def plan_of(cluster, node="b1"):
+def map_of(cluster, node="b1"):
     return cluster._node(node).engine.moves.proposals.base()
 
 
@@ -113,16 +113,16 @@ def test_deleted_keys_stay_deleted_if_a_node_is_added_again_during_its_handoff()
     cluster.start("a2")
     settle(cluster)
 
-    assert plan_of(cluster).share("a2")
+    assert map_of(cluster).share("a2")
     assert [held(cluster, name) for name in cluster.nodes] == [0] * 4
 
 
 def test_a_cancelled_replacement_begins_again_if_the_command_is_repeated():
     cluster = with_keys(settings={"repair.move_rate": 2000})
     node = join(cluster, "a2", replaces="a1")
-    cluster.wait_until(lambda: plan_of(cluster).share("a2"))
+    cluster.wait_until(lambda: map_of(cluster).share("a2"))
     change(cluster, "b1", cancel=True)
-    cluster.wait_until(lambda: not plan_of(cluster, "a2").is_moving)
+    cluster.wait_until(lambda: not map_of(cluster, "a2").is_moving)
     cluster.kill("a2")
 
     cluster.start("a2")
@@ -130,12 +130,12 @@ def test_a_cancelled_replacement_begins_again_if_the_command_is_repeated():
     cluster.wait(3)
     settle(cluster)
 
-    assert {share.name for share in plan_of(cluster).shares} == {"a2", "b1", "c1"}
+    assert {share.name for share in map_of(cluster).shares} == {"a2", "b1", "c1"}
 
 
 def test_gossip_of_another_rack_takes_no_share_away():
     cluster = planned()
-    plan, node = plan_of(cluster), cluster._node("a1")
+    cluster_map, node = map_of(cluster), cluster._node("a1")
     members = node.engine.cluster.members
     cluster.kill("c1")
     moved = evolve(
@@ -145,11 +145,11 @@ def test_gossip_of_another_rack_takes_no_share_away():
     node.turn(lambda: members.exchanges.hear([moved]))
     cluster.wait(5)
 
-    assert plan_of(cluster) == plan
+    assert map_of(cluster) == cluster_map
     assert node.engine.own.view.nodes["c1"].rack == "c"
 
 
-def test_a_stored_plan_rules_out_another_rack():
+def test_a_stored_map_rules_out_another_rack():
     members = planned()._node("c1").engine.cluster.members
     assert not members.stored.last_ring.why_not_listed()
 
@@ -158,7 +158,7 @@ def test_a_stored_plan_rules_out_another_rack():
     assert "/other: change the file back" in members.stored.last_ring.why_not_listed()
 
 
-def test_a_file_without_seeds_must_list_the_nodes_of_the_stored_plan():
+def test_a_file_without_seeds_must_list_the_nodes_of_the_stored_map():
     members = planned()._node("c1").engine.cluster.members
     members.table.has_seeds, members.table.listed = (
         False,

@@ -77,7 +77,7 @@ def test_every_message_and_call_has_a_recorded_frame() -> None:
 def test_progress_of_the_last_release_has_no_node_list() -> None:
     message, _ = read("AskProgress", frame(11, bytes.fromhex("919193039a0407c2c3c3c2a37768790190c200")))
 
-    assert (message.version, message.node_list) == (4, None)
+    assert (message.epoch, message.node_list) == (4, None)
 
 
 def test_unknown_last_fields_are_ignored() -> None:

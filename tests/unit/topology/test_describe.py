@@ -22,7 +22,7 @@ def test_describe_prints_a_table_per_rack_and_the_warnings() -> None:
         node("gamma", 8191, 16383, rack="r2"),
         node("far", 5, dc="dc2", rack="r9"),
     ]
-    assert describe(View.of(nodes, SLOTS, epoch=3)) == (
+    assert describe(View.of(nodes, SLOTS, generation=3)) == (
         "partitioner slots, hash tag {}, epoch 3: 4 nodes, 4 ranges\n"
         "\n"
         "datacenter dc1: 2 racks\n"

@@ -1,12 +1,12 @@
-"""A file sets the targets of a plan, and changes no owner."""
+"""A file sets the targets of a cluster map, and changes no owner."""
 
 import pytest
 from attrs import evolve
 
 from trio_dynomite.model import Node
-from trio_dynomite.topology.changes import PlanError
+from trio_dynomite.topology.changes import MapError
+from trio_dynomite.topology.cluster_map import ClusterMap
 from trio_dynomite.topology.listed import digest_of, renamed_places, with_list, with_tokens
-from trio_dynomite.topology.plan import Plan
 
 
 def nodes(text: str) -> list[Node]:
@@ -19,26 +19,26 @@ def nodes(text: str) -> list[Node]:
 
 
 RING = "a1:dc:a:9 a2:dc:a:99 b1:dc:b:99"
-PLAN = Plan.of(nodes(RING), 1, spreads=True)
+CLUSTER_MAP = ClusterMap.of(nodes(RING), 1, spreads=True)
 
 
 def test_a_list_sets_only_targets_and_can_be_repeated() -> None:
     listed = nodes("a1:dc:a:99 b1:dc:b:49 b2:dc:b:99")
 
-    plan = with_list(PLAN, listed, spreads=True)
+    cluster_map = with_list(CLUSTER_MAP, listed, spreads=True)
 
-    assert [(one.name, one.tokens, one.target, one.is_leaving) for one in plan.shares] == [
+    assert [(one.name, one.tokens, one.target, one.is_leaving) for one in cluster_map.shares] == [
         ("a1", (9,), (99,), False),
         ("a2", (99,), (), True),
         ("b1", (99,), (49,), False),
         ("b2", (), (99,), False),
     ]
-    assert with_list(plan, listed, spreads=True) == plan
-    assert with_list(plan, nodes(RING), spreads=True).moves() == []
+    assert with_list(cluster_map, listed, spreads=True) == cluster_map
+    assert with_list(cluster_map, nodes(RING), spreads=True).moves() == []
 
 
 def test_a_deleted_node_follows_the_new_name_of_its_datacenter() -> None:
-    places = renamed_places(PLAN.shares, nodes("a1:east:first:9"))
+    places = renamed_places(CLUSTER_MAP.shares, nodes("a1:east:first:9"))
 
     assert places == {("dc", "a"): ("east", "first"), ("dc", "b"): ("east", "b")}
 
@@ -49,21 +49,21 @@ def test_a_deleted_node_follows_the_new_name_of_its_datacenter() -> None:
     ids=["a rack is divided", "two racks are merged", "a datacenter is divided"],
 )
 def test_a_list_that_moves_a_node_is_refused(listed: str) -> None:
-    with pytest.raises(PlanError, match="change the file back"):
-        with_list(PLAN, nodes(listed), spreads=True)
+    with pytest.raises(MapError, match="change the file back"):
+        with_list(CLUSTER_MAP, nodes(listed), spreads=True)
 
 
 def test_the_token_of_another_node_is_refused() -> None:
-    with pytest.raises(PlanError, match="token 9 in dc/a belongs to a1"):
-        with_tokens(PLAN, *nodes("a3:dc:a:9"), None)
+    with pytest.raises(MapError, match="token 9 in dc/a belongs to a1"):
+        with_tokens(CLUSTER_MAP, *nodes("a3:dc:a:9"), None)
 
 
 def test_a_new_rack_waits_for_the_nodes_of_its_file_even_if_another_rack_is_as_small() -> None:
     first, second = nodes("c1:dc:c:9 c2:dc:c:99")
-    plan = with_tokens(Plan.of(nodes("a1:dc:a:99"), 100, spreads=True), first, 2)
+    cluster_map = with_tokens(ClusterMap.of(nodes("a1:dc:a:99"), 100, spreads=True), first, 2)
 
-    assert plan.incomplete == (("dc", "c"),)
-    assert not with_tokens(plan, second, 2).incomplete
+    assert cluster_map.incomplete == (("dc", "c"),)
+    assert not with_tokens(cluster_map, second, 2).incomplete
 
 
 def test_the_digest_of_a_list_ignores_its_order_and_addresses() -> None:
@@ -73,8 +73,8 @@ def test_the_digest_of_a_list_ignores_its_order_and_addresses() -> None:
 
 
 def test_a_node_of_one_new_rack_does_not_end_the_wait_of_another() -> None:
-    plan = Plan.of(nodes("a1:dc:a:99"), 100, spreads=True)
+    cluster_map = ClusterMap.of(nodes("a1:dc:a:99"), 100, spreads=True)
     for node in nodes("c1:dc:c:9 d1:dc:d:9"):
-        plan = with_tokens(plan, node, 2)
+        cluster_map = with_tokens(cluster_map, node, 2)
 
-    assert plan.incomplete == (("dc", "c"), ("dc", "d"))
+    assert cluster_map.incomplete == (("dc", "c"), ("dc", "d"))

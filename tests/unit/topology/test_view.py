@@ -109,12 +109,12 @@ def test_rack_names_need_be_unique_only_within_a_datacenter() -> None:
 
 
 def test_topology_view_is_immutable() -> None:
-    view = View.of(THREE_RACKS, SLOTS, epoch=4)
-    assert view.epoch == 4
+    view = View.of(THREE_RACKS, SLOTS, generation=4)
+    assert view.generation == 4
     with pytest.raises(TypeError):
         view.nodes["n9"] = THREE_RACKS[0]  # type: ignore[index]
     with pytest.raises(AttributeError):
-        view.epoch = 5  # type: ignore[misc]
+        view.generation = 5  # type: ignore[misc]
 
 
 @pytest.mark.slow

@@ -19,7 +19,7 @@ from trio_dynomite.cluster.recovery.runs import Runs
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.recovery.unsaved import Unsaved
 from trio_dynomite.cluster.roster import Roster
-from trio_dynomite.topology.plan import FORMER
+from trio_dynomite.topology.cluster_map import FORMER
 from trio_dynomite.topology.view import View
 
 
@@ -85,10 +85,10 @@ class QuorumCheck:
 
     def _former_groups(self) -> set[tuple[str, ...]]:
         """Like `Roster.local_groups`, before a switch whose new owners have yet to take over."""
-        table, plan = self.members.table, self.members.table.plans.plan
-        if plan is None or all([share.former == share.tokens for share in plan.shares]):
+        table, cluster_map = self.members.table, self.members.table.known_map.cluster_map
+        if cluster_map is None or all([share.former == share.tokens for share in cluster_map.shares]):
             return set()
-        former = View.of(table.plans.nodes(table.known, FORMER), self.roster.own.view.partitioner)
+        former = View.of(table.known_map.nodes(table.known, FORMER), self.roster.own.view.partitioner)
         return {part.placement.in_datacenter(self.roster.node.datacenter) for part in former.ranges}
 
     def _are_most_recovering(self, names: tuple[str, ...]) -> bool:

@@ -136,7 +136,7 @@ class Handshake:
     def member_list(self) -> MemberList:
         """Return the answer to a node that asks this one as its seed."""
         return MemberList(
-            self.identity.name, self.members.table.packed(), self.claim(), self.members.table.plans.packed
+            self.identity.name, self.members.table.packed(), self.claim(), self.members.table.known_map.packed
         )
 
     # Later changes

@@ -79,7 +79,7 @@ class Question:
             if self.failure is None:
                 handshake.cluster_id.join(claim.founders)
                 self.failure = members.discovery.answered(
-                    self.address, answer.name, answer.members, answer.plan
+                    self.address, answer.name, answer.members, answer.cluster_map
                 )
         elif isinstance(answer, Refuse | Goodbye):
             self.failure = f"it refused: {answer.reason}"

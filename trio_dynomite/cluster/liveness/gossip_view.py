@@ -143,7 +143,7 @@ class GossipView(NoGossip):
             self.gossip.check(peer.name)
         known = self.gossip.table.get(peer.name)
         if known is None or not known.incarnation:
-            tokens = self.members[peer.name].tokens  # a plan's tokens may not fit a datagram
+            tokens = self.members[peer.name].tokens  # a cluster map's tokens may not fit a datagram
             self.gossip.add(Member.of(evolve(peer.node, tokens=tokens), 0), self.roster.turn.mono_s)
 
     def keep_step(self) -> None:

@@ -16,7 +16,7 @@ class RosterSettings:
     fingerprint: str
     """Describes the partitioner; it must be the same on all nodes."""
     other_fingerprint: str = ""
-    """The same with the other value of `cluster.primaries`, which a plan overrides."""
+    """The same with the other value of `cluster.primaries`, which a cluster map overrides."""
     request_s: float
     heartbeat_s: float
     down_after_s: float
@@ -33,7 +33,7 @@ class RosterSettings:
     spreads: bool
     """Whether primaries are spread over all racks."""
     spreads_in_file: bool = True
-    """The same by `cluster.primaries`, which a plan overrides."""
+    """The same by `cluster.primaries`, which a cluster map overrides."""
     has_tokens: bool = True
     """This node has configured tokens, or those that Dynomite's partitioners give it."""
     weight: int = 1

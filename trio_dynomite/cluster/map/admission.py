@@ -2,7 +2,7 @@
 
 1. A member has this node's protocol, cluster name and partitioner.
 2. Without seeds, no caller adds itself.
-3. No two members have the same name or id. Before the first plan, no two in a rack have the same token.
+3. No two members have the same name or id. Before the first map, no two in a rack have the same token.
 4. A member stays in the rack of its share.
 5. Only a member that is down is forgotten, and it returns only with a higher incarnation.
 """
@@ -60,7 +60,9 @@ class Admission:
             return f"you speak peer protocol {protocol}, this node {PROTOCOL}"
         if cluster != settings.cluster:
             return f"you are of cluster {cluster!r}, this node of {settings.cluster!r}"
-        is_planned = self.table.plans.plan is not None and fingerprint == settings.other_fingerprint
+        is_planned = (
+            self.table.known_map.cluster_map is not None and fingerprint == settings.other_fingerprint
+        )
         if fingerprint != settings.fingerprint and not is_planned:
             return (
                 f"your partitioner is {fingerprint}, this node's {settings.fingerprint}: copy these settings"
@@ -106,12 +108,12 @@ class Admission:
         if known is None:
             if not table.has_seeds:
                 return f"{unknown_peer(member.name)}, and cluster.seeds is not given"
-            placed = member if table.plans.plan is None else evolve(member, tokens=(), pending=())
+            placed = member if table.known_map.cluster_map is None else evolve(member, tokens=(), pending=())
             return why_not_beside(placed, table.known.values(), table.ring_size)
         peer = self.roster.peers.get(member.name)
         if table.has_seeds and peer is not None and peer.is_open and address_of(known) != address_of(member):
             return f"there is a {member.name!r} already, at {known.host} port {known.peer_port}"
-        return table.plans.why_not(member, table.plans.plan)
+        return table.known_map.why_not(member, table.known_map.cluster_map)
 
     def _why_gone(self, member: Member) -> str | None:
         known = self.table.known.get(member.name)

@@ -91,14 +91,14 @@ class Discovery:
         return encode_member(self.table.with_state(self.table.own))
 
     def answered(
-        self, address: Address, name: str, members: Iterable[bytes], plan: bytes = b""
+        self, address: Address, name: str, members: Iterable[bytes], cluster_map: bytes = b""
     ) -> str | None:
         """Merge the answer of the seed `name`. Return why this node cannot join, or None."""
         if name == self.table.own.name:
             self.seeds.ourselves.add(address)
             return None
         told = list(map(decode_member, members))
-        self.exchanges.hear(told, plan)
+        self.exchanges.hear(told, cluster_map)
         if self.seeds.answered.get(address) != name:
             self.seeds.answered[address] = name
             self.keep_seeds()

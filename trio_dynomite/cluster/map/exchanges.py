@@ -1,11 +1,11 @@
-"""Exchange the members and the plan with peers, so that all nodes converge.
+"""Exchange the members and the cluster map with peers, so that all nodes converge.
 
 Nodes compare them whenever they connect, and every few seconds with a random peer. Changes go to connected
 peers immediately.
 
 1. Of two versions of a member, the one with the higher precedence wins (`membership/member.py`). Of two
-   plans, the one that supersedes the other does.
-2. News of other members and of the plan is stored before it is passed on.
+   cluster maps, the one that supersedes the other does.
+2. News of other members and of the cluster map is stored before it is passed on.
 3. Only a node itself raises its incarnation. It does so to refute a wrong entry, so a running node is never
    forgotten.
 """
@@ -27,8 +27,8 @@ from trio_dynomite.membership.ring import is_on_ring
 from trio_dynomite.protocol.calls import (
     ExchangeMembers,
     KnownMembers,
+    MapChanged,
     MembersChanged,
-    PlanChanged,
 )
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ class Exchanges:
     _refuted_s: float = -inf
 
     def __attrs_post_init__(self) -> None:
-        self.roster.broadcasts.listen(PlanChanged, self._on_plan)
+        self.roster.broadcasts.listen(MapChanged, self._on_map)
         self.roster.broadcasts.listen(ExchangeMembers, self._on_all)
         self.roster.broadcasts.listen(MembersChanged, self._on_news)
 
@@ -71,7 +71,7 @@ class Exchanges:
         if now - self._exchanged_s >= EXCHANGE_S:
             self._exchanged_s = now
             peers = [peer for peer in self.roster.awake if peer.is_open]
-            if not table.has_seeds and table.plans.plan is None:
+            if not table.has_seeds and table.known_map.cluster_map is None:
                 peers = [peer for peer in peers if not peer.has_same_ring]
             if peers:
                 self.exchange(peers[int(self.roster.keyspace.rng.random() * len(peers))])
@@ -81,7 +81,7 @@ class Exchanges:
     def exchange(self, peer: Peer) -> None:
         """Compare members with a peer, and exchange them if they differ."""
         if peer.is_open and (
-            self.table.has_seeds or self.table.plans.plan is not None or not peer.has_same_ring
+            self.table.has_seeds or self.table.known_map.cluster_map is not None or not peer.has_same_ring
         ):
             self._send(peer, [])
 
@@ -97,14 +97,14 @@ class Exchanges:
             if not isinstance(answer, KnownMembers):
                 return  # the link has ended
             told = list(map(decode_member, answer.members))
-            self.hear(told, answer.plan)
+            self.hear(told, answer.cluster_map)
             self.find_own_place(peer.name, told)
             if not members and answer.digest != table.digest and peer.is_open and (own := table.packed()):
                 self._send(peer, own)
 
-        plan = table.plans.packed if members else b""
+        cluster_map = table.known_map.packed if members else b""
         digest = 0 if table.may_be_owner else table.digest  # the digest does not cover tokens
-        self.roster.broadcasts.send(peer, ExchangeMembers(digest, members, plan), answered)
+        self.roster.broadcasts.send(peer, ExchangeMembers(digest, members, cluster_map), answered)
 
     def publish(self, news: list[Member]) -> None:
         """Store entries that this node has changed, use them, and send them to its peers."""
@@ -119,7 +119,7 @@ class Exchanges:
             if peer.is_open:
                 self.roster.broadcasts.send(peer, MembersChanged(members))
 
-    def _spread_plan(self) -> None:
+    def _spread_map(self) -> None:
         def answered(peer: Peer, has_it: Any) -> None:
             if has_it is False:
                 self.exchange(peer)
@@ -127,44 +127,44 @@ class Exchanges:
         for peer in list(self.roster.awake):
             if peer.is_open:
                 self.roster.broadcasts.send(
-                    peer, PlanChanged(self.table.plans.packed), partial(answered, peer)
+                    peer, MapChanged(self.table.known_map.packed), partial(answered, peer)
                 )
 
     # Receiving
 
     def _on_all(self, theirs: ExchangeMembers) -> KnownMembers:
         table = self.table
-        self.hear(map(decode_member, theirs.members), theirs.plan)
+        self.hear(map(decode_member, theirs.members), theirs.cluster_map)
         if theirs.digest == table.digest:
             return KnownMembers(table.digest, [])
-        return KnownMembers(table.digest, table.packed(), table.plans.packed)
+        return KnownMembers(table.digest, table.packed(), table.known_map.packed)
 
-    def _on_plan(self, news: PlanChanged) -> bool:
-        self.hear([], news.plan)
-        return self.table.plans.packed == news.plan
+    def _on_map(self, news: MapChanged) -> bool:
+        self.hear([], news.cluster_map)
+        return self.table.known_map.packed == news.cluster_map
 
     def _on_news(self, news: MembersChanged) -> int:
         self.hear(map(decode_member, news.members))
         return 1
 
-    def hear(self, members: Iterable[Member], plan: bytes = b"") -> None:
-        """Merge members that another node has sent, and its plan."""
+    def hear(self, members: Iterable[Member], cluster_map: bytes = b"") -> None:
+        """Merge members that another node has sent, and its map."""
         table = self.table
         members = list(members)
         if not table.has_seeds:
-            self._hear_ring([one for one in members if one.status is not Status.FORGOTTEN], plan)
+            self._hear_ring([one for one in members if one.status is not Status.FORGOTTEN], cluster_map)
             return
         news = [member for member in members if member.name != table.own.name and self._is_news(member)]
         newcomers = [member.name for member in news if member.name not in table.known]
         for member in news:
             table.put(member)
-        is_new_plan = table.plans.take(plan, table.known, self.data_ring.former_nodes)
+        is_new_map = table.known_map.take(cluster_map, table.known, self.data_ring.former_nodes)
         if self.founding.settle_tokens(members):
             news.append(table.own)
         for member in members:
             if member.name == table.own.name and not table.may_be_owner:
                 self._hear_of_us(member)
-        if news or is_new_plan:
+        if news or is_new_map:
             self.stored.keep()
             table.update_ring()
             if newcomers:
@@ -174,21 +174,21 @@ class Exchanges:
                 )
         if news:  # as they are now, or two nodes would keep sending each other a dropped guess
             self._spread([table.known[member.name] for member in news])
-        if is_new_plan:
-            self.roster.log("plan.adopted", **table.plans.facts())
-            self._spread_plan()
-            self.hear(table.plans.forgotten(table.known))
+        if is_new_map:
+            self.roster.log("plan.adopted", **table.known_map.facts())
+            self._spread_map()
+            self.hear(table.known_map.forgotten(table.known))
 
-    def _hear_ring(self, members: list[Member], plan: bytes) -> None:
-        """Without seeds, take a newer plan. A node that has no ring yet also takes that of the members."""
+    def _hear_ring(self, members: list[Member], cluster_map: bytes) -> None:
+        """Without seeds, take a newer map. A node that has no ring yet also takes that of the members."""
         table = self.table
-        is_new_plan = table.plans.take(plan, {one.name: one for one in members} | table.known, {})
-        if is_new_plan or (members and not plan and table.has_only_file and table.fits_file(members)):
+        is_new_map = table.known_map.take(cluster_map, {one.name: one for one in members} | table.known, {})
+        if is_new_map or (members and not cluster_map and table.has_only_file and table.fits_file(members)):
             table.use_ring(members)
             self.stored.keep()
-        if is_new_plan:
-            self.roster.log("plan.adopted", **table.plans.facts())
-            self._spread_plan()
+        if is_new_map:
+            self.roster.log("plan.adopted", **table.known_map.facts())
+            self._spread_map()
 
     def find_own_place(self, name: str, told: list[Member]) -> str | None:
         """Decide from all members that node `name` knows whether this node is new.

@@ -1,12 +1,12 @@
-"""With seeds, who owns the tokens of version 0: the ring that needs no vote, and lasts until the first plan.
+"""With seeds, who owns the tokens of epoch 0: the ring that needs no vote, and lasts until the first map.
 
 A file cannot say whether its node begins a cluster or joins one. So:
 
 1. The tokens of a file are **pending** until the node's data or a peer shows their node as an owner. Such an
    entry has no incarnation, so what others know stays valid.
 2. An owner keeps the tokens of its earlier runs, whatever its file says.
-3. A node that an owner does not know as one is new. It asks the plan for its slots (`coordinator/moves/`). So
-   does an empty node that has served alone.
+3. A node that an owner does not know as one is new. It asks the cluster map for its slots
+   (`coordinator/moves/`). So does an empty node that has served alone.
 4. Only a node that reaches no owner makes its pending tokens real. If it knows of none, it does that for all
    members.
 5. A file without tokens gives each rack to its first node. That default yields to any announced token.
@@ -75,7 +75,11 @@ class Founding:
     @property
     def _is_unused(self) -> bool:
         """Whether this node is alone and empty."""
-        return len(self.table.known) == 1 and self.table.plans.plan is None and self.roster.replica.is_empty
+        return (
+            len(self.table.known) == 1
+            and self.table.known_map.cluster_map is None
+            and self.roster.replica.is_empty
+        )
 
     @property
     def waits_for_owners(self) -> bool:
@@ -88,7 +92,7 @@ class Founding:
         return (
             len(self.table.known) == 1
             and not as_owner(self.table.own).tokens
-            and self.table.plans.plan is None
+            and self.table.known_map.cluster_map is None
         )
 
     # Deciding
@@ -147,7 +151,7 @@ class Founding:
         before = next((member for member in told if member.name == own.name), own)
         if table.may_be_owner:
             is_owner = bool(before.tokens) and before.status is not Status.FORGOTTEN
-            if is_owner or table.plans.plan is not None:
+            if is_owner or table.known_map.cluster_map is not None:
                 table.put(as_owner(own))
                 table.announce(before.tokens if is_owner else own.pending)
             return not table.may_be_owner
@@ -162,7 +166,7 @@ class Founding:
     def _may_keep(self, before: Member, told: list[Member]) -> bool:
         table = self.table
         roster, own = self.roster, table.own
-        if roster.has_served or table.plans.plan is not None:
+        if roster.has_served or table.known_map.cluster_map is not None:
             return False
         is_here = before.place == own.place
         if not is_here or before.status is Status.FORGOTTEN or not before.tokens:
@@ -176,7 +180,7 @@ class Founding:
 
     def _drop_guesses(self) -> None:
         """A file without tokens gives a rack to its first node, which may be new. The real owner keeps it."""
-        if not self.roster.settings.has_tokens and self.table.plans.plan is None:
+        if not self.roster.settings.has_tokens and self.table.known_map.cluster_map is None:
             for member in overruled(self.table.known.values()):
                 self.table.put(evolve(member, tokens=()))
 
@@ -204,7 +208,8 @@ class Founding:
         ):
             return False
         is_new = not (roster.has_served or self.data_ring.ring) or self._is_unused  # its seeds may be late
-        if is_new or table.plans.plan is not None:  # a node that has missed the plan still compares tokens
+        # A node that has missed the cluster map still compares tokens.
+        if is_new or table.known_map.cluster_map is not None:
             table.put(as_owner(own))
             table.announce(())
             return True

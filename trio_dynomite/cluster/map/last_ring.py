@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 from attrs import evolve, frozen
 
-from trio_dynomite.cluster.map.known_plan import KnownPlan
+from trio_dynomite.cluster.map.known_map import KnownMap
 from trio_dynomite.cluster.recovery.data_ring import has_other_slots, members_of
 from trio_dynomite.membership.member import Member, Status
 from trio_dynomite.membership.ring import is_on_ring
-from trio_dynomite.membership.stored import decode_members, plan_of_other_cluster
-from trio_dynomite.topology.plan import Plan
+from trio_dynomite.membership.stored import decode_members, map_of_other_cluster
+from trio_dynomite.topology.cluster_map import ClusterMap
 from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
@@ -88,10 +88,12 @@ class LastRing:
 
     def why_no_copy(self) -> str:
         """Why the data of a cluster with another name cannot be used; "" if it can."""
-        data, former = self.store.metadata.members, KnownPlan(self.me.name)
+        data, former = self.store.metadata.members, KnownMap(self.me.name)
         if data and not self.settings.accepts_loss:
-            former.recall(plan_of_other_cluster(data, self.settings.cluster), is_own=False)
-        shares = former.plan.shares if former.plan and not former.plan.follows_files else ()
+            former.recall(map_of_other_cluster(data, self.settings.cluster), is_own=False)
+        shares = (
+            former.cluster_map.shares if former.cluster_map and not former.cluster_map.follows_files else ()
+        )
         racks = [share.place for share in shares if share.tokens]
         if len(set(racks)) == len(racks):
             return ""
@@ -102,15 +104,15 @@ class LastRing:
 
     def why_not_listed(self) -> str:
         """Why the last ring rules out the nodes of the file; "" if it does not."""
-        stored = KnownPlan(self.me.name, listed=() if self.has_seeds else self.listed.values())
+        stored = KnownMap(self.me.name, listed=() if self.has_seeds else self.listed.values())
         stored.recall(self.members[2], is_own=False)
-        if (plan := stored.plan) is None:
+        if (cluster_map := stored.cluster_map) is None:
             nodes = () if self.has_seeds else [one.node for one in self.ring()]
-            return stored.why_not(self.me, Plan.of(nodes, 0, spreads=True)) or ""
-        unlisted = sorted({share.name for share in plan.shares} - self.listed.keys())
-        if unlisted and not (self.has_seeds or self.settings.accepts_loss or plan.follows_files):
+            return stored.why_not(self.me, ClusterMap.of(nodes, 0, spreads=True)) or ""
+        unlisted = sorted({share.name for share in cluster_map.shares} - self.listed.keys())
+        if unlisted and not (self.has_seeds or self.settings.accepts_loss or cluster_map.follows_files):
             return (
                 f"the ring's plan also has {', '.join(unlisted)}: put cluster.seeds back, or list these"
                 " nodes. If they are lost, start once with storage.accept_loss=true"
             )
-        return stored.why_not(self.me, plan) or ""
+        return stored.why_not(self.me, cluster_map) or ""

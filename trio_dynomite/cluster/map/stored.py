@@ -1,4 +1,4 @@
-"""The members and the plan across restarts (`membership/stored.py` has the format).
+"""The members and the cluster map across restarts (`membership/stored.py` has the format).
 
 1. Nothing is stored before the last run's members were read.
 2. What was stored overrides the file, which is only a proposal.
@@ -69,22 +69,22 @@ class StoredMembers:
         if table.has_seeds:
             table.old = OldData.of(store, self.roster.node, has_founders=bool(self.identity.founders))
         if table.has_seeds and data:
-            owner, stored, plan = decode_members(data, self.roster.settings.cluster)
+            owner, stored, cluster_map = decode_members(data, self.roster.settings.cluster)
             if had_no_seeds and self.roster.settings.accepts_loss:
                 # Nobody has noted the deleted ones as forgotten, so they would return to the ring.
                 stored = [one for one in stored if one.name in table.known]
             if is_first:
                 self.founding.withhold_tokens(stored)
-            self._recall(owner, stored, plan)
+            self._recall(owner, stored, cluster_map)
         elif table.has_seeds and is_first:
             self.founding.withhold_tokens([])
         elif not table.has_seeds:
             self._recall_ring()
-        table.on_plan()
+        table.on_map()
 
-    def _recall(self, owner: str, stored: list[Member], plan: bytes) -> None:
+    def _recall(self, owner: str, stored: list[Member], cluster_map: bytes) -> None:
         table = self.table
-        table.plans.recall(plan, is_own=owner == table.own.name)
+        table.known_map.recall(cluster_map, is_own=owner == table.own.name)
         self.horizon.note_listed(table.known.keys() - {table.own.name, *[member.name for member in stored]})
         for member in stored:
             is_renamed = member.name == owner and why_not_beside(member, [table.own], table.ring_size)
@@ -98,11 +98,11 @@ class StoredMembers:
     def _recall_ring(self) -> None:
         """Without seeds, go on with the ring of the last run."""
         table = self.table
-        owner, stored, plan = self.last_ring.members
+        owner, stored, cluster_map = self.last_ring.members
         if is_beside_disks(self.roster.store.last_members):
             table.note_durability(stored)
-        table.plans.recall(plan, is_own=owner == table.own.name)
-        table.use_ring(stored if table.plans.plan is not None else self.last_ring.ring())
+        table.known_map.recall(cluster_map, is_own=owner == table.own.name)
+        table.use_ring(stored if table.known_map.cluster_map is not None else self.last_ring.ring())
 
     @property
     def presumed_ring(self) -> View:
@@ -116,7 +116,7 @@ class StoredMembers:
         return self._recalled == [] or (self._recalled == [self.table.own.name] and has_served)
 
     def keep(self) -> None:
-        """Store the members and the plan. A cache stores none: it has nothing to lose by starting alone."""
+        """Store the members and the map. A cache stores none: it has nothing to lose by starting alone."""
         table = self.table
         roster = self.roster
         if table.old.lacks_members and len(table.known) == 1:
@@ -129,7 +129,7 @@ class StoredMembers:
                 roster.settings.cluster,
                 table.own.name,
                 table.known.values(),
-                table.plans.stored(),
+                table.known_map.stored(),
                 self.identity.founders,
                 is_beside_disks=has_lost or self._is_beside_disks,
                 since_ms=self.runs.since_ms,

@@ -1,10 +1,10 @@
 """The members that one node knows, and the ring that follows from them.
 
-1. With a plan, only the plan gives tokens (`known_plan.py`). Before the first, the entries do
+1. Once there is a cluster map, only it gives tokens (`known_map.py`). Before the first, the entries do
    (`founding.py`).
 2. Only `update_ring` hands a ring to the coordinator.
 3. Without seeds, the members are the nodes of the file, and those of the ring that the file lacks. The ring
-   is the plan, or else the one that the node's data has, or else that of a peer with data, or else the
+   is the cluster map, or else the one that the node's data has, or else that of a peer with data, or else the
    file's.
 
 The table neither stores nor sends anything.
@@ -20,13 +20,13 @@ from attrs import define, evolve, field
 
 from trio_dynomite.cluster.legacy import OldData
 from trio_dynomite.cluster.liveness.peer import Liveness
-from trio_dynomite.cluster.map.known_plan import KnownPlan
+from trio_dynomite.cluster.map.known_map import KnownMap
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member, Status, after, encode_member
 from trio_dynomite.membership.ring import as_owner, is_on_ring
 from trio_dynomite.model import Node, NodeState
+from trio_dynomite.topology.cluster_map import ClusterMap
 from trio_dynomite.topology.listed import digest_of, renamed_places
-from trio_dynomite.topology.plan import Plan
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.recovery.data_ring import DataRing
@@ -41,9 +41,9 @@ class MemberTable:
     known: dict[str, Member]
     adopt: Callable[[list[Node]], None] = field(init=False)
     """Called with the new nodes when the ring must be rebuilt."""
-    on_plan: Callable[[], None] = field(init=False)
-    """Called after that, and after any other change of the members or the plan."""
-    plans: KnownPlan = field(init=False)
+    on_map: Callable[[], None] = field(init=False)
+    """Called after that, and after any other change of the members or the cluster map."""
+    known_map: KnownMap = field(init=False)
     listed: dict[str, Node] = field(init=False)
     """The nodes of its file."""
     has_seeds: bool = False
@@ -53,13 +53,13 @@ class MemberTable:
     old: OldData = field(factory=OldData)
     """What stands for the members in data that has none."""
     _digest: tuple[bytes, int] | None = None
-    """The last digest, after the plan that it covers."""
+    """The last digest, after the cluster map that it covers."""
     _incarnation: int = 0
     """The lowest with which this run announces itself."""
 
     def __attrs_post_init__(self) -> None:
         self.listed = {name: member.node for name, member in self.known.items()}
-        self.plans = KnownPlan(self.roster.node.name, listed=self.listed.values())
+        self.known_map = KnownMap(self.roster.node.name, listed=self.listed.values())
 
     def allow_joins(self) -> None:
         """Let seeds give the members, and not the file.
@@ -68,7 +68,7 @@ class MemberTable:
         So such a node does not know its tokens yet, and has no incarnation until it does."""
         self.has_seeds, self.is_introduced = True, False
         self._incarnation = self.own.incarnation
-        self.plans.listed = ()
+        self.known_map.listed = ()
         if self.roster.settings.without_seeds:
             self.put(evolve(self.own, incarnation=0))
 
@@ -124,15 +124,18 @@ class MemberTable:
 
     @property
     def digest(self) -> int:
-        """A hash that is equal on nodes that know the same members and the same plan."""
-        if self._digest is None or self._digest[0] != self.plans.packed:
+        """A hash that is equal on nodes that know the same members and the same map."""
+        if self._digest is None or self._digest[0] != self.known_map.packed:
             members = sorted([(member.name, *member.precedence) for member in self.known.values()])
             if not self.has_seeds:  # the files differ during an edit
-                members = [("", 0 if self.plans.plan else self.roster.own.view.ring, 0)]
+                members = [("", 0 if self.known_map.cluster_map else self.roster.own.view.ring, 0)]
             # These can become owners without a new version.
             unsure = sorted([one.name for one in self.known.values() if one.pending and not one.incarnation])
             text = repr(members) + "".join(unsure)
-            self._digest = self.plans.packed, int(xxhash.xxh3_64_intdigest(text.encode() + self.plans.packed))
+            self._digest = (
+                self.known_map.packed,
+                int(xxhash.xxh3_64_intdigest(text.encode() + self.known_map.packed)),
+            )
         return self._digest[1]
 
     def update_ring(self) -> None:
@@ -143,14 +146,18 @@ class MemberTable:
             if self.data_ring.ring and not self.roster.has_served
             else self.known | {one.name: one for one in unheard}
         )
-        nodes, plan, settings = self.plans.nodes(known), self.plans.plan, self.roster.settings
-        spread, settings.spreads = settings.spreads, settings.spreads if plan is None else plan.spreads
+        nodes, cluster_map = self.known_map.nodes(known), self.known_map.cluster_map
+        settings = self.roster.settings
+        spread, settings.spreads = (
+            settings.spreads,
+            settings.spreads if cluster_map is None else cluster_map.spreads,
+        )
         if spread != settings.spreads or {node.name: node for node in nodes} != dict(
             self.roster.own.view.nodes
         ):
             self.adopt(nodes)
             self._digest = None
-        self.on_plan()
+        self.on_map()
 
     # Without seeds
 
@@ -164,11 +171,11 @@ class MemberTable:
 
     def relist(self, nodes: Collection[Node]) -> None:
         """Take an edited list with this node, as a restart would. It changes no owner of a known ring."""
-        is_ring, has_plan = self.has_only_file, self.plans.plan is not None
+        is_ring, has_map = self.has_only_file, self.known_map.cluster_map is not None
         self.listed = {node.name: node for node in nodes}
-        self.plans.listed = self.listed.values()
+        self.known_map.listed = self.listed.values()
         for name in self.known.keys() - self.listed.keys():
-            if is_ring or not (has_plan or self.known[name].tokens):
+            if is_ring or not (has_map or self.known[name].tokens):
                 del self.known[name]
         for node in nodes:
             member = self.known.get(node.name) or Member.of(evolve(node, tokens=()), 0)
@@ -176,16 +183,16 @@ class MemberTable:
         self.update_ring()
 
     def use_ring(self, members: list[Member]) -> None:
-        """Without seeds, take the nodes and tokens of the plan, or else of `members`.
+        """Without seeds, take the nodes and tokens of the cluster map, or else of `members`.
 
         A deleted node that has left stays a member until it is down, so that it can forward requests."""
-        plan = self.plans.plan
-        if plan is None and not any([one.tokens for one in members]):
+        cluster_map = self.known_map.cluster_map
+        if cluster_map is None and not any([one.tokens for one in members]):
             return
-        if plan is None:
-            plan = Plan.of([one.node for one in members], 0, spreads=True)
-        places = renamed_places(plan.shares, self.listed.values())
-        shares = {share.name: share for share in plan.shares}
+        if cluster_map is None:
+            cluster_map = ClusterMap.of([one.node for one in members], 0, spreads=True)
+        places = renamed_places(cluster_map.shares, self.listed.values())
+        shares = {share.name: share for share in cluster_map.shares}
         for name, member in ({one.name: one for one in members} | self.known).items():
             if share := shares.get(name):
                 datacenter, rack = places[share.place]
@@ -200,27 +207,27 @@ class MemberTable:
         """Whether a node that has left may still run. After a restart, this node has yet to call it."""
         if member.name in self.roster.peers:
             return self.roster.peers[member.name].liveness is not Liveness.DOWN
-        return self.plans.plan is not None and member.status is not Status.FORGOTTEN
+        return self.known_map.cluster_map is not None and member.status is not Status.FORGOTTEN
 
     @property
     def has_stopped_leaver(self) -> bool:
-        """Whether a node that has left the plan and the file is down, and still a member."""
-        plan = self.plans.plan
-        if plan is None or len(self.known) == len(self.listed):
+        """Whether a node that has left the cluster map and the file is down, and still a member."""
+        cluster_map = self.known_map.cluster_map
+        if cluster_map is None or len(self.known) == len(self.listed):
             return False
         unlisted = [one for name, one in self.known.items() if name in self.roster.peers.keys() - self.listed]
-        return any([plan.share(one.name) is None and not self._may_forward(one) for one in unlisted])
+        return any([cluster_map.share(one.name) is None and not self._may_forward(one) for one in unlisted])
 
     def fits_file(self, members: list[Member]) -> bool:
         """Whether the file can be an edit of the ring of these members."""
-        plan = Plan.of([one.node for one in members], 0, spreads=True)
+        cluster_map = ClusterMap.of([one.node for one in members], 0, spreads=True)
         are_on_ring = all([is_on_ring(one, self.ring_size) for one in members])
-        return are_on_ring and not self.plans.why_not(self.own, plan)
+        return are_on_ring and not self.known_map.why_not(self.own, cluster_map)
 
     @property
     def has_only_file(self) -> bool:
         """Whether nothing but the file tells this node of the ring."""
-        if self.plans.plan is not None or self.data_ring.ring is not None:
+        if self.known_map.cluster_map is not None or self.data_ring.ring is not None:
             return False
         return digest_of(self.roster.own.view.nodes.values()) == digest_of(self.listed.values())
 

@@ -114,9 +114,13 @@ class DataRing:
             self.held = union(stored.get("held", _slots_of(self.owner, self.ring)))
 
     def remember(self, last_members: bytes, cluster: str, view: View) -> None:
-        """Note the ring of data that was lost, unless it had a plan."""
-        owner, members, plan = decode_members(last_members, cluster)
-        if plan or owner != self.me or not all([is_on_ring(m, view.partitioner.ring_size) for m in members]):
+        """Note the ring of data that was lost, unless it had a cluster map."""
+        owner, members, cluster_map = decode_members(last_members, cluster)
+        if (
+            cluster_map
+            or owner != self.me
+            or not all([is_on_ring(m, view.partitioner.ring_size) for m in members])
+        ):
             return
         nodes = nodes_of(members)
         if any([node.tokens for node in nodes]):

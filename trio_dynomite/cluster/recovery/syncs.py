@@ -36,7 +36,7 @@ class Syncs:
     sources: Sources
     horizon: Horizon
     losses: Losses
-    has_plan: Callable[[], bool]
+    has_map: Callable[[], bool]
     under_way: dict[str, Sync] = field(factory=dict)
     """By the name of the peer."""
     _again_s: float = 0.0
@@ -54,7 +54,7 @@ class Syncs:
     @property
     def knows_formers(self) -> bool:
         """Whether only the present and former replicas of this node's routes can have its keys."""
-        return self.has_plan() and self.roster.own.state is NodeState.NORMAL
+        return self.has_map() and self.roster.own.state is NodeState.NORMAL
 
     def make(
         self, peer: Peer, slots: list[int], on_done: Callable[[bool], None], *, is_outdated: bool = False

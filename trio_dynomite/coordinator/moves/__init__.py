@@ -1,15 +1,15 @@
-"""Changes of the ring: agree on the next version of the plan, copy slots, and take the steps of a move.
+"""Changes of the ring: agree on the next epoch of the cluster map, copy slots, and take the steps of a move.
 
     a command (`topology/changes.py`, `lost.py`), or a file (`from_file.py`, `topology/listed.py`)
-      → `proposals.py` → `voting.py`: the next version has new targets
+      → `proposals.py` → `voting.py`: the next epoch has new targets
       → `learning.py`: the future owners copy
       → `moves.py`, `topology/steps.py`: one rack switches, then the next
       → `cluster/repair/handoff.py`: the former owners delete
 
 The rules:
 
-1. In a running cluster, only a new version changes the owners. Voters store their votes, so there is one next
-   version. `lost.py` has the exceptions, for a lost node without which they have no majority.
+1. In a running cluster, only a new epoch changes the owners. Voters store their votes, so there is one next
+   epoch. `lost.py` has the exceptions, for a lost node without which they have no majority.
 2. A learner is no replica: it counts for no level, and is never primary.
 3. A rack switches when all its learners have copied, and no other rack is switching. So a key has at most one
    new replica.

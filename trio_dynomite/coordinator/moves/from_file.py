@@ -1,14 +1,14 @@
-"""A node's file is a proposal: it sets the targets of the plan, and the slots then move as after `join`.
+"""A node's file is a proposal: it sets the targets of the map, and the slots then move as after `join`.
 
 Without seeds, the file lists the whole ring. With them, it may give its own node tokens, or a rack of its
 own. The rules:
 
-1. No file changes an owner. Until its change is in the plan, a node serves the ring that it has.
+1. No file changes an owner. Until its change is in the cluster map, a node serves the ring that it has.
 2. A list is proposed when all its running nodes have it, among them two owners or most of the voters. So one
    wrong file changes nothing.
 3. A deleted node stays an owner until its slots are copied. Without a vote, it is dropped only if it is down,
    and if others have all its writes or `storage.accept_loss` gives them up.
-4. Nodes that have served different rings without a plan vote on one of them.
+4. Nodes that have served different rings without a cluster map vote on one of them.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ from trio_dynomite.coordinator.moves.last_copy import LastCopy
 from trio_dynomite.coordinator.moves.lost import force
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.coordinator.moves.voting import is_majority
+from trio_dynomite.topology.cluster_map import ClusterMap
 from trio_dynomite.topology.listed import digest_of, with_list, with_tokens
-from trio_dynomite.topology.plan import Plan
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
@@ -48,7 +48,7 @@ class FromFile:
     last_copy: LastCopy
     proposals: Proposals
     is_wanted: bool = False
-    """Whether the plan lacks it."""
+    """Whether the cluster map lacks it."""
     obstacle: str = ""
     """Why it cannot be proposed."""
     with_other_list: list[str] = field(factory=list)
@@ -56,7 +56,7 @@ class FromFile:
     needed: list[str] = field(factory=list)
     """The deleted nodes that are down, and may have writes that no other node has."""
     _deleted: list[str] = field(factory=list)
-    """The nodes of the plan that the list lacks."""
+    """The nodes of the cluster map that the list lacks."""
     _is_asking: bool = False
     _next_s: float = 0.0
 
@@ -66,7 +66,10 @@ class FromFile:
         roster, members = self.roster, self.members
         if not members.table.has_seeds:
             return True
-        if members.table.plans.plan is not None and not members.table.plans.plan.follows_files:
+        if (
+            members.table.known_map.cluster_map is not None
+            and not members.table.known_map.cluster_map.follows_files
+        ):
             return False
         rack = [one for one in roster.own.view.nodes.values() if one.place == roster.node.place]
         return roster.settings.has_tokens or roster.settings.rack_size == len(rack) == 1
@@ -79,9 +82,9 @@ class FromFile:
     @property
     def is_deleted(self) -> bool:
         """Whether the lists of the other nodes have deleted this one."""
-        plans = self.members.table.plans
-        share = plans.plan and plans.plan.share(plans.me)
-        return not self.members.table.has_seeds and (share.is_leaving if share else plans.has_left)
+        known_map = self.members.table.known_map
+        share = known_map.cluster_map and known_map.cluster_map.share(known_map.me)
+        return not self.members.table.has_seeds and (share.is_leaving if share else known_map.has_left)
 
     @property
     def is_busy(self) -> bool:
@@ -95,34 +98,36 @@ class FromFile:
         return 0 if members.table.has_seeds else digest_of(members.table.listed.values())
 
     def follow(self) -> None:
-        """Compare the file with a new plan or ring."""
-        members, plan = self.members, self.members.table.plans.plan
+        """Compare the file with a new cluster map or ring."""
+        members, cluster_map = self.members, self.members.table.known_map.cluster_map
         if members.table.has_seeds:
-            share = plan and plan.share(members.table.own.name)
-            has = members.table.own.tokens if plan is None else share.target if share else ()
+            share = cluster_map and cluster_map.share(members.table.own.name)
+            has = members.table.own.tokens if cluster_map is None else share.target if share else ()
             is_edited = (
                 self.roster.settings.has_tokens and has != members.table.listed[members.table.own.name].tokens
             )
             self.is_wanted = self.decides and (is_edited or not has)
         else:
             base = self.proposals.current()
-            is_edited = self._edited(base) != replace(base, follows_files=base.follows_files or not plan)
+            is_edited = self._edited(base) != replace(
+                base, follows_files=base.follows_files or not cluster_map
+            )
             self.is_wanted = is_edited and not self.is_deleted
             self._deleted = [share.name for share in base.shares if share.name not in members.table.listed]
         if not self.is_wanted:
             self.obstacle, self.with_other_list = "", []
         self.needed = [name for name in self.needed if name in self._deleted]
 
-    def _edited(self, plan: Plan) -> Plan:
+    def _edited(self, cluster_map: ClusterMap) -> ClusterMap:
         members, settings = self.members, self.roster.settings
         if not members.table.has_seeds:
-            return with_list(plan, members.table.listed.values(), spreads=settings.spreads_in_file)
+            return with_list(cluster_map, members.table.listed.values(), spreads=settings.spreads_in_file)
         if not self.decides:
-            return plan
+            return cluster_map
         # A file with tokens need not list the rest of its rack, and those of the chart do not.
         rack_size = None if settings.has_tokens and settings.rack_size == 1 else settings.rack_size
         node = evolve(self.roster.node, tokens=members.table.listed[members.table.own.name].tokens)
-        return with_tokens(plan, node, rack_size)
+        return with_tokens(cluster_map, node, rack_size)
 
     def tick(self) -> None:
         """Ask the other nodes whether the change can be made, and propose it."""
@@ -140,7 +145,7 @@ class FromFile:
         roster = self.roster
         if (
             self.members.table.has_seeds
-            or self.members.table.plans.plan is not None
+            or self.members.table.known_map.cluster_map is not None
             or self.data_ring.ring is None
         ):
             return False

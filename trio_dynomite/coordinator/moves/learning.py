@@ -1,4 +1,4 @@
-"""Copy first, own later: a **learner** copies the slots that the plan will give it.
+"""Copy first, own later: a **learner** copies the slots that the cluster map will give it.
 
 It is in no placement, so it counts for no level and is never primary. Primaries send it their settled
 effects, without waiting for it and without hints. It syncs each slot with one owner, at a limited rate, and
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
-    from trio_dynomite.topology.plan import Move
+    from trio_dynomite.topology.cluster_map import Move
 
 GATHER_S = 1.0
 """Copying waits this long after any new learner, since nodes that join together change each other's slots."""
@@ -58,7 +58,7 @@ class Learning:
     _left: set[int] = field(factory=set)
     """The slots that are left of this pass."""
     _learners: set[str] = field(factory=set)
-    """All learners of the plan."""
+    """All learners of the cluster map."""
     _passes: int = 0
     _records_before: int = 0
     _is_current: bool = False
@@ -90,7 +90,7 @@ class Learning:
         return self._is_current and is_saved and not self.last_copy.why_not_take()
 
     def follow(self, moves: list[Move]) -> None:
-        """Take the moves of a new plan or ring."""
+        """Take the moves of a new cluster map or ring."""
         roster, mine = self.roster, set[int]()
         for route in self.table.routes:
             route.learners, route.is_learned = {}, False

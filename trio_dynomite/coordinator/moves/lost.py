@@ -2,12 +2,12 @@
 
 1. A lost owner leaves like any other: the voters set new targets, the rest of its rack copies from the
    surviving replicas, and then the rack switches. The last step forgets the member.
-2. A version **drops** it without a copy only if nobody gets its slots, or if no copy could end: it may have
+2. An epoch **drops** it without a copy only if nobody gets its slots, or if no copy could end: it may have
    writes that no other node has, or a node waits for it.
-3. A version is **forced** only if the voters have no majority. Only `force` makes one.
-4. A node makes no version that could replace a better one: if it may not know the ring, or reaches only a
+3. An epoch is **forced** only if the voters have no majority. Only `force` makes one.
+4. A node makes no epoch that could replace a better one: if it may not know the ring, or reaches only a
    minority of the other voters. Nor does it beside 0.3.0. It then only marks the member as forgotten, which
-   owns nothing (`cluster/map/known_plan.py`), and the voters follow when they can.
+   owns nothing (`cluster/map/known_map.py`), and the voters follow when they can.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.moves.proposals import Proposals
     from trio_dynomite.protocol.calls import Progress
-    from trio_dynomite.topology.plan import Plan
+    from trio_dynomite.topology.cluster_map import ClusterMap
 
 _REPLY_S = 2.5
 """How long CLUSTER FORGET waits for the member to be gone. Clients would time out during a long copy."""
@@ -38,11 +38,13 @@ Done = Callable[[str | None], None]
 """Gets the reason for a refusal, or None."""
 
 
-def force(roster: Roster, members: Members, lost: Collection[str], plan: Plan) -> None:
-    """Make a changed plan, which lacks the nodes `lost`, the next version without a vote."""
+def force(roster: Roster, members: Members, lost: Collection[str], cluster_map: ClusterMap) -> None:
+    """Make a changed cluster map, which lacks the nodes `lost`, the next epoch without a vote."""
     for name in lost:
         members.admission.give_up(name)
-    members.exchanges.hear([], replace(changes.with_owners(plan), version=plan.version + 1).encoded())
+    members.exchanges.hear(
+        [], replace(changes.with_owners(cluster_map), epoch=cluster_map.epoch + 1).encoded()
+    )
     roster.neighbours.call_all()
 
 
@@ -83,10 +85,12 @@ class LostNodes:
             admission.give_up(name)
             self._propose(name, partial(self._without, name), done)
         else:
-            self._propose(name, lambda plan: changes.lose(_kept_from_planner(plan), name, answers), done)
+            self._propose(
+                name, lambda cluster_map: changes.lose(_kept_from_planner(cluster_map), name, answers), done
+            )
 
     def _may_decide(self, other_voters: Collection[str], answers: Mapping[str, Progress]) -> bool:
-        """Whether rule 4 allows a version."""
+        """Whether rule 4 allows an epoch."""
         if any([one.node_list is None or one.awaits_seeds for one in answers.values()]):
             return False
         is_heard = not other_voters or is_majority(answers, other_voters)
@@ -100,11 +104,11 @@ class LostNodes:
             [(roster.peers.get(name) or roster.own).state is not NodeState.STANDBY for name in lacking]
         )
 
-    def _without(self, name: str, plan: Plan) -> Plan:
-        plan = changes.with_owners(changes.forget(_kept_from_planner(plan), [name]))
-        return replace(plan, forgotten=((name, self.members.table.known[name].incarnation),))
+    def _without(self, name: str, cluster_map: ClusterMap) -> ClusterMap:
+        cluster_map = changes.with_owners(changes.forget(_kept_from_planner(cluster_map), [name]))
+        return replace(cluster_map, forgotten=((name, self.members.table.known[name].incarnation),))
 
-    def _propose(self, name: str, edit: Callable[[Plan], Plan], done: Done) -> None:
+    def _propose(self, name: str, edit: Callable[[ClusterMap], ClusterMap], done: Done) -> None:
         def decided(refusal: str) -> None:
             if refusal:
                 done(refusal)
@@ -115,7 +119,7 @@ class LostNodes:
         self.proposals.add(Proposal(edit, decided, needs_planner=False))
 
     def tick(self) -> None:
-        """Reply for the members that have left the plan, or whose copy goes on."""
+        """Reply for the members that have left the cluster map, or whose copy goes on."""
         for entry in list(self.waiting):
             name, until_s, done = entry
             if self.proposals.current().share(name) is None:
@@ -126,6 +130,6 @@ class LostNodes:
                 done(None)
 
 
-def _kept_from_planner(plan: Plan) -> Plan:
+def _kept_from_planner(cluster_map: ClusterMap) -> ClusterMap:
     """Let a ring that the files have given go on following them."""
-    return plan if plan.version else replace(plan, follows_files=True)
+    return cluster_map if cluster_map.epoch else replace(cluster_map, follows_files=True)

@@ -1,7 +1,7 @@
 """A node's part in the moves of a planned ring.
 
-No command and no single node carries a move out; all of its state is in the plan. A node without a share asks
-for one, and learners copy. The voters ask the nodes for their progress, and propose the next step
+No command and no single node carries a move out; all of its state is in the cluster map. A node without a
+share asks for one, and learners copy. The voters ask the nodes for their progress, and propose the next step
 (`topology/steps.py`). The first voter that is up does so often, and the others now and then.
 """
 
@@ -27,7 +27,7 @@ from trio_dynomite.coordinator.replication.gate import WriteGate
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import AskProgress, Progress
 from trio_dynomite.topology import changes, steps
-from trio_dynomite.topology.plan import Move, Plan
+from trio_dynomite.topology.cluster_map import ClusterMap, Move
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.repair.handoff import Handoff
@@ -48,8 +48,8 @@ class Moves:
     table: RouteTable
     handoff: Handoff
     unsettled: WriteGate
-    on_plan: Callable[[], None] = lambda: None
-    """Called after a change of the plan or the members."""
+    on_map: Callable[[], None] = lambda: None
+    """Called after a change of the cluster map or the members."""
     members: Members = field(init=False)
     last_copy: LastCopy = field(init=False)
     learning: Learning = field(init=False)
@@ -62,7 +62,7 @@ class Moves:
     refusal: str = ""
     """Why this node has not got a share."""
     is_steering: bool = False
-    """This node is a voter, and the plan has steps left."""
+    """This node is a voter, and the cluster map has steps left."""
     must_ask: bool = False
     """`join` or `replace` has started this node, so it asks for a share even if it has left before."""
     _is_voter: bool = False
@@ -101,46 +101,48 @@ class Moves:
 
         Who starts the nodes of a new cluster relies on all replicas once all nodes are ready. A node that
         `joins` promises none, and one whose rack waits for more nodes must not keep them from starting."""
-        roster, plans = self.roster, self.members.table.plans
-        plan, node = plans.plan, roster.node
+        roster, known_map = self.roster, self.members.table.known_map
+        cluster_map, node = known_map.cluster_map, roster.node
         if self.from_file.decides:
             return self.from_file.is_waiting and not self.from_file.is_deleted
-        if plans.has_left or roster.settings.rack_size is None:
+        if known_map.has_left or roster.settings.rack_size is None:
             return False
-        plan = plan or self.proposals.current()
-        place, share = node.place, plan.share(node.name)
-        if share is not None and (share.is_leaving or place in plan.incomplete):
+        cluster_map = cluster_map or self.proposals.current()
+        place, share = node.place, cluster_map.share(node.name)
+        if share is not None and (share.is_leaving or place in cluster_map.incomplete):
             return False
-        return not any([one.tokens for one in plan.shares if one.place == place])
+        return not any([one.tokens for one in cluster_map.shares if one.place == place])
 
     def follow(self) -> None:
-        """Take up a new plan, or new members."""
-        roster, plans = self.roster, self.members.table.plans
-        plan, me = plans.plan, roster.node.name
+        """Take up a new cluster map, or new members."""
+        roster, known_map = self.roster, self.members.table.known_map
+        cluster_map, me = known_map.cluster_map, roster.node.name
         self.from_file.follow()
-        if plan is None:
+        if cluster_map is None:
             self._wants_share = not (self.from_file.decides or roster.own.view.nodes[me].tokens)
-            self.on_plan()
+            self.on_map()
             return
-        absent = plans.absent(self.members.table.known)
-        self._wants_share = plan.share(me) is None and not (plans.has_left or self.from_file.decides)
-        self._is_voter = me in self.voting.voters(plan)
-        self.is_steering = self._is_voter and (plan.is_moving or bool(absent))
+        absent = known_map.absent(self.members.table.known)
+        self._wants_share = cluster_map.share(me) is None and not (
+            known_map.has_left or self.from_file.decides
+        )
+        self._is_voter = me in self.voting.voters(cluster_map)
+        self.is_steering = self._is_voter and (cluster_map.is_moving or bool(absent))
         self.refusal = self.refusal if self._lacks_share else ""
         self.obstacle = self.obstacle if self.is_steering else ""
-        self._learn(plan.without(absent).moves())
+        self._learn(cluster_map.without(absent).moves())
 
     def _learn(self, moves: list[Move]) -> None:
         learned = self.learning.slots
         self.learning.follow(moves)
         if self.learning.slots != learned:
             self.handoff.ring_changed()
-        self.on_plan()
+        self.on_map()
 
     def progress(self) -> Progress:
         """Return how far this node is."""
-        roster, own, plan = self.roster, self.roster.own, self.members.table.plans.plan
-        share = None if plan is None else plan.share(roster.node.name)
+        roster, own, cluster_map = self.roster, self.roster.own, self.members.table.known_map.cluster_map
+        share = None if cluster_map is None else cluster_map.share(roster.node.name)
         is_leaving = share is not None and share.is_leaving and not share.tokens
         has_all_data = own.state is NodeState.NORMAL and own.has_all_data and not own.data.no_quorum
         has_all_data &= not self.table.awaited_formers
@@ -157,7 +159,7 @@ class Moves:
             [peer.is_open and (peer.hints or peer.is_delivering) for peer in roster.peers.values()]
         )
         return Progress(
-            version=0 if plan is None else plan.version,
+            epoch=0 if cluster_map is None else cluster_map.epoch,
             ring=own.view.ring,
             has_tokens=roster.settings.has_tokens,
             has_all_data=has_all_data,
@@ -184,18 +186,18 @@ class Moves:
         elif self._is_voter and now_s >= self._next_s:
             self._steer()
 
-    def _join(self, plan: Plan) -> Plan:
+    def _join(self, cluster_map: ClusterMap) -> ClusterMap:
         node, settings = self.roster.node, self.roster.settings
         if not self._lacks_share:  # it has joined, and may have been removed again
-            return plan
-        if (share := plan.share(node.name)) is not None and share.tokens:  # a removal goes on
-            return plan
+            return cluster_map
+        if (share := cluster_map.share(node.name)) is not None and share.tokens:  # a removal goes on
+            return cluster_map
         place = node.place
         if settings.replaces:
-            return changes.take_place(plan, node.name, place, settings.replaces)
+            return changes.take_place(cluster_map, node.name, place, settings.replaces)
         # A file with tokens need not list the rest of its rack, and those of the chart do not.
         rack_size = None if settings.has_tokens else settings.rack_size
-        return changes.join(plan, node.name, place, settings.weight, rack_size)
+        return changes.join(cluster_map, node.name, place, settings.weight, rack_size)
 
     def _joined(self, refusal: str) -> None:
         self._join_s = self.roster.turn.mono_s + _SELDOM_S
@@ -207,73 +209,75 @@ class Moves:
     # A voter's part
 
     def _steer(self) -> None:
-        roster, plans = self.roster, self.members.table.plans
-        plan = plans.plan
-        assert plan is not None
-        first = next(name for name in self.voting.voters(plan) if not self._is_down(name))
+        roster, known_map = self.roster, self.members.table.known_map
+        cluster_map = known_map.cluster_map
+        assert cluster_map is not None
+        first = next(name for name in self.voting.voters(cluster_map) if not self._is_down(name))
         self._next_s = roster.turn.mono_s + (_OFTEN_S if first == roster.node.name else _SELDOM_S)
         # A proposal that stays has lost its proposer. Any attempt completes it.
-        is_orphan = bool(self._accepted) and self._accepted == plans.vote.proposal
-        self._accepted = plans.vote.proposal
-        if is_orphan or (self.is_steering and plans.absent(self.members.table.known)):
-            self._propose(plan, self.proposals.updated(plan))
-        elif idle := self._idle(plan):
-            self._propose(plan, self._forgetting(idle, self.proposals.updated(plan)))
+        is_orphan = bool(self._accepted) and self._accepted == known_map.vote.proposal
+        self._accepted = known_map.vote.proposal
+        if is_orphan or (self.is_steering and known_map.absent(self.members.table.known)):
+            self._propose(cluster_map, self.proposals.updated(cluster_map))
+        elif idle := self._idle(cluster_map):
+            self._propose(cluster_map, self._forgetting(idle, self.proposals.updated(cluster_map)))
         elif self.is_steering:
             self._is_asking = True
-            self.proposals.ask(steps.to_ask(plan), partial(self._step, plan))
+            self.proposals.ask(steps.to_ask(cluster_map), partial(self._step, cluster_map))
 
-    def _step(self, plan: Plan, answers: dict[str, Progress]) -> None:
+    def _step(self, cluster_map: ClusterMap, answers: dict[str, Progress]) -> None:
         self._is_asking = False
         roster, members = self.roster, self.members
         if (
-            members.table.plans.plan is not plan
-            or members.table.plans.absent(members.table.known)
+            members.table.known_map.cluster_map is not cluster_map
+            or members.table.known_map.absent(members.table.known)
             or self.voting.is_busy
         ):
             return
         ring = roster.own.view.ring
         current = {
-            name: one for name, one in answers.items() if (one.version, one.ring) == (plan.version, ring)
+            name: one for name, one in answers.items() if (one.epoch, one.ring) == (cluster_map.epoch, ring)
         }
         for name in sorted(answers.keys() - current.keys()):
             members.exchanges.exchange(roster.peers[name])
-        down = {share.name for share in plan.shares if self._is_down(share.name)}
-        step = steps.next_step(plan, current, down)
-        if (following := step.plan) is None:
+        down = {share.name for share in cluster_map.shares if self._is_down(share.name)}
+        step = steps.next_step(cluster_map, current, down)
+        if (following := step.cluster_map) is None:
             self.obstacle = step.obstacle
         elif reason := self._why_not_without(down, following):
             self.obstacle = f"{reason}, {self.last_copy.or_give_up()}"
         else:
             gone = sorted(down - {share.name for share in following.shares})
-            self._propose(plan, self._forgetting(gone, following))
+            self._propose(cluster_map, self._forgetting(gone, following))
 
-    def _why_not_without(self, down: set[str], following: Plan) -> str:
+    def _why_not_without(self, down: set[str], following: ClusterMap) -> str:
         """Why a step must not take slots from nodes that are down: their successors may lack writes."""
         losers = [one.name for one in following.shares if one.name in down and one.former != one.tokens]
         if not self.roster.store.capabilities.is_scannable:  # nothing is copied anyway
             return ""
         return next(filter(None, [self.last_copy.why_needed(name) for name in losers]), "")
 
-    def _propose(self, plan: Plan, following: Plan) -> None:
+    def _propose(self, cluster_map: ClusterMap, following: ClusterMap) -> None:
         def done(has_won: bool) -> None:
-            self.obstacle = "" if has_won or not self.is_steering else why_no_majority(self.voting, plan)
+            self.obstacle = (
+                "" if has_won or not self.is_steering else why_no_majority(self.voting, cluster_map)
+            )
 
-        self.voting.propose(plan, following, done)
+        self.voting.propose(cluster_map, following, done)
 
     def _is_down(self, name: str) -> bool:
         peer = self.roster.peers.get(name)
         return peer is not None and peer.liveness is Liveness.DOWN
 
-    def _idle(self, plan: Plan) -> list[str]:
+    def _idle(self, cluster_map: ClusterMap) -> list[str]:
         """Return the members without a share that have been down for a while."""
         if not self.members.table.has_seeds:
             return []
         since_s = self.roster.turn.mono_s - _IDLE_DOWNS * self.roster.settings.down_after_s
         down = [peer for peer in self.roster.peers.values() if peer.liveness is Liveness.DOWN]
-        return [peer.name for peer in down if peer.since_s < since_s and plan.share(peer.name) is None]
+        return [peer.name for peer in down if peer.since_s < since_s and cluster_map.share(peer.name) is None]
 
-    def _forgetting(self, names: list[str], plan: Plan) -> Plan:
-        """Forget members by the plan: an outdated node would forget one that has got slots since."""
+    def _forgetting(self, names: list[str], cluster_map: ClusterMap) -> ClusterMap:
+        """Forget members by the cluster map: an outdated node would forget one that has got slots since."""
         known, names = self.members.table.known, names if self.members.table.has_seeds else []
-        return replace(plan, forgotten=tuple([(name, known[name].incarnation) for name in names]))
+        return replace(cluster_map, forgotten=tuple([(name, known[name].incarnation) for name in names]))

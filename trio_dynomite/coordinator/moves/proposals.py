@@ -1,7 +1,7 @@
 """Make the changes that are asked of this node, one after the other (`topology/changes.py`).
 
-A change that loses against another is applied to the new plan and proposed again. The first change that
-needs the planner also hands the ring to it, after all owners have confirmed that they have it.
+A change that loses against another is applied to the new cluster map and proposed again. The first change
+that needs the planner also hands the ring to it, after all owners have confirmed that they have it.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ from trio_dynomite.cluster.map.discovery import UNANSWERED_SEEDS
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.coordinator.moves.voting import Voting, call_member
 from trio_dynomite.protocol.calls import AskProgress, Progress
-from trio_dynomite.topology.changes import PlanError, forget
+from trio_dynomite.topology.changes import MapError, forget
+from trio_dynomite.topology.cluster_map import ClusterMap
 from trio_dynomite.topology.partitioner import SLOTS
-from trio_dynomite.topology.plan import Plan
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
@@ -37,10 +37,10 @@ HAS_TOKENS = "the ring has configured tokens: hand it to the planner with `trio-
 class Proposal:
     """A change that waits."""
 
-    edit: Callable[[Plan], Plan]
-    """Raises PlanError."""
+    edit: Callable[[ClusterMap], ClusterMap]
+    """Raises MapError."""
     done: Callable[[str], object]
-    """Called with the reason why it has failed, or with "" when the plan has it."""
+    """Called with the reason why it has failed, or with "" when the cluster map has it."""
     adopts: bool = False
     """It may hand over a ring with configured tokens."""
     leavers: Collection[str] = ()
@@ -63,46 +63,54 @@ class Proposals:
     """Returns that of this node."""
     waiting: deque[Proposal] = field(factory=deque)
     weights: dict[str, int] = field(factory=dict)
-    """For the first plan: as the nodes have told them, or else from this node's file."""
+    """For the first map: as the nodes have told them, or else from this node's file."""
     _is_asking: bool = False
     _next_s: float = 0.0
 
-    def base(self) -> Plan:
-        """Return the plan that the planner begins with. Raises PlanError if it cannot be used."""
+    def base(self) -> ClusterMap:
+        """Return the cluster map that the planner begins with. Raises MapError if it cannot be used."""
         roster = self.roster
         if roster.own.view.partitioner.name != SLOTS:
-            raise PlanError(
+            raise MapError(
                 "Dynomite's partitioners need tokens: add nodes with tokens, and use CLUSTER FORGET"
             )
         if not self.members.table.has_seeds:
-            raise PlanError(
+            raise MapError(
                 "the members are fixed: add cluster.seeds to the file, and restart each node in turn"
             )
         if not self.members.table.is_introduced:
-            raise PlanError(f"{roster.node.name} has not found its cluster yet: ask another node")
+            raise MapError(f"{roster.node.name} has not found its cluster yet: ask another node")
         return self.current()
 
-    def current(self) -> Plan:
-        """Return the plan, or else version 0, which describes the ring."""
+    def current(self) -> ClusterMap:
+        """Return the cluster map, or else epoch 0, which describes the ring."""
         roster, partitioner = self.roster, self.roster.own.view.partitioner
-        if self.members.table.plans.plan is not None:
-            return self.members.table.plans.plan
-        plan = Plan.of(roster.own.view.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads)
+        if self.members.table.known_map.cluster_map is not None:
+            return self.members.table.known_map.cluster_map
+        cluster_map = ClusterMap.of(
+            roster.own.view.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads
+        )
         is_unsure = (
-            bool(self.members.discovery.unmet_seeds) or len(plan.shares) == 1
+            bool(self.members.discovery.unmet_seeds) or len(cluster_map.shares) == 1
         )  # it may be its own only seed
         size = 0 if partitioner.name == SLOTS else partitioner.ring_size
-        plan = replace(plan, may_lack_owners=is_unsure and not self.identity.founders, ring_size=size)
-        return plan.with_shares([replace(one, weight=self.weights.get(one.name, 1)) for one in plan.shares])
+        cluster_map = replace(
+            cluster_map, may_lack_owners=is_unsure and not self.identity.founders, ring_size=size
+        )
+        return cluster_map.with_shares(
+            [replace(one, weight=self.weights.get(one.name, 1)) for one in cluster_map.shares]
+        )
 
-    def updated(self, base: Plan) -> Plan:
-        """Return the plan to make a change to: without the nodes that were forgotten since."""
-        members, plan = self.members, replace(base, forgotten=())
-        if absent := members.table.plans.absent(members.table.known):
-            plan = forget(plan, absent)
-        if not any([share.tokens for share in plan.shares]):  # CLUSTER FORGET has left a learner alone
-            plan = plan.with_shares(Plan.of(self.roster.own.view.nodes.values(), 0, spreads=True).shares)
-        return plan
+    def updated(self, base: ClusterMap) -> ClusterMap:
+        """Return the cluster map to make a change to: without the nodes that were forgotten since."""
+        members, cluster_map = self.members, replace(base, forgotten=())
+        if absent := members.table.known_map.absent(members.table.known):
+            cluster_map = forget(cluster_map, absent)
+        if not any([share.tokens for share in cluster_map.shares]):  # CLUSTER FORGET has left a learner alone
+            cluster_map = cluster_map.with_shares(
+                ClusterMap.of(self.roster.own.view.nodes.values(), 0, spreads=True).shares
+            )
+        return cluster_map
 
     def add(self, proposal: Proposal) -> None:
         """Make a change."""
@@ -128,8 +136,8 @@ class Proposals:
 
     @property
     def _is_planned(self) -> bool:
-        plan = self.members.table.plans.plan
-        return plan is not None and not plan.follows_files
+        cluster_map = self.members.table.known_map.cluster_map
+        return cluster_map is not None and not cluster_map.follows_files
 
     def ask(self, names: Iterable[str], then: Callable[[dict[str, Progress]], None]) -> None:
         """Call `then` with the progress of those of these nodes that answer."""
@@ -163,20 +171,16 @@ class Proposals:
     def _confirmed(self, proposal: Proposal, owners: list[str], answers: dict[str, Progress]) -> None:
         self._is_asking = False
         self.weights.update({name: answer.weight for name, answer in answers.items()})
-        ring, peers, version = self.roster.own.view.ring, self.roster.peers, self.current().version
-        agreeing = {
-            name for name, answer in answers.items() if (answer.ring, answer.version) == (ring, version)
-        }
+        ring, peers, epoch = self.roster.own.view.ring, self.roster.peers, self.current().epoch
+        agreeing = {name for name, answer in answers.items() if (answer.ring, answer.epoch) == (ring, epoch)}
         leavers = [*proposal.leavers, *[one.name for one in self.current().shares if one.is_leaving]]
         excused = {name for name in leavers if name in peers and not peers[name].is_up}
-        # With a plan, no node would wait for them.
+        # With a cluster map, no node would wait for them.
         awaited = sorted({name for answer in answers.values() for name in answer.awaited})
         excused.difference_update(awaited)
         if self._is_planned:
             self._attempt(proposal)
-        elif not proposal.adopts and any(
-            [one.has_tokens and one.version == version for one in answers.values()]
-        ):
+        elif not proposal.adopts and any([one.has_tokens and one.epoch == epoch for one in answers.values()]):
             self._end(HAS_TOKENS)
         elif unsure := sorted([name for name, one in answers.items() if one.awaits_seeds]):
             self._failed(proposal, f"the first plan waits for {unsure[0]}, which {UNANSWERED_SEEDS}")
@@ -190,19 +194,25 @@ class Proposals:
     def _attempt(self, proposal: Proposal) -> None:
         try:
             base = self.base() if proposal.needs_planner else self.current()
-            plan = self.updated(base)
-            plan = proposal.edit(replace(plan, follows_files=False) if proposal.needs_planner else plan)
-        except PlanError as refusal:
+            cluster_map = self.updated(base)
+            cluster_map = proposal.edit(
+                replace(cluster_map, follows_files=False) if proposal.needs_planner else cluster_map
+            )
+        except MapError as refusal:
             self._end(str(refusal))
             return
-        if not proposal.needs_planner and base.version and replace(plan, forgotten=base.forgotten) == base:
+        if (
+            not proposal.needs_planner
+            and base.epoch
+            and replace(cluster_map, forgotten=base.forgotten) == base
+        ):
             self._end("")  # another node has made the same change
             return
         self.voting.propose(
-            base, plan, lambda has_won: self._end("") if has_won else self._lost(proposal, base)
+            base, cluster_map, lambda has_won: self._end("") if has_won else self._lost(proposal, base)
         )
 
-    def _lost(self, proposal: Proposal, base: Plan) -> None:
+    def _lost(self, proposal: Proposal, base: ClusterMap) -> None:
         reason = why_no_majority(self.voting, base) or _NOT_DECIDED
         self._failed(proposal, f"{reason} (the change may still take effect)")
 
@@ -217,9 +227,9 @@ class Proposals:
         self.waiting.popleft().done(reason)
 
 
-def why_no_majority(voting: Voting, plan: Plan) -> str:
+def why_no_majority(voting: Voting, cluster_map: ClusterMap) -> str:
     """Return why the last attempt has failed, if too few voters have answered."""
-    voters = voting.voters(plan)
+    voters = voting.voters(cluster_map)
     if 2 * len(voting.silent) < len(voters):
         return ""
     way = "use `trio-dynomite remove --force` for" if voting.members.table.has_seeds else "delete"

@@ -1,8 +1,8 @@
-"""Agree on the next version of the plan: a compare-and-set, by one round of Paxos among its voters.
+"""Agree on the next epoch of the cluster map: a compare-and-set, by one round of Paxos among its voters.
 
 A majority of the voters promises to ignore lower ballots, and then accepts a proposal. If one of them has
 accepted another proposal before, that one is completed instead. So of two concurrent changes only one becomes
-the next version. Voters store their votes with the members. Serving clients never waits for any of this.
+the next epoch. Voters store their votes with the members. Serving clients never waits for any of this.
 
 Source: Lamport, "Paxos Made Simple".
 """
@@ -23,7 +23,7 @@ from trio_dynomite.topology.view import View
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.protocol.calls import NodeCall
-    from trio_dynomite.topology.plan import Plan
+    from trio_dynomite.topology.cluster_map import ClusterMap
 
 
 def is_majority(names: Collection[str], voters: Collection[str]) -> bool:
@@ -72,19 +72,19 @@ class Voting:
         """Whether an attempt is under way."""
         return self._ballot is not None
 
-    def voters(self, plan: Plan) -> list[str]:
-        """Return the voters of a plan. Forgotten ones do not count: an operator says that they are gone."""
+    def voters(self, cluster_map: ClusterMap) -> list[str]:
+        """Return the voters of a map. Forgotten ones do not count: an operator says that they are gone."""
         members = self.roster.own.view.nodes
-        return [name for name in plan.voters() if name in members] or [min(members)]
+        return [name for name in cluster_map.voters() if name in members] or [min(members)]
 
-    def propose(self, base: Plan, plan: Plan, done: Callable[[bool], None]) -> None:
-        """Try once to make `plan` the version after `base`. `done` is called with whether that worked."""
+    def propose(self, base: ClusterMap, cluster_map: ClusterMap, done: Callable[[bool], None]) -> None:
+        """Try once to make `cluster_map` the epoch after `base`. `done` hears whether that worked."""
         roster = self.roster
         self._round = max(self._round + 1, roster.turn.now_ms)  # also above those of earlier runs
         call = AskVote(
-            self.members.table.plans.packed, roster.own.view.ring, (self._round, roster.node.id), b""
+            self.members.table.known_map.packed, roster.own.view.ring, (self._round, roster.node.id), b""
         )
-        proposal = replace(plan, version=base.version + 1).encoded()
+        proposal = replace(cluster_map, epoch=base.epoch + 1).encoded()
         until_s = roster.turn.mono_s + 2 * roster.settings.down_after_s
         self._ask(Ballot(call, proposal, self.voters(base), until_s, done))
 
@@ -110,9 +110,9 @@ class Voting:
         if isinstance(vote, Vote):
             self.silent.remove(name)
             self._round = max(self._round, vote.promised[0])
-            if vote.plan != call.plan and name in self.roster.peers:
+            if vote.cluster_map != call.cluster_map and name in self.roster.peers:
                 self.members.exchanges.exchange(self.roster.peers[name])
-        if isinstance(vote, Vote) and (vote.plan, vote.promised) == (call.plan, call.ballot):
+        if isinstance(vote, Vote) and (vote.cluster_map, vote.promised) == (call.cluster_map, call.ballot):
             ballot.granted[name] = vote
         else:
             ballot.refused += 1
@@ -122,7 +122,7 @@ class Voting:
             self._end(ballot, has_won=False)
 
     def _go_on(self, ballot: Ballot) -> None:
-        """Begin the second phase, or use the plan that a majority has accepted in it."""
+        """Begin the second phase, or use the cluster map that a majority has accepted in it."""
         if ballot.call.proposal:
             self.members.exchanges.hear([], ballot.call.proposal)
             self.roster.neighbours.call_all()  # open links do not reach all nodes
@@ -137,7 +137,7 @@ class Voting:
         ballot.done(has_won)
 
     def _may_begin_with(self, ring: int) -> bool:
-        """Whether the first plan may have this ring. 0.3.0 may have switched to an edited file."""
+        """Whether the first map may have this ring. 0.3.0 may have switched to an edited file."""
         roster, view = self.roster, self.roster.own.view
         if ring == view.ring or self.members.table.has_seeds or not roster.has_served:
             return ring == view.ring
@@ -149,15 +149,17 @@ class Voting:
         )
 
     def _vote(self, call: AskVote) -> Vote | None:
-        """Promise or accept, if this node has the same plan and has promised nothing higher."""
+        """Promise or accept, if this node has the same map and has promised nothing higher."""
         members = self.members
         if not members.table.is_introduced:
             return None
-        members.exchanges.hear([], call.plan)
-        vote = members.table.plans.vote
-        is_same = vote.plan == call.plan and (bool(call.plan) or self._may_begin_with(call.ring))
+        members.exchanges.hear([], call.cluster_map)
+        vote = members.table.known_map.vote
+        is_same = vote.cluster_map == call.cluster_map and (
+            bool(call.cluster_map) or self._may_begin_with(call.ring)
+        )
         if is_same and call.ballot >= vote.promised:
             accepted = (call.ballot, call.proposal) if call.proposal else (vote.accepted, vote.proposal)
-            members.table.plans.vote = Vote(vote.plan, call.ballot, *accepted)
+            members.table.known_map.vote = Vote(vote.cluster_map, call.ballot, *accepted)
             members.stored.keep()
-        return members.table.plans.vote
+        return members.table.known_map.vote

@@ -225,15 +225,15 @@ def _of_peers(engine: Engine) -> Iterator[Trouble]:
 
 
 def _of_moves(engine: Engine) -> Iterator[Trouble]:
-    moves, plan = engine.moves, engine.cluster.members.table.plans.plan
+    moves, cluster_map = engine.moves, engine.cluster.members.table.known_map.cluster_map
     if moves.refusal:
         yield Trouble("share_refused", reason=moves.refusal)
     if reason := moves.from_file.obstacle:
         yield Trouble("tokens_pending" if moves.from_file.is_waiting else "move_stuck", reason=reason)
-    if moves.is_steering and plan is not None:
+    if moves.is_steering and cluster_map is not None:
         leaving, slots = (
-            sum([one.is_leaving for one in plan.shares]),
-            sum([len(one.slots) for one in plan.moves()]),
+            sum([one.is_leaving for one in cluster_map.shares]),
+            sum([len(one.slots) for one in cluster_map.moves()]),
         )
         yield Trouble("slots_moving", reason=f"slots to move: {slots:,}; nodes that leave: {leaving}")
     elif moves.from_file.is_wanted and not moves.from_file.obstacle:

@@ -1,7 +1,7 @@
 """A remote store whose server cannot list its keys, so nothing is known of whole slots.
 
 So the records of slots that go to another node stay on the server. They are **outdated**, and count as
-evicted if the slot comes back: by a move, or because a restart of all nodes has ended the plan.
+evicted if the slot comes back: by a move, or because a restart of all nodes has ended the cluster map.
 """
 
 from collections.abc import Callable, Iterator

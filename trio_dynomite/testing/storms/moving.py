@@ -17,7 +17,7 @@ from trio_dynomite.testing.storms.growing import GrowingStorm
 from trio_dynomite.testing.storms.spanning import start_clients
 from trio_dynomite.testing.storms.storm import Storm
 from trio_dynomite.topology import changes
-from trio_dynomite.topology.plan import OWNED, Plan, Share
+from trio_dynomite.topology.cluster_map import OWNED, ClusterMap, Share
 
 _NODES_MAX = 9
 _PATIENCE_S = 60.0
@@ -28,7 +28,7 @@ _COLLECTING = evolve(_SLOWLY, interval=0.3, tombstone_grace=2.0)
 
 @define(eq=False)
 class MovingStorm(GrowingStorm):
-    """Nodes join, leave and replace each other by a plan.
+    """Nodes join, leave and replace each other by a cluster map.
 
     Changes are asked of any node, and the next fault does not wait for them."""
 
@@ -39,8 +39,8 @@ class MovingStorm(GrowingStorm):
         lambda: layout([1, 1, 1], [1, 1], repair=_SLOWLY),
     )
     few = layouts[:2]
-    _plans: dict[int, bytes] = field(factory=dict)
-    """Each version that a node has used."""
+    _maps: dict[int, bytes] = field(factory=dict)
+    """Each epoch that a node has used."""
 
     def __attrs_post_init__(self) -> None:
         GrowingStorm.__attrs_post_init__(self)
@@ -63,23 +63,23 @@ class MovingStorm(GrowingStorm):
             self.rng.choice(acts)()
         self.simulation.run_for(self.rng.uniform(0.0, 3.0))
         Storm._strike(self)
-        self._compare_plans()
+        self._compare_maps()
 
     # Changes
 
     @property
-    def _plan(self) -> Plan:
-        """The newest plan."""
+    def _cluster_map(self) -> ClusterMap:
+        """The newest cluster map."""
         bases = [
             node.engine.moves.proposals.base() for node in self.simulation.nodes.values() if node.is_serving
         ]
-        return max(bases, key=lambda plan: plan.version)
+        return max(bases, key=lambda cluster_map: cluster_map.epoch)
 
     def _removable(self) -> list[Share]:
         """The late nodes that stay. Clients keep using the first ones."""
-        return [one for one in self._plan.shares if one.name in self.joined and not one.is_leaving]
+        return [one for one in self._cluster_map.shares if one.name in self.joined and not one.is_leaving]
 
-    def _ask(self, what: str, edit: Callable[[Plan], Plan]) -> None:
+    def _ask(self, what: str, edit: Callable[[ClusterMap], ClusterMap]) -> None:
         node = self.rng.choice([node for node in self.simulation.nodes.values() if node.is_serving])
         self._note(f"{node.name} is asked to {what}")
         proposal = Proposal(edit, lambda refusal: self._note(f"{what}: {refusal or 'done'}"))
@@ -116,10 +116,10 @@ class MovingStorm(GrowingStorm):
 
     def _adjust(self) -> None:
         weights = {self.rng.choice(self.simulation.settings.nodes).name: self.rng.randint(1, 3)}
-        edits: dict[str, Callable[[Plan], Plan]] = {
+        edits: dict[str, Callable[[ClusterMap], ClusterMap]] = {
             "cancel": changes.cancel,
             f"weigh {weights}": partial(changes.rebalance, weights=weights),
-            "move the primaries": lambda plan: replace(plan, spreads=not plan.spreads),
+            "move the primaries": lambda cluster_map: replace(cluster_map, spreads=not cluster_map.spreads),
         }
         self._ask(*self.rng.choice(list(edits.items())))
 
@@ -147,7 +147,7 @@ class MovingStorm(GrowingStorm):
         if left := [
             name
             for name in self.joined
-            if self.simulation.nodes[name].engine.cluster.members.table.plans.has_left
+            if self.simulation.nodes[name].engine.cluster.members.table.known_map.has_left
         ]:
             for name in left:
                 self._end(name)
@@ -161,7 +161,7 @@ class MovingStorm(GrowingStorm):
             if self.simulation.timeline.now_s > end_s:
                 nodes = self.simulation.nodes.values()
                 obstacles = {node.engine.moves.obstacle or node.engine.moves.refusal for node in nodes}
-                self.workload.fault(f"{otherwise}: {obstacles} {self._plan}")
+                self.workload.fault(f"{otherwise}: {obstacles} {self._cluster_map}")
                 return
             self.simulation.run_for(0.2)
 
@@ -169,28 +169,31 @@ class MovingStorm(GrowingStorm):
         """Wait for the end of all moves. A new rack may wait for nodes that never come."""
 
         def is_settled() -> bool:
-            if self._plan.incomplete:
+            if self._cluster_map.incomplete:
                 self._ask("rebalance", partial(changes.rebalance, weights={}))
             is_busy = any([node.engine.moves.is_busy for node in self.simulation.nodes.values()])
-            return not (is_busy or self._plan.is_moving) and self._is_well()
+            return not (is_busy or self._cluster_map.is_moving) and self._is_well()
 
         self._until(is_settled, "the moves do not end")
 
-    def _compare_plans(self) -> None:
+    def _compare_maps(self) -> None:
         for node in self.simulation.nodes.values():
-            plans = node.engine.cluster.members.table.plans
-            if plans.plan and self._plans.setdefault(plans.plan.version, plans.packed) != plans.packed:
-                self.workload.fault(f"{node.name} has another plan of version {plans.plan.version}")
+            known_map = node.engine.cluster.members.table.known_map
+            if (
+                known_map.cluster_map
+                and self._maps.setdefault(known_map.cluster_map.epoch, known_map.packed) != known_map.packed
+            ):
+                self.workload.fault(f"{node.name} has another plan of version {known_map.cluster_map.epoch}")
 
     def _calm(self) -> None:
         self._settle()
         self._release()
         Storm._calm(self)
-        self._compare_plans()
+        self._compare_maps()
         nodes = self.simulation.nodes.values()
         self._until(
             lambda: all([node.engine.repair.handoff.is_done for node in nodes]), "handoff does not end"
         )
-        for rack in self._plan.racks().values():
-            if 0 in self._plan.slot_counts(rack, OWNED).values():
+        for rack in self._cluster_map.racks().values():
+            if 0 in self._cluster_map.slot_counts(rack, OWNED).values():
                 self.workload.fault(f"a node has got no slots: {rack}")

@@ -53,7 +53,7 @@ def assert_whole(cluster):
     assert [values(cluster, node) for node in cluster.nodes] == [{"paid"}] * 3
 
 
-def two_in_a_plan():
+def two_in_a_map():
     cluster = SimCluster.started("a1 a2", seeds="a1", storage="disk", settings={"nodes.a2.joins": True})
     cluster.wait(1)
     return cluster
@@ -152,8 +152,8 @@ def test_a_node_that_turns_seeds_on_does_not_take_old_data_for_a_whole_rack():
 
 
 @pytest.mark.parametrize("is_divided", [False, True])
-def test_a_copy_under_another_cluster_name_is_refused_if_a_plan_divides_a_rack(is_divided):
-    cluster = two_in_a_plan()
+def test_a_copy_under_another_cluster_name_is_refused_if_a_cluster_map_divides_a_rack(is_divided):
+    cluster = two_in_a_map()
     if not is_divided:
         cluster.admin("a1", "/api/plan", remove="a2")
         cluster.wait(8)
@@ -179,7 +179,7 @@ def test_a_renamed_node_replaces_its_former_name():
 
 @pytest.mark.parametrize("was_restored", [False, True])
 def test_a_snapshot_from_before_a_removal_waits_for_the_removed_node(was_restored):
-    cluster = two_in_a_plan()
+    cluster = two_in_a_map()
     fill(cluster, "a1")
     node = cluster._node("a1")
     backups = {name: cluster.back_up(name) for name in cluster.nodes}

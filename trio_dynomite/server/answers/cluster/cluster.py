@@ -187,7 +187,7 @@ def _node_line(listed: _Listed, session: Session) -> str:
         endpoint.id,
         f"{node.host}:{endpoint.reached(with_tls=session.is_secure)}@{node.peer_port}{hostname}",
         ",".join(filter(None, ["myself" if endpoint.id == me.id else "", role, flag])),
-        f"{'-' if primary is None else primary.id} 0 {_heard_ms(peer, engine)} {engine.table.view.epoch}",
+        f"{'-' if primary is None else primary.id} 0 {_heard_ms(peer, engine)} {engine.table.view.generation}",
         "connected" if peer is None or peer.is_up else "disconnected",
         *(str(first) if first == last else f"{first}-{last}" for first, last in led),
     ]
@@ -216,8 +216,8 @@ def info(session: Session, args: list[bytes]) -> bytes:
         "cluster_nodes_fail": flags.count("fail"),
         "cluster_known_nodes": len(view.nodes),
         "cluster_size": len(shards(engine.table, engine.roster)),
-        "cluster_current_epoch": view.epoch,
-        "cluster_my_epoch": view.epoch,
+        "cluster_current_epoch": view.generation,
+        "cluster_my_epoch": view.generation,
     }
     text = "".join([f"{name}:{value}\r\n" for name, value in facts.items()])
     return verbatim(text.encode(), session.resp)

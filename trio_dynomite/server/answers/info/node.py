@@ -270,8 +270,9 @@ def keyspace_fields(server: Server, share: Callable[[Route], bool] | None = None
 
 def _is_changing(server: Server, route: Route) -> bool:
     """Whether a route's replicas change, or a node copies it because a file says so, or is about to."""
-    plan, from_file = server.engine.cluster.members.table.plans.plan, server.engine.moves.from_file
-    is_copied = plan and plan.follows_files and (route.learners or route.is_learned)
+    cluster_map = server.engine.cluster.members.table.known_map.cluster_map
+    from_file = server.engine.moves.from_file
+    is_copied = cluster_map and cluster_map.follows_files and (route.learners or route.is_learned)
     is_asked_for = from_file.is_waiting and from_file.is_wanted
     return bool(route.formers or route.unsynced or is_copied or is_asked_for)
 
@@ -292,7 +293,7 @@ def dynomite_fields(server: Server) -> Fields:
         "read_consistency": server.read_level.name,
         "write_consistency": server.write_level.name,
         "members": len(engine.table.view.nodes),
-        "epoch": engine.table.view.epoch,
+        "epoch": engine.table.view.generation,
         "ring": f"{engine.table.view.ring:016x}",
         "is_warm": int(engine.own.has_all_data),
         "ranges_changing": sum([_is_changing(server, route) for route in engine.table.routes]),

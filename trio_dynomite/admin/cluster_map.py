@@ -1,4 +1,4 @@
-"""The plan of the ring: show it, and change it (`topology/changes.py`)."""
+"""The cluster map: show it, and change it (`topology/changes.py`)."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from trio_dynomite.admin.states import refuse_if_starting
 from trio_dynomite.config.kinds import PRIMARIES
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.topology import changes
-from trio_dynomite.topology.plan import OWNED, TARGET, Plan
+from trio_dynomite.topology.cluster_map import OWNED, TARGET, ClusterMap
 
 if TYPE_CHECKING:
     from starlette.requests import Request
@@ -30,20 +30,25 @@ _CONFLICT = 409
 
 
 async def show(site: Site, request: Request) -> Response:
-    """The plan that this node uses."""
-    plan = site.engine.cluster.members.table.plans.plan
-    return json_reply(summary(plan or _base(site)))
+    """The cluster map that this node uses."""
+    cluster_map = site.engine.cluster.members.table.known_map.cluster_map
+    return json_reply(summary(cluster_map or _base(site)))
 
 
 async def change(site: Site, request: Request) -> Response:
-    """Make the next version, or only show it."""
+    """Make the next epoch, or only show it."""
     asked, proposals = await given(request, _CHANGE), site.engine.moves.proposals
     refuse_if_starting(site.engine)
-    plan, wanted = (
-        site.engine.cluster.members.table.plans.plan,
+    cluster_map, wanted = (
+        site.engine.cluster.members.table.known_map.cluster_map,
         {field for field, value in asked.items() if value},
     )
-    if plan is not None and plan.follows_files and plan.incomplete and wanted == {"rebalance"}:
+    if (
+        cluster_map is not None
+        and cluster_map.follows_files
+        and cluster_map.incomplete
+        and wanted == {"rebalance"}
+    ):
         return await _propose(
             site, request, partial(Proposal, partial(replace, incomplete=()), needs_planner=False)
         )
@@ -55,13 +60,13 @@ async def change(site: Site, request: Request) -> Response:
     edit = partial(_edited, asked, site.engine.table.view.nodes, configured)
     try:
         preview = edit(replace(proposals.updated(_base(site)), follows_files=False))
-    except changes.PlanError as refusal:
+    except changes.MapError as refusal:
         raise RefusedError(_CONFLICT, str(refusal)) from None
     if asked.get("preview"):
         return json_reply(summary(preview))
     staying = site.engine.table.view.nodes.keys() - {one.name for one in base.shares if one.is_leaving}
     is_repeated = wanted - {"whole_racks", "ignore_unknown"} == {"remove"} and staying.isdisjoint(leavers)
-    if is_repeated and (not base.version or base.follows_files):
+    if is_repeated and (not base.epoch or base.follows_files):
         return await show(site, request)  # CLUSTER FORGET has done that, without the planner
     return await _propose(
         site, request, partial(Proposal, edit, adopts=asked.get("adopt", False), leavers=leavers)
@@ -98,19 +103,22 @@ async def _configured_weights(site: Site, names: list[str]) -> dict[str, int]:
     return weights
 
 
-def _base(site: Site) -> Plan:
+def _base(site: Site) -> ClusterMap:
     try:
         return site.engine.moves.proposals.base()
-    except changes.PlanError as refusal:
+    except changes.MapError as refusal:
         raise RefusedError(_CONFLICT, str(refusal)) from None
 
 
 def _edited(
-    asked: Mapping[str, Any], members: Mapping[str, Node], configured: Mapping[str, int], plan: Plan
-) -> Plan:
-    """Apply a request to a plan. Raises PlanError."""
+    asked: Mapping[str, Any],
+    members: Mapping[str, Node],
+    configured: Mapping[str, int],
+    cluster_map: ClusterMap,
+) -> ClusterMap:
+    """Apply a request to a cluster map. Raises MapError."""
     if asked.get("cancel"):
-        plan = changes.cancel(plan)
+        cluster_map = changes.cancel(cluster_map)
     weights = _weights(asked)
     for name in _names(asked, "add"):
         if name in members:
@@ -118,18 +126,20 @@ def _edited(
         elif asked.get("preview") and "rack" in asked:
             place = asked.get("datacenter", "dc1"), asked["rack"]
         else:
-            raise changes.PlanError(f"there is no node {name[:60]!r}: start it first")
+            raise changes.MapError(f"there is no node {name[:60]!r}: start it first")
         if "replaces" in asked:
-            plan = changes.take_place(plan, name, place, asked["replaces"])
-        elif plan.share(name) is None:
-            plan = changes.join(plan, name, place, weights.pop(name, configured.get(name)))
+            cluster_map = changes.take_place(cluster_map, name, place, asked["replaces"])
+        elif cluster_map.share(name) is None:
+            cluster_map = changes.join(cluster_map, name, place, weights.pop(name, configured.get(name)))
         else:
-            plan = changes.join(plan, name, place)
+            cluster_map = changes.join(cluster_map, name, place)
     if leavers := _names(asked, "remove"):
-        plan = changes.remove(plan, leavers, whole_racks=asked.get("whole_racks", False))
+        cluster_map = changes.remove(cluster_map, leavers, whole_racks=asked.get("whole_racks", False))
     if weights or asked.get("rebalance"):
-        plan = changes.rebalance(plan, weights)
-    return replace(plan, spreads=asked["primaries"] == "spread") if "primaries" in asked else plan
+        cluster_map = changes.rebalance(cluster_map, weights)
+    return (
+        replace(cluster_map, spreads=asked["primaries"] == "spread") if "primaries" in asked else cluster_map
+    )
 
 
 def _names(asked: Mapping[str, Any], field: str) -> list[str]:
@@ -139,25 +149,25 @@ def _names(asked: Mapping[str, Any], field: str) -> list[str]:
 def _weights(asked: Mapping[str, Any]) -> dict[str, int]:
     pairs = [pair.partition("=") for pair in _names(asked, "weights")]
     if not all([weight.isdecimal() and len(weight) < 10 for _, _, weight in pairs]):
-        raise changes.PlanError("a weight must be given as NODE=NUMBER")
+        raise changes.MapError("a weight must be given as NODE=NUMBER")
     return {name: int(weight) for name, _, weight in pairs}
 
 
-def summary(plan: Plan) -> dict[str, Any]:
-    """The plan for programs and the command line."""
+def summary(cluster_map: ClusterMap) -> dict[str, Any]:
+    """The cluster map for programs and the command line."""
     nodes, moving = list[dict[str, Any]](), 0
-    for (datacenter, name), rack in plan.racks().items():
-        owned, target = (plan.slot_counts(rack, layout) for layout in (OWNED, TARGET))
-        moving += sum([len(move.slots) for move in plan.moves_between(rack, OWNED, TARGET)])
+    for (datacenter, name), rack in cluster_map.racks().items():
+        owned, target = (cluster_map.slot_counts(rack, layout) for layout in (OWNED, TARGET))
+        moving += sum([len(move.slots) for move in cluster_map.moves_between(rack, OWNED, TARGET)])
         nodes += [
             {"name": one.name, "datacenter": datacenter, "rack": name, "weight": one.weight}
             | {"slots": owned[one.name], "target_slots": target[one.name], "is_leaving": one.is_leaving}
             for one in rack
         ]
     return {
-        "version": plan.version,
-        "primaries": "spread" if plan.spreads else "one rack",
-        "is_moving": plan.is_moving,
+        "version": cluster_map.epoch,
+        "primaries": "spread" if cluster_map.spreads else "one rack",
+        "is_moving": cluster_map.is_moving,
         "slots_to_move": moving,
         "nodes": nodes,
     }

@@ -1,8 +1,8 @@
-"""The plan: the ring as a stored value with a version, and the moves that lead to its next shape.
+"""The cluster map: the ring as a stored value with an epoch, and the moves that lead to its next shape.
 
-A plan replaces the tokens that nodes announce or list. It still describes the ring by tokens, so the first
-version can be the ring that a cluster has, and no key moves. `planner.py` computes shares. `changes.py`,
-`listed.py` and `steps.py` make the next version, and `coordinator/moves/` agrees on it and carries it out.
+A cluster map replaces the tokens that nodes announce or list. It still describes the ring by tokens, so the
+first epoch can be the ring that a cluster has, and no key moves. `planner.py` computes shares. `changes.py`,
+`listed.py` and `steps.py` make the next epoch, and `coordinator/moves/` agrees on it and carries it out.
 """
 
 from __future__ import annotations
@@ -62,12 +62,12 @@ class Move:
     learner: str
 
 
-class Plan(msgspec.Struct, array_like=True, frozen=True):
-    """One version of the ring."""
+class ClusterMap(msgspec.Struct, array_like=True, frozen=True):
+    """The map of one epoch."""
 
     origin: int
-    """When the first version was made, in milliseconds."""
-    version: int
+    """When the first epoch was made, in milliseconds."""
+    epoch: int
     """0: the ring that tokens give, which is not stored."""
     spreads: bool
     """Whether primaries are spread over all racks."""
@@ -76,13 +76,13 @@ class Plan(msgspec.Struct, array_like=True, frozen=True):
     incomplete: tuple[Place, ...] = ()
     """New racks that wait for more nodes before they copy."""
     forgotten: tuple[tuple[str, int], ...] = ()
-    """The members that this version forgets, with their incarnations."""
+    """The members that this epoch forgets, with their incarnations."""
     may_lack_owners: bool = False
     """It was begun by nodes that may have been wiped. Owners that it lacks were not removed."""
     follows_files: bool = False
     """The nodes' files give the targets, not the planner."""
     ring_size: int = 0
-    """The stored form of `positions`: 0 for the slots, as in the plans of 0.3.0."""
+    """The stored form of `positions`: 0 for the slots, as in the cluster maps of 0.3.0."""
 
     @property
     def positions(self) -> int:
@@ -90,7 +90,7 @@ class Plan(msgspec.Struct, array_like=True, frozen=True):
         return self.ring_size or SLOT_COUNT
 
     @classmethod
-    def of(cls, nodes: Iterable[Node], origin: int, *, spreads: bool) -> Plan:
+    def of(cls, nodes: Iterable[Node], origin: int, *, spreads: bool) -> ClusterMap:
         """Describe the ring of these nodes."""
         shares = [
             Share(node.name, node.place, 1, node.tokens, node.tokens, node.tokens)
@@ -99,16 +99,17 @@ class Plan(msgspec.Struct, array_like=True, frozen=True):
         ]
         return cls(origin, 0, spreads, ()).with_shares(shares)
 
-    def supersedes(self, other: Plan) -> bool:
-        """Whether this plan is used in place of another.
+    def supersedes(self, other: ClusterMap) -> bool:
+        """Whether this map is used in place of another.
 
-        A node that has lost its data and met nobody may begin a plan of its own, so the older origin wins.
-        Equal versions differ only if voters were lost with their votes; all nodes then choose the same."""
-        ours, theirs = (-self.origin, self.version), (-other.origin, other.version)
+        A node that has lost its data and met nobody may begin a cluster map of its own, so the older origin
+        wins. Equal epochs differ only if voters were lost with their votes; all nodes then choose the
+        same."""
+        ours, theirs = (-self.origin, self.epoch), (-other.origin, other.epoch)
         return self.encoded() > other.encoded() if ours == theirs else ours > theirs
 
     def encoded(self) -> bytes:
-        """Encode the plan for a frame or for storage."""
+        """Encode the cluster map for a frame or for storage."""
         return msgspec.msgpack.encode(self)
 
     def share(self, name: str) -> Share | None:
@@ -122,13 +123,13 @@ class Plan(msgspec.Struct, array_like=True, frozen=True):
             racks.setdefault(share.place, []).append(share)
         return dict(sorted(racks.items()))
 
-    def with_shares(self, shares: Iterable[Share]) -> Plan:
-        """Return the plan with these shares added, or in place of those with the same names."""
+    def with_shares(self, shares: Iterable[Share]) -> ClusterMap:
+        """Return the cluster map with these shares added, or in place of those with the same names."""
         by_name = {share.name: share for share in (*self.shares, *shares)}
         return replace(self, shares=tuple([by_name[name] for name in sorted(by_name)]))
 
-    def without(self, names: Collection[str]) -> Plan:
-        """Return the plan without these nodes. Their slots belong to the next token of their rack."""
+    def without(self, names: Collection[str]) -> ClusterMap:
+        """Return the cluster map without these nodes. Their slots belong to the next token of their rack."""
         shares = tuple([share for share in self.shares if share.name not in names])
         places = {share.place for share in shares}
         return replace(self, shares=shares, incomplete=tuple(sorted(places.intersection(self.incomplete))))
@@ -167,7 +168,7 @@ class Plan(msgspec.Struct, array_like=True, frozen=True):
             first = last + 1
 
     def voters(self) -> list[str]:
-        """Return the owners that decide on the next version: an odd number, spread over the racks."""
+        """Return the owners that decide on the next epoch: an odd number, spread over the racks."""
         datacenters: dict[str, list[list[str]]] = {}
         for (datacenter, _), rack in self.racks().items():
             datacenters.setdefault(datacenter, []).append([share.name for share in rack if share.tokens])
@@ -196,18 +197,18 @@ def stretches(rack: Iterable[Share], layout: Layout, positions: int) -> Iterator
         first = last + 1
 
 
-_decoder = msgspec.msgpack.Decoder(Plan)
+_decoder = msgspec.msgpack.Decoder(ClusterMap)
 
 
-def decode_plan(data: bytes) -> Plan:
-    """Decode a plan. Raises ProtocolError."""
+def decode_map(data: bytes) -> ClusterMap:
+    """Decode a cluster map. Raises ProtocolError."""
     try:
-        plan = _decoder.decode(data)
-        for (_, name), rack in plan.racks().items():
+        cluster_map = _decoder.decode(data)
+        for (_, name), rack in cluster_map.racks().items():
             for layout in (OWNED, TARGET, FORMER):
                 tokens = Rack.of(name, {share.name: layout(share) for share in rack}).tokens
-                if max(tokens, default=0) >= plan.positions:
+                if max(tokens, default=0) >= cluster_map.positions:
                     raise ValueError(f"token {max(tokens)} is not on the ring")
     except (ValueError, RecursionError) as error:
         raise ProtocolError(f"not a plan: {error}") from None
-    return plan
+    return cluster_map
