@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from trio_dynomite.model import Node
 from trio_dynomite.topology.partitioner import Partitioner, make
-from trio_dynomite.topology.view import View, owned_share, primary_share
+from trio_dynomite.topology.ring import Ring, owned_share, primary_share
 
 SLOTS, MURMUR = make("slots", ""), make("murmur", "")
 
@@ -64,7 +64,7 @@ def _racks(nodes: list[Node]) -> dict[str, dict[str, list[Node]]]:
 @given(_clusters())
 def test_the_ranges_cover_the_ring_exactly_once(cluster: tuple[Partitioner, list[Node]]) -> None:
     partitioner, nodes = cluster
-    ranges = View.of(nodes, partitioner).ranges
+    ranges = Ring.of(nodes, partitioner).ranges
     assert ranges[0].first == 0
     assert ranges[-1].last == partitioner.ring_size - 1
     for before, after in pairwise(ranges):
@@ -77,11 +77,11 @@ def test_replicas_of_a_position_are_the_token_owners_of_each_rack(
     cluster: tuple[Partitioner, list[Node]], data: st.DataObject
 ) -> None:
     partitioner, nodes = cluster
-    view = View.of(nodes, partitioner)
+    ring = Ring.of(nodes, partitioner)
     tokens = [token for node in nodes for token in node.tokens]
     near = st.sampled_from(tokens).flatmap(lambda token: st.sampled_from([token - 1, token, token + 1]))
     position = data.draw(near | st.integers(0, partitioner.ring_size - 1)) % partitioner.ring_size
-    placement = view.placement_at(position)
+    placement = ring.placement_at(position)
     for datacenter, racks in _racks(nodes).items():
         owners = [_walked_owner(rack, position, partitioner.ring_size) for rack in racks.values()]
         assert sorted(placement.in_datacenter(datacenter)) == sorted(owners)
@@ -92,22 +92,22 @@ def test_every_range_has_one_node_of_each_rack_in_rotated_order(
     cluster: tuple[Partitioner, list[Node]],
 ) -> None:
     partitioner, nodes = cluster
-    view = View.of(nodes, partitioner)
-    for part in view.ranges:
+    ring = Ring.of(nodes, partitioner)
+    for part in ring.ranges:
         for datacenter, racks in _racks(nodes).items():
-            order = [view.nodes[name].rack for name in part.placement.in_datacenter(datacenter)]
+            order = [ring.nodes[name].rack for name in part.placement.in_datacenter(datacenter)]
             lead = sorted(racks).index(order[0])
             assert order == sorted(racks)[lead:] + sorted(racks)[:lead]
 
 
 @given(_clusters(), st.randoms(use_true_random=False))
-def test_the_view_is_the_same_whatever_the_order_of_the_nodes(
+def test_the_ring_is_the_same_whatever_the_order_of_the_nodes(
     cluster: tuple[Partitioner, list[Node]], rng: Random
 ) -> None:
     partitioner, nodes = cluster
     shuffled = list(nodes)
     rng.shuffle(shuffled)
-    assert View.of(shuffled, partitioner) == View.of(nodes, partitioner)
+    assert Ring.of(shuffled, partitioner) == Ring.of(nodes, partitioner)
 
 
 @given(_clusters())
@@ -115,9 +115,9 @@ def test_owned_shares_sum_to_one_per_rack_and_primary_shares_to_one_per_datacent
     cluster: tuple[Partitioner, list[Node]],
 ) -> None:
     partitioner, nodes = cluster
-    view = View.of(nodes, partitioner)
+    ring = Ring.of(nodes, partitioner)
     for datacenter, racks in _racks(nodes).items():
-        owned, led = owned_share(view, datacenter), primary_share(view, datacenter)
+        owned, led = owned_share(ring, datacenter), primary_share(ring, datacenter)
         assert abs(sum(led.values()) - 1) < 1e-9
         assert all(led[name] <= owned[name] for name in owned)
         for rack in racks.values():
@@ -136,8 +136,8 @@ def test_racks_with_equal_tokens_are_primary_for_equal_shares(
     nodes = [
         _node(f"r{rack}-{token}", "dc", f"r{rack}", (token,)) for rack in range(racks) for token in tokens
     ]
-    view = View.of(nodes, partitioner)
-    led = primary_share(view, "dc")
+    ring = Ring.of(nodes, partitioner)
+    led = primary_share(ring, "dc")
     one_position_a_part = 2 / partitioner.ring_size
     for token in tokens:
         shares = [led[f"r{rack}-{token}"] for rack in range(racks)]
@@ -156,7 +156,7 @@ def test_new_token_changes_the_replica_order_only_in_the_range_that_it_splits(
     free = st.integers(0, partitioner.ring_size - 1).filter(lambda token: token not in taken)
     token = data.draw(free)
     grown = _node("new", node.datacenter, node.rack, (token,))
-    before, after = View.of(nodes, partitioner), View.of([*nodes, grown], partitioner)
+    before, after = Ring.of(nodes, partitioner), Ring.of([*nodes, grown], partitioner)
     low = max((t for t in taken if t < token), default=-1)
     high = min((t for t in taken if t > token), default=partitioner.ring_size - 1)
     for position in {0, partitioner.ring_size - 1, *before.bounds, *after.bounds}:

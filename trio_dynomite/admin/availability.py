@@ -19,7 +19,7 @@ from trio_dynomite.server.report.report import NO_PRIMARY, Report, Standing, sta
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.topology.view import Range
+    from trio_dynomite.topology.ring import Range
 
 
 @frozen
@@ -73,8 +73,8 @@ class Availability:
 
     def at(self, position: int) -> dict[str, Any]:
         """The datacenter with the one range that has a position."""
-        view, route = self.engine.table.view, self.engine.table.of_position(position)
-        part = view.range_at(position)
+        ring, route = self.engine.table.ring, self.engine.table.of_position(position)
+        part = ring.range_at(position)
         return {
             "name": self.datacenter,
             "read_replicas_needed": self.needed(self.levels.read, route.racks),
@@ -86,7 +86,7 @@ class Availability:
         """All ranges; neighbours that have all in common are one, for other datacenters cut the ring, too."""
         ranges: list[dict[str, Any]] = []
         before, of_position = None, self.engine.table.of_position
-        for part in self.engine.table.view.ranges:
+        for part in self.engine.table.ring.ranges:
             state = self.state_of(part, of_position(part.first))
             if state is before:
                 ranges[-1]["last"] = part.last
@@ -97,7 +97,7 @@ class Availability:
 
     def all(self) -> dict[str, Any]:
         """The datacenter's entry in the document."""
-        view, routes = self.engine.table.view, self.engine.table.routes
+        ring, routes = self.engine.table.ring, self.engine.table.routes
         racks = [dict(each) for each in {tuple(route.racks.items()) for route in routes}]
         read_needed, write_needed = (
             max([self.needed(level, each) for each in racks], default=0)
@@ -114,7 +114,7 @@ class Availability:
         return {
             "name": self.datacenter,
             "racks": sorted(
-                {node.rack for node in view.nodes.values() if node.datacenter == self.datacenter}
+                {node.rack for node in ring.nodes.values() if node.datacenter == self.datacenter}
             ),
             "read_consistency": self.levels.read.name,
             "write_consistency": self.levels.write.name,
@@ -138,7 +138,7 @@ def availability_of(
         Level(max([report.read_level for report in local], default=default.read)),
         Level(max([report.write_level for report in local], default=default.write)),
     )
-    kin = [report for report in local if report.ring == table.view.ring]
+    kin = [report for report in local if report.ring_digest == table.ring.digest]
     others = next((report.standings for report in kin if len(report.standings) == len(table.routes)), None)
     if datacenter == own:
         found: Sequence[Standing] = [_for_own_clients(engine, route, reports) for route in table.routes]
@@ -146,7 +146,9 @@ def availability_of(
         found = others or list(_seen_from_here(engine, datacenter))
     unready = {number for report in kin for number in report.unready}
     # The routes of another ring have other numbers, so all routes of such a primary count.
-    unable = {name for name, report in reports.items() if report.unready and report.ring != table.view.ring}
+    unable = {
+        name for name, report in reports.items() if report.unready and report.ring_digest != table.ring.digest
+    }
     for route, now in zip(table.routes, found, strict=True):
         if now.primary != NO_PRIMARY and route.placement.in_datacenter(datacenter)[now.primary] in unable:
             unready.add(route.number)
@@ -170,7 +172,7 @@ def _passed_over(engine: Engine) -> Iterator[str]:
 
 
 def _is_in(engine: Engine, name: str, datacenter: str) -> bool:
-    node = engine.table.view.nodes.get(name)
+    node = engine.table.ring.nodes.get(name)
     return node is not None and node.datacenter == datacenter
 
 
@@ -184,7 +186,7 @@ def _for_own_clients(engine: Engine, route: Route, reports: Mapping[str, Report]
     now = standing(route, engine.own)
     reader = None if route.is_replica else route.nearest_reader(engine.node.rack)
     report = None if reader is None else reports.get(reader.name)
-    if report is None or report.ring != engine.table.view.ring:
+    if report is None or report.ring_digest != engine.table.ring.digest:
         return now
     if route.number in report.without_keys:  # it would have copied them from another replica
         return Standing(now.primary, 0, 0, 0)

@@ -57,14 +57,14 @@ async def change(site: Site, request: Request) -> Response:
     if not asked.get("ignore_unknown") and (unknown := [name for name in leavers if name not in known]):
         raise RefusedError(404, f"there is no node {unknown[0][:60]!r}")
     configured = await _configured_weights(site, [one for one in _names(asked, "add") if not base.share(one)])
-    edit = partial(_edited, asked, site.engine.table.view.nodes, configured)
+    edit = partial(_edited, asked, site.engine.table.ring.nodes, configured)
     try:
         preview = edit(replace(proposals.updated(_base(site)), follows_files=False))
     except changes.MapError as refusal:
         raise RefusedError(_CONFLICT, str(refusal)) from None
     if asked.get("preview"):
         return json_reply(summary(preview))
-    staying = site.engine.table.view.nodes.keys() - {one.name for one in base.shares if one.is_leaving}
+    staying = site.engine.table.ring.nodes.keys() - {one.name for one in base.shares if one.is_leaving}
     is_repeated = wanted - {"whole_racks", "ignore_unknown"} == {"remove"} and staying.isdisjoint(leavers)
     if is_repeated and (not base.epoch or base.follows_files):
         return await show(site, request)  # CLUSTER FORGET has done that, without the planner

@@ -25,14 +25,14 @@ _SLOW = 10
 
 def cluster_of(server: Server) -> dict[str, Any]:
     """What all nodes have in common."""
-    view, peers = server.engine.table.view, server.engine.roster.peers.values()
+    ring, peers = server.engine.table.ring, server.engine.roster.peers.values()
     return {
         "name": server.settings.cluster.name,
         "version": __version__,
-        "partitioner": view.partitioner.name,
-        "hash_tag": view.partitioner.hash_tag,
-        "ring_size": view.partitioner.ring_size,
-        "ring": f"{view.ring:016x}",
+        "partitioner": ring.partitioner.name,
+        "hash_tag": ring.partitioner.hash_tag,
+        "ring_size": ring.partitioner.ring_size,
+        "ring": f"{ring.digest:016x}",
         "is_agreed": all([peer.has_same_ring for peer in peers if peer.is_open]),
     }
 
@@ -47,13 +47,13 @@ def nodes_of(
     """Every member; this node's datacenter first.
 
     `reports` are the current ones among `heard`. `owned`: the part of its keys that each has."""
-    view, own = server.engine.table.view, server.engine.node.datacenter
-    shares = primary_ratios(datacenters, view.partitioner.ring_size)
+    ring, own = server.engine.table.ring, server.engine.node.datacenter
+    shares = primary_ratios(datacenters, ring.partitioner.ring_size)
     lags: dict[str, float] = {}
     for one in [one for report in reports.values() for one in report.peers or ()]:
         lags[one.peer] = max(lags.get(one.peer, 0.0), round(one.lag_s, 1))
     members = sorted(
-        view.nodes.values(), key=lambda node: (node.datacenter != own, node.datacenter, node.rack, node.name)
+        ring.nodes.values(), key=lambda node: (node.datacenter != own, node.datacenter, node.rack, node.name)
     )
     return [
         {

@@ -36,7 +36,7 @@ async def info(site: Site, request: Request) -> Response:
 async def describe(site: Site, request: Request) -> Response:
     """The ring, as Dyno's `DynomiteHttpEndpointBasedTokenMapSupplier` reads it."""
     datacenters: dict[str, dict[str, list[dict[str, object]]]] = {}
-    for node in site.engine.table.view.nodes.values():
+    for node in site.engine.table.ring.nodes.values():
         servers = datacenters.setdefault(node.datacenter, {}).setdefault(node.rack, [])
         server = {"name": node.name, "host": node.host, "port": node.peer_port}
         servers += [server | {"token": token} for token in node.tokens]

@@ -35,7 +35,7 @@ async def get_seeds(site: Site, request: Request) -> Response:
         ":".join(
             [joined(node.host, node.peer_port), node.rack, node.datacenter, ",".join(map(str, node.tokens))]
         )
-        for node in site.engine.table.view.nodes.values()
+        for node in site.engine.table.ring.nodes.values()
     ]
     return text_reply("|".join(seeds))
 
@@ -46,7 +46,7 @@ async def cluster_describe(site: Site, request: Request) -> Response:
     The hash tag is left out: if it gets one, Dyno sends all keys without a tag to one node. Dyno joins the
     replies of one rack's nodes to SCAN, so it gets the ports at which each lists only its own keys."""
     engine, hosts = site.engine, []
-    for node in engine.table.view.nodes.values():
+    for node in engine.table.ring.nodes.values():
         # With slots, these ports are those of primaries, which are in all racks.
         ports = as_replica(node) if is_cluster(site.observer.server) else as_primary(node, engine.roster)
         host = {
@@ -80,7 +80,7 @@ async def status(site: Site, request: Request) -> Response:
             "storageAlive": is_stored,
             "Overall": is_stored and not why_not_ready(engine),
         },
-        "tokens": ",".join(map(str, engine.table.view.nodes[engine.node.name].tokens)),
+        "tokens": ",".join(map(str, engine.table.ring.nodes[engine.node.name].tokens)),
         "storage engine": server.settings.storage.engine,
     }
     tag = server.settings.cluster.hash_tag

@@ -16,12 +16,12 @@ from trio_dynomite.admin.reports import Reports, with_other_users
 from trio_dynomite.config import kinds
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.server.report.troubles import Trouble
-from trio_dynomite.topology.view import owned_share
+from trio_dynomite.topology.ring import owned_share
 
 if TYPE_CHECKING:
     from trio_dynomite.server.report.report import Report
     from trio_dynomite.server.server import Server
-    from trio_dynomite.topology.view import View
+    from trio_dynomite.topology.ring import Ring
 
 
 @define(eq=False)
@@ -32,7 +32,7 @@ class Observer:
     turn: Callable[..., object]
     """Runs something as a turn of the node (`Hub.turn`): whatever sends or changes anything."""
     reports: Reports = field(init=False)
-    _owned: tuple[View, dict[str, float]] | None = field(default=None, init=False)
+    _owned: tuple[Ring, dict[str, float]] | None = field(default=None, init=False)
     """The part of its datacenter's keys that each node has, in the ring that was there last."""
 
     def __attrs_post_init__(self) -> None:
@@ -92,7 +92,7 @@ class Observer:
         """Where a key is: its position and its ranges."""
         self.turn(self.reports.look)
         engine = self.server.engine
-        position = engine.table.view.partitioner.position(name_of(0, key))
+        position = engine.table.ring.partitioner.position(name_of(0, key))
         return {
             "time": round(engine.turn.now_ms / 1000, 1),
             "key": key.decode("utf-8", "replace"),
@@ -116,17 +116,17 @@ class Observer:
         return text_of(self.server, seen | {"datacenters": datacenters[:1]})
 
     def _owned_ratios(self) -> dict[str, float]:
-        view = self.server.engine.table.view
-        if self._owned is None or self._owned[0] is not view:
-            shares = [owned_share(view, datacenter) for datacenter in self._datacenters]
-            self._owned = view, {name: share for shared in shares for name, share in shared.items()}
+        ring = self.server.engine.table.ring
+        if self._owned is None or self._owned[0] is not ring:
+            shares = [owned_share(ring, datacenter) for datacenter in self._datacenters]
+            self._owned = ring, {name: share for shared in shares for name, share in shared.items()}
         return self._owned[1]
 
     @property
     def _datacenters(self) -> list[str]:
         """Those with a part in the ring, this node's first."""
-        view, own = self.server.engine.table.view, self.server.engine.node.datacenter
-        names = {name for part in view.ranges[:1] for name, _ in part.placement.replicas}
+        ring, own = self.server.engine.table.ring, self.server.engine.node.datacenter
+        names = {name for part in ring.ranges[:1] for name, _ in part.placement.replicas}
         return sorted(names, key=lambda name: (name != own, name))
 
     def _availability(self, datacenter: str) -> Availability:

@@ -124,7 +124,7 @@ class Reports:
         is_recent = self._asked_s is not None and engine.turn.mono_s - self._asked_s < EVERY_S - _SLACK_S
         if is_recent or self._awaited:
             return
-        members = engine.table.view.nodes
+        members = engine.table.ring.nodes
         self.heard = {name: heard for name, heard in self.heard.items() if name in members}
         peers = [peer for peer in engine.roster.peers.values() if peer.is_up]
         silent, self._waiting = self._waiting, {peer.name for peer in peers}

@@ -17,7 +17,7 @@ from attrs import field, frozen
 from trio_dynomite.client.errors import DataError
 from trio_dynomite.model import Node
 from trio_dynomite.topology.partitioner import SLOT_COUNT, make, redis_slot
-from trio_dynomite.topology.view import View
+from trio_dynomite.topology.ring import Ring
 
 __all__ = ["Address", "Topology", "of_tokens"]
 
@@ -197,13 +197,13 @@ def of_tokens(
     tag = next((row["hashtag"] for row in data if row.get("hashtag")), "") if isinstance(data, list) else ""
     hashing = make(partitioner, tag or hash_tag)
     addresses = {node.name: (node.host, node.client_port) for node in rows}
-    view = View.of(rows, hashing)
+    ring = Ring.of(rows, hashing)
     home = datacenter or rows[0].datacenter
-    bounds = tuple(part.last for part in view.ranges)
+    bounds = tuple(part.last for part in ring.ranges)
     return Topology(
         ranges=tuple(
             (1, tuple(addresses[name] for name in _home_first(part.placement.replicas, home)))
-            for part in view.ranges
+            for part in ring.ranges
         ),
         place_of=partial(_range_of, bounds, hashing.position),
         bounds=bounds,

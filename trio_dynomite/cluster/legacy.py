@@ -12,7 +12,7 @@ from attrs import frozen
 
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.storage.authors import has_other_authors
-from trio_dynomite.topology.view import View
+from trio_dynomite.topology.ring import Ring
 
 if TYPE_CHECKING:
     from trio_dynomite.membership.member import Member
@@ -37,9 +37,9 @@ class OldData:
             return cls()
         return cls(lacks_members=True, had_others=has_founders or has_other_authors(store, node.id))
 
-    def presumed_ring(self, view: View, without_seeds: Collection[Node]) -> View:
+    def presumed_ring(self, ring: Ring, without_seeds: Collection[Node]) -> Ring:
         """The ring of data that names none. These releases needed tokens to divide a rack with seeds."""
-        return View.of(without_seeds, view.partitioner) if without_seeds and self.lacks_members else view
+        return Ring.of(without_seeds, ring.partitioner) if without_seeds and self.lacks_members else ring
 
 
 def names_no_members(store: Store, stored: Collection[Member]) -> bool:
@@ -57,15 +57,15 @@ def is_upgraded(stored: Mapping[str, Any], store: Store) -> bool:
     return bool(stored.get("is_upgraded", store.is_restored))
 
 
-def presume_ranges(sources: Sources, store: Store, view: View) -> None:
+def presume_ranges(sources: Sources, store: Store, ring: Ring) -> None:
     """Take data that names no ring for complete, unless records of other nodes show an edit."""
     if not store.is_restored or store.is_superseded:
         return
-    data_ring, me = sources.data_ring, view.nodes[sources.data_ring.me]
-    own = {slot for part in data_ring.missing(view) for slot in part.slots}
+    data_ring, me = sources.data_ring, ring.nodes[sources.data_ring.me]
+    own = {slot for part in data_ring.missing(ring) for slot in part.slots}
     if own.issuperset([slot for slot, records in enumerate(store.records) if len(records)]):
-        data_ring.complete(view)
+        data_ring.complete(ring)
         return
-    for node in view.nodes.values():
+    for node in ring.nodes.values():
         if node is not me and node.place == me.place:
             sources.note_possible_owner(node.name)

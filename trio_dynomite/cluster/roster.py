@@ -76,7 +76,7 @@ class Roster:
 
     def local_groups(self) -> set[tuple[str, ...]]:
         """The replicas of each range in this node's datacenter."""
-        return {part.placement.in_datacenter(self.node.datacenter) for part in self.own.view.ranges}
+        return {part.placement.in_datacenter(self.node.datacenter) for part in self.own.ring.ranges}
 
     def are_in_order(self, node_id: int) -> bool:
         """As in `Conflicts`. A peer that has not connected in this run is taken to write like this node."""
@@ -148,7 +148,7 @@ class Roster:
 
     def compare_rings(self, peer: Peer) -> None:
         """Note whether the peer has the same ring, and drop answers that depend on the old one."""
-        peer.has_same_ring, peer.rings_changed_s = peer.ring == self.own.view.ring, self.turn.mono_s
+        peer.has_same_ring, peer.rings_changed_s = peer.ring_digest == self.own.ring.digest, self.turn.mono_s
         peer.agreed = frozenset()
         peer.unsync()
         if peer.link is not None:

@@ -26,7 +26,7 @@ from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.topology.cluster_map import FORMER
-from trio_dynomite.topology.view import View
+from trio_dynomite.topology.ring import Ring
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
@@ -63,21 +63,21 @@ class Adoption:
             if node.name != me:
                 roster.peers[node.name].node = node
         roster.neighbours.members_changed()
-        view = self._view(nodes, self.table.view.generation + 1)
-        self._set_table(make_routes(view, roster.node, roster.peers, roster.keyspace, self._before(view)))
+        ring = self._ring(nodes, self.table.ring.generation + 1)
+        self._set_table(make_routes(ring, roster.node, roster.peers, roster.keyspace, self._before(ring)))
         changes = {"joined": [peer.name for peer in joined], "left": [peer.name for peer in left]}
         roster.log(
-            "ring.adopted", epoch=view.generation, members=len(nodes), ring=f"{view.ring:x}", **changes
+            "ring.adopted", epoch=ring.generation, members=len(nodes), ring=f"{ring.digest:x}", **changes
         )
         for peer in joined:
             self.cluster.members.on_joined(peer)
         for peer in left:
             self._let_go(peer)
 
-    def _view(self, nodes: list[Node], generation: int) -> View:
-        return View.of(nodes, self.table.view.partitioner, generation, spread=self.roster.settings.spreads)
+    def _ring(self, nodes: list[Node], generation: int) -> Ring:
+        return Ring.of(nodes, self.table.ring.partitioner, generation, spread=self.roster.settings.spreads)
 
-    def _before(self, view: View) -> RouteTable | None:
+    def _before(self, ring: Ring) -> RouteTable | None:
         """Return the route table of the former ring."""
         roster = self.roster
         if roster.has_served:
@@ -87,10 +87,10 @@ class Adoption:
             serving = members.table.known_map.nodes(members.table.known, FORMER)
         elif not members.table.has_seeds:
             return None
-        elif self.cluster.data_ring.ring is not None and view.ranges == self.table.view.ranges:
+        elif self.cluster.data_ring.ring is not None and ring.ranges == self.table.ring.ranges:
             return self.table  # no key moves, as when a member announces another port
         else:
-            nodes = view.nodes.values()
+            nodes = ring.nodes.values()
             serving = [
                 one
                 for one in nodes
@@ -98,10 +98,10 @@ class Adoption:
             ]
             racks = {one.rack for one in serving if one.tokens and one.datacenter == roster.node.datacenter}
             if members.table.old.had_others and racks and roster.node.rack not in racks:
-                serving.append(view.nodes[roster.node.name])  # it is upgraded, and no new replica
+                serving.append(ring.nodes[roster.node.name])  # it is upgraded, and no new replica
         if not any(node.tokens for node in serving):
             return None
-        return make_routes(self._view(serving, 0), roster.node, roster.peers, roster.keyspace)
+        return make_routes(self._ring(serving, 0), roster.node, roster.peers, roster.keyspace)
 
     def _set_table(self, table: RouteTable) -> None:
         """Use this route table from now on.
@@ -111,14 +111,14 @@ class Adoption:
         roster = self.roster
         self.sender.send_all()
         held = roster.replica.own_slots()
-        is_same = table.view.ring == self.table.view.ring
+        is_same = table.ring.digest == self.table.ring.digest
         kept = set(table.routes)
         ending = [route for route in self.table.routes if route not in kept]
         primaries = [route.primary for route in ending if route.primary is not None and route.is_shared]
         for route in ending:
             route.retire()
         self.table.become(table)
-        roster.own.view = table.view
+        roster.own.ring = table.ring
         roster.replica.forget_shared()
         if not is_same:
             has_new_replicas = any([route.is_replica and route.formers for route in table.routes])

@@ -58,7 +58,7 @@ from trio_dynomite.protocol.frames import LOANS_IN_USE, Ability
 def assemble_engine(cluster: Cluster, deadlines: Deadlines, load: Load) -> Engine:
     """Make an engine whose records are in memory. `Dispatcher.use` gives it another backend."""
     roster = cluster.roster
-    table = make_routes(roster.own.view, roster.node, roster.peers, roster.keyspace)
+    table = make_routes(roster.own.ring, roster.node, roster.peers, roster.keyspace)
     engine = roster.coordinator = Engine(roster, cluster, table, deadlines, load, cluster.repair)
     engine.common = Common(roster.broadcasts, roster.keyspace.clock)
     able = roster.store.capabilities

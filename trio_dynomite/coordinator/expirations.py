@@ -50,7 +50,7 @@ class Expirations:
     def written_ms(self, stamp: int) -> int | None:
         """As `Store.written_ms`. Timestamps follow the clock that is furthest ahead."""
         clock, writer = self.keyspace.clock, stamp & NODE_MASK
-        nodes = () if writer == self.node.id else self.table.view.nodes.values()
+        nodes = () if writer == self.node.id else self.table.ring.nodes.values()
         if any(node.id == writer and node.datacenter != self.node.datacenter for node in nodes):
             return None
         return milliseconds(stamp) - max(0, clock.lead_ms, milliseconds(clock.last) - clock.now_ms)

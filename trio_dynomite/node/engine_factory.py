@@ -34,7 +34,7 @@ from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.cluster_map import with_owner
 from trio_dynomite.topology.partitioner import Partitioner, make
-from trio_dynomite.topology.view import View
+from trio_dynomite.topology.ring import Ring
 from trio_dynomite.turn import Turn
 
 
@@ -78,8 +78,8 @@ def build_engine(
     keyspace.string_max = min(keyspace.string_max, settings.string_max)
     clock.last = node.id  # whether our wall clock is right we shall hear from the others
     clock.observe(store.newest)
-    view = View.of(with_owner(members), partitioner, spread=settings.cluster.spreads)
-    own = OwnState(view)
+    ring = Ring.of(with_owner(members), partitioner, spread=settings.cluster.spreads)
+    own = OwnState(ring)
     replica = Replica(node, own, keyspace)
     hints.is_large = replica.is_large
     turn = Turn(now_ms)

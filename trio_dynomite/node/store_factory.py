@@ -262,7 +262,7 @@ def make_snapshotter(
         store=engine.store,
         folder=folder_of(settings, engine.node.name),
         node=engine.node.name,
-        partitioner=engine.table.view.partitioner.fingerprint,
+        partitioner=engine.table.ring.partitioner.fingerprint,
         every_s=settings.storage.snapshot_every,
         is_catching_up=engine.cluster.syncs.is_catching_up,
         turn=turn,
@@ -316,8 +316,8 @@ def make_backups(
 
     return Copies(
         store=engine.store,
-        partitioner=engine.table.view.partitioner.fingerprint,
-        ring=lambda: engine.table.view.ring,
+        partitioner=engine.table.ring.partitioner.fingerprint,
+        ring=lambda: engine.table.ring.digest,
         reserve=settings.storage.reserve,
         **_series(settings, engine, turn),
     )

@@ -468,7 +468,7 @@ class AskVote(NodeCall):
 
     name, answer_form = b"vote", Vote
     cluster_map: bytes
-    ring: int
+    ring_digest: int
     """Without a cluster map, the voter must have this ring."""
     ballot: tuple[int, int]
     proposal: bytes
@@ -478,7 +478,7 @@ class Progress(Fields):
     """Answers `AskProgress`."""
 
     epoch: int
-    ring: int
+    ring_digest: int
     has_tokens: bool
     """Its configuration gives it tokens."""
     has_all_data: bool

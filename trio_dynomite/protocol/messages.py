@@ -149,7 +149,7 @@ class Report(Message):
     state: NodeState
     now_ms: int
     view_number: int
-    ring: int
+    ring_digest: int
     has_all_data: bool
     flags: int = 0
     """See `frames.Ability` and `frames.Condition`."""
@@ -208,7 +208,7 @@ class Hello(Message):
     state: NodeState
     now_ms: int
     view_number: int
-    ring: int
+    ring_digest: int
     has_all_data: bool
     member: bytes | None = None
     flags: int = 0
@@ -224,7 +224,7 @@ class Welcome(Message):
     state: NodeState
     now_ms: int
     view_number: int
-    ring: int
+    ring_digest: int
     has_all_data: bool
     flags: int = 0
     steady_ms: int | None = None
@@ -449,7 +449,7 @@ class Slots(Message):
     effects: Any
     view_number: int
     primaries: list[str]
-    ring: int
+    ring_digest: int
     unknown_until: bytes = b""
     """Only 0.3.0 sends it, and repeats it in `latecomers`."""
     named: tuple[NamedSlot, ...] = ()

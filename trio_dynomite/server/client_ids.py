@@ -33,13 +33,13 @@ class ClientIds:
     """Makes the ids of one node's clients."""
 
     engine: Engine
-    _view: object = None
+    _ring: object = None
     _number: int = 0
 
     def of(self, count: int) -> int:
         """Return the id of this node's connection number `count`."""
-        view, own = self.engine.table.view, self.engine.node.id
-        if view is not self._view:
-            self._view = view
-            self._number = node_numbers({own, *[node.id for node in view.nodes.values()]})[own]
+        ring, own = self.engine.table.ring, self.engine.node.id
+        if ring is not self._ring:
+            self._ring = ring
+            self._number = node_numbers({own, *[node.id for node in ring.nodes.values()]})[own]
         return count * _NUMBERS + self._number

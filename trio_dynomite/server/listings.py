@@ -96,7 +96,7 @@ class Listing:
             name
             for name, kind in kinds.items()
             if wanted in (None, kind.lower().encode())
-            and placed(engine.table.view.partitioner, engine.store.slot_of(name), [name], start, end)
+            and placed(engine.table.ring.partitioner, engine.store.slot_of(name), [name], start, end)
         ]
         return array([cursor, array(self._replaced(elements(page), present, pattern))])
 

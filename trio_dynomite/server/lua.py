@@ -133,7 +133,7 @@ def _why_not_here(engine: Engine, row: Row, args: list[bytes]) -> str | None:
     """Return why a script on this node's own copy must stop at a command."""
     if row.name not in LISTING:
         return may_touch(engine.router, row, args)
-    key = tagged_key(engine.table.view.partitioner, row, args)
+    key = tagged_key(engine.table.ring.partitioner, row, args)
     if (
         key is not None
         and (refusal := may_touch(engine.router, PROBE, [PROBE.name.encode(), key])) is not None

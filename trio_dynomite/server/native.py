@@ -59,7 +59,7 @@ if TYPE_CHECKING:
     from trio_dynomite.native.core import Core
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session
-    from trio_dynomite.topology.view import View
+    from trio_dynomite.topology.ring import Ring
 
 _NEVER_S = 1e9
 _LATE = 1 / 8
@@ -82,7 +82,7 @@ class NativeServer:
     """Called with an exception from a client's request. Its connection is closed, and the turn continues."""
     on_items: Callable[[bytes, int], None] = lambda verb, count: None
     """Counts requests of memcached's clients."""
-    _view: View | None = field(default=None, init=False)
+    _ring: Ring | None = field(default=None, init=False)
     """The ring whose routes the core knows."""
     _served: dict[Paced, Client] = field(factory=dict, init=False)
     """The clients that Python has served in this turn."""
@@ -263,8 +263,8 @@ class NativeServer:
 
     def _learn_ring(self) -> None:
         table = self.server.engine.table
-        if table.view is not self._view:
-            self._view = table.view
+        if table.ring is not self._ring:
+            self._ring = table.ring
             _set_ring(self.core, table, self.server.engine.sender)
             loans = self.server.engine.router.loans
             self.core.is_wide = loans is not None and loans.spanning.is_wide
@@ -363,9 +363,9 @@ def _set_ring(core: Core, table: RouteTable, sender: Sender) -> None:
             route.batch.effects.extend(written)
             route.note()
         natives.append(route.native)
-    bounds = table.view.bounds
+    bounds = table.ring.bounds
     numbers = [table.of_position(bound).number for bound in bounds]
-    core.placer.set_ring(Ring(table.view.partitioner, bounds, numbers), natives)
+    core.placer.set_ring(Ring(table.ring.partitioner, bounds, numbers), natives)
 
 
 def native_server(server: Server) -> NativeServer | None:

@@ -159,7 +159,7 @@ class Notifications:
     def _send_events(self) -> None:
         local, remote, self._unsent, self._unsent_remote = self._unsent, self._unsent_remote, [], []
         ways = b"".join([letter.encode() for letter in "KE" if letter in self.letters])
-        others = {*self.engine.roster.own.view.owning_datacenters} - {self.engine.node.datacenter}
+        others = {*self.engine.roster.own.ring.owning_datacenters} - {self.engine.node.datacenter}
         self.audience.send(KeyEvents(ways, local), only=lambda peer: peer.node.datacenter not in others)
         if remote and others:
             self.audience.send(KeyEvents(ways, remote), only=lambda peer: peer.node.datacenter in others)

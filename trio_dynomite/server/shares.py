@@ -56,7 +56,7 @@ class Shares:
     def look(self) -> None:
         """Note if the primaries have changed."""
         engine = self.engine
-        view = engine.own.view.ring, engine.own.view_number
+        view = engine.own.ring.digest, engine.own.view_number
         if view == self._view or not (engine.own.flags & Ability.SHARDS and self.has_slots):
             return
         self._view, routes = view, engine.table.routes
@@ -85,7 +85,7 @@ class Shares:
 
         Nodes of other datacenters name other primaries, and keys had better come twice than never."""
         table, roster = self.engine.table, self.engine.roster
-        if not self.has_slots or len({node.datacenter for node in table.view.nodes.values()}) > 1:
+        if not self.has_slots or len({node.datacenter for node in table.ring.nodes.values()}) > 1:
             return None
         followed = primaries_of_replicas(shards(table, roster), roster).get(self.engine.node.name)
         return None if followed is None else lambda route: self._primary(route) == followed.node.name

@@ -15,7 +15,7 @@ from trio_dynomite.coordinator.routing.levels import UNREACHABLE
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.topology.cluster_map import ClusterMap
-from trio_dynomite.topology.view import View
+from trio_dynomite.topology.ring import Ring
 
 
 @define(eq=False)
@@ -24,7 +24,7 @@ class Invariants:
 
     engine: Engine
     _data: ReplicaState = field(factory=ReplicaState)
-    _view: View | None = None
+    _ring: Ring | None = None
     _cluster_map: ClusterMap | None = None
     _latecomers: list[tuple[str, bytes]] = field(factory=list)
 
@@ -34,11 +34,11 @@ class Invariants:
         if not cluster.stored.is_read:
             return
         cluster_map = cluster.members.table.known_map.cluster_map
-        if own.data is not self._data or own.view is not self._view or cluster_map is not self._cluster_map:
+        if own.data is not self._data or own.ring is not self._ring or cluster_map is not self._cluster_map:
             self._check_replica_state()
             if cluster_map is not None:
                 self._check_map(cluster_map)
-            self._data, self._view, self._cluster_map = own.data, own.view, cluster_map
+            self._data, self._ring, self._cluster_map = own.data, own.ring, cluster_map
         if self.engine.store.disputed_until:
             self._check_latecomers()
         self._require(own.is_copying or not own.data.is_lagging, "replica_state.py: a lagging node says so")
@@ -54,7 +54,7 @@ class Invariants:
         own, data, data_ring = self.engine.own, self.engine.own.data, self.engine.cluster.data_ring
         if data_ring.ring is not None or own.state is NodeState.NORMAL:
             self._require(
-                data.missing == data_ring.missing_slots(own.view),
+                data.missing == data_ring.missing_slots(own.ring),
                 "replica_state.py: what the stored data lacks is missing",
             )
         self._require(
@@ -64,7 +64,7 @@ class Invariants:
             self._require(data.no_quorum, "replica_state.py: a recovering node counts for no quorum")
 
     def _check_map(self, cluster_map: ClusterMap) -> None:
-        before, nodes = self._cluster_map, self.engine.own.view.nodes
+        before, nodes = self._cluster_map, self.engine.own.ring.nodes
         self._require(
             before in (None, cluster_map) or (before and cluster_map.supersedes(before)),
             "moves/: no plan follows a later one",

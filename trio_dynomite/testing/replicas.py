@@ -53,7 +53,7 @@ def remember(node: SimNode, keys: list[bytes]) -> Callable[[], None]:
 
 def why_unsettled(nodes: Nodes) -> str:
     """What one of these nodes still has to do with the others; "" if all serve with one ring."""
-    if len({node.engine.table.view.ring for node in nodes.values()}) > 1:
+    if len({node.engine.table.ring.digest for node in nodes.values()}) > 1:
         return "the nodes have different rings"
     for name, node in nodes.items():
         engine = node.engine

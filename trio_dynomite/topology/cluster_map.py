@@ -18,8 +18,8 @@ from msgspec.structs import replace
 
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.model import Node
+from trio_dynomite.topology.datacenter_ring import Rack
 from trio_dynomite.topology.partitioner import SLOT_COUNT
-from trio_dynomite.topology.ring import Rack
 
 VOTERS_MAX = 5
 WEIGHT_MAX = 1000

@@ -1,93 +1,188 @@
-"""The ring of one datacenter: which node of each rack owns a position, and which rack has its primary.
+"""The cluster as one node sees it at one moment: which nodes own which part of the ring, in which order.
 
-Every rack holds one full copy, divided among its nodes by their tokens: a node owns the positions after the
-previous token of its rack, up to and including its own (Dynomite R2, T2). If all racks used the same order,
-the first rack would serve every write. So the ring is cut at every token of any rack, and each section into
-as many equal parts as there are racks, with the primary in a different rack for each part.
+A `Ring` never changes; a change of membership makes a new one with a higher generation. It depends only on
+the nodes and the partitioner, so nodes that know the same members agree on every placement. Each datacenter
+has its own racks and tokens (Dynomite T1), so the ranges are cut at the boundaries of all.
 """
 
 from bisect import bisect_left
-from collections.abc import Mapping, Sequence
-from itertools import pairwise
+from collections.abc import Iterable, Mapping
+from types import MappingProxyType
 
-from attrs import field, frozen
+import xxhash
+from attrs import evolve, field, frozen
+
+from trio_dynomite.model import Node, Replicas
+from trio_dynomite.topology.datacenter_ring import DatacenterRing, Rack
+from trio_dynomite.topology.partitioner import Partitioner
+
+
+@frozen(cache_hash=True)
+class Placement:
+    """The replicas of one part of the ring: for each datacenter, the owner in each rack in order.
+
+    The first one is the preferred primary of the datacenter.
+    """
+
+    replicas: Replicas
+    _by_datacenter: dict[str, tuple[str, ...]] = field(init=False, eq=False, repr=False)
+    all: tuple[str, ...] = field(init=False, eq=False, repr=False)
+
+    @_by_datacenter.default
+    def _index(self) -> dict[str, tuple[str, ...]]:
+        return dict(self.replicas)
+
+    def __attrs_post_init__(self) -> None:
+        names = tuple(name for _, names in self.replicas for name in names)
+        object.__setattr__(self, "all", names)
+
+    def in_datacenter(self, datacenter: str) -> tuple[str, ...]:
+        """Return the replicas in a datacenter, in order; none if it has no part in the ring."""
+        return self._by_datacenter.get(datacenter, ())
 
 
 @frozen
-class Rack:
-    """The sorted tokens of one rack, and the node of each."""
+class Range:
+    """The positions `first` to `last`, both included, which have the same placement."""
 
-    tokens: tuple[int, ...]
-    owners: tuple[str, ...]
-
-    @classmethod
-    def of(cls, rack: str, tokens_by_node: Mapping[str, Sequence[int]]) -> "Rack":
-        """Make the rack named `rack` of these nodes. Raises ValueError if two of its tokens are equal."""
-        pairs = sorted((token, name) for name, tokens in tokens_by_node.items() for token in tokens)
-        for (token, name), (following, other) in pairwise(pairs):
-            if token == following:
-                raise ValueError(
-                    f"rack {rack!r}: token {token} is given twice, by node {name!r} and by node {other!r}; "
-                    "the tokens of a rack must differ"
-                )
-        return cls(tuple(token for token, _ in pairs), tuple(name for _, name in pairs))
-
-    def owner(self, position: int) -> str:
-        """Return the node with the smallest token not below `position`, otherwise the first one."""
-        at = bisect_left(self.tokens, position)
-        return self.owners[at] if at < len(self.owners) else self.owners[0]
-
-
-@frozen
-class Stretch:
-    """The positions after the previous stretch up to and including `last`, with their replicas in order."""
-
+    first: int
     last: int
-    order: tuple[str, ...]
+    placement: Placement
+
+    @property
+    def size(self) -> int:
+        """The number of positions."""
+        return self.last - self.first + 1
 
 
 @frozen(kw_only=True)
 class Ring:
-    """The ring of one datacenter, as sections that cover it once, in order."""
+    """Some members, and the placement that follows from them. Use `Ring.of` to create one.
 
-    stretches: tuple[Stretch, ...]
-    bounds: tuple[int, ...] = field(init=False, eq=False, repr=False)
+    `ranges` are in order and cover the ring, 0 to `ring_size` - 1, exactly once. `bounds` has the last
+    position of each range, for bisection."""
+
+    generation: int
+    partitioner: Partitioner
+    nodes: Mapping[str, Node] = field(hash=False)
+    ranges: tuple[Range, ...]
+    bounds: list[int] = field(init=False, eq=False, repr=False)
+    digest: int = field(init=False, eq=False)
+    """The same number for equal rings. Values that depend on the ring are compared only if it is equal."""
 
     @bounds.default
-    def _bounds(self) -> tuple[int, ...]:
-        return tuple(stretch.last for stretch in self.stretches)
+    def _bounds(self) -> list[int]:
+        return [part.last for part in self.ranges]
+
+    @digest.default
+    def _digest(self) -> int:
+        placed = [(part.last, part.placement.replicas) for part in self.ranges]
+        return int(xxhash.xxh3_64_intdigest(repr((self.partitioner.fingerprint, placed)).encode())) >> 1
 
     @classmethod
-    def of(cls, racks: Sequence[Rack], ring_size: int, *, spread: bool = True) -> "Ring":
-        """Make the ring of these racks, sorted by name. Without `spread`, the first rack has all
-        primaries."""
-        ends = sorted({token for rack in racks for token in rack.tokens} | {ring_size - 1})
-        stretches: list[Stretch] = []
-        first = 0
-        for end in ends:
-            owners = tuple(rack.owner(end) for rack in racks)
-            stretches += _parts(first, end, owners) if spread else [Stretch(end, owners)]
-            first = end + 1
-        return cls(stretches=tuple(stretches))
+    def of(
+        cls, nodes: Iterable[Node], partitioner: Partitioner, generation: int = 0, *, spread: bool = True
+    ) -> "Ring":
+        """Make the ring of these nodes, in any order; without `spread`, one rack has all primaries.
 
-    def order_at(self, position: int) -> tuple[str, ...]:
-        """Return the owner in each rack, the preferred primary first."""
-        return self.stretches[bisect_left(self.bounds, position)].order
+        A node without tokens is a member that owns nothing. Raises ValueError if two nodes have the same
+        name, if a token is not on the ring or appears twice in a rack, or if no node has a token.
+        """
+        by_name = _by_name(nodes)
+        rings = _rings(by_name.values(), partitioner.ring_size, spread)
+        return cls(
+            generation=generation,
+            partitioner=partitioner,
+            nodes=MappingProxyType(by_name),
+            ranges=tuple(_ranges(rings)),
+        )
+
+    @property
+    def owning_datacenters(self) -> list[str]:
+        """The datacenters that have a part in the ring, and so a replica of every key."""
+        return [datacenter for datacenter, _ in self.ranges[0].placement.replicas]
+
+    def range_at(self, position: int) -> Range:
+        """Return the range that contains a position."""
+        return self.ranges[bisect_left(self.bounds, position)]
+
+    def placement_at(self, position: int) -> Placement:
+        """Return the replicas at a position."""
+        return self.range_at(position).placement
 
 
-def _parts(first: int, last: int, owners: tuple[str, ...]) -> list[Stretch]:
-    """Divide a section between tokens into one part for each rack.
+def owned_share(ring: Ring, datacenter: str) -> dict[str, float]:
+    """Return the fraction of the ring that each node of the datacenter has a replica of; 1.0 for a rack."""
+    owned = _no_positions(ring, datacenter)
+    for part in ring.ranges:
+        for name in part.placement.in_datacenter(datacenter):
+            owned[name] += part.size
+    return _fractions(owned, ring.partitioner.ring_size)
 
-    The end of the section decides which rack has the primary of its first part, not the number of sections
-    before it. So a new token changes the order only in the section that it cuts. Sections that are too short
-    to divide still spread the primaries over the racks.
-    """
-    racks = len(owners)
-    size = last + 1 - first
-    parts = []
-    for part in range(racks):
-        begin, end = first + size * part // racks, first + size * (part + 1) // racks
-        if begin < end:
-            lead = (last + part) % racks
-            parts.append(Stretch(end - 1, owners[lead:] + owners[:lead]))
-    return parts
+
+def primary_share(ring: Ring, datacenter: str) -> dict[str, float]:
+    """Return the fraction of the ring for which each node is the preferred primary; 1.0 for the
+    datacenter."""
+    primary = _no_positions(ring, datacenter)
+    for part in ring.ranges:
+        for name in part.placement.in_datacenter(datacenter)[:1]:
+            primary[name] += part.size
+    return _fractions(primary, ring.partitioner.ring_size)
+
+
+def _no_positions(ring: Ring, datacenter: str) -> dict[str, int]:
+    return {name: 0 for name, node in ring.nodes.items() if node.datacenter == datacenter}
+
+
+def _fractions(positions: dict[str, int], ring_size: int) -> dict[str, float]:
+    return {name: count / ring_size for name, count in positions.items()}
+
+
+def _by_name(nodes: Iterable[Node]) -> dict[str, Node]:
+    by_name: dict[str, Node] = {}
+    for node in sorted(nodes, key=lambda node: node.name):
+        if node.name in by_name:
+            raise ValueError(f"two nodes have the name {node.name!r}; every node of a cluster needs its own")
+        by_name[node.name] = node
+    return by_name
+
+
+def _rings(nodes: Iterable[Node], ring_size: int, spread: bool) -> dict[str, DatacenterRing]:
+    """Return the ring of each datacenter that owns anything, by name."""
+    tokens: dict[str, dict[str, dict[str, tuple[int, ...]]]] = {}
+    for node in nodes:
+        _check_tokens(node, ring_size)
+        if node.tokens:
+            tokens.setdefault(node.datacenter, {}).setdefault(node.rack, {})[node.name] = node.tokens
+    if not tokens:
+        raise ValueError("no node has a token, so nobody would own any key; give at least one node a token")
+    return {
+        datacenter: DatacenterRing.of(
+            [Rack.of(rack, racks[rack]) for rack in sorted(racks)], ring_size, spread=spread
+        )
+        for datacenter, racks in sorted(tokens.items())
+    }
+
+
+def _check_tokens(node: Node, ring_size: int) -> None:
+    for token in node.tokens:
+        if not 0 <= token < ring_size:
+            raise ValueError(
+                f"node {node.name!r}: token {token} is not on the ring; it must be 0 to {ring_size - 1}"
+            )
+
+
+def _ranges(rings: Mapping[str, DatacenterRing]) -> list[Range]:
+    """Combine the rings of all datacenters; neighbouring ranges with the same placement become one."""
+    known: dict[Replicas, Placement] = {}
+    ranges: list[Range] = []
+    first = 0
+    for last in sorted({bound for ring in rings.values() for bound in ring.bounds}):
+        replicas = tuple((datacenter, ring.order_at(last)) for datacenter, ring in rings.items())
+        placement = known.setdefault(replicas, Placement(replicas))
+        if ranges and ranges[-1].placement is placement:
+            ranges[-1] = evolve(ranges[-1], last=last)
+        else:
+            ranges.append(Range(first, last, placement))
+        first = last + 1
+    return ranges

@@ -104,7 +104,7 @@ def test_write_that_only_a_missing_replica_has_acknowledged_is_not_rolled_back(
     simulation.run_for(4.0)
     change(cluster)
     if "d" in simulation.nodes:  # one voter of three gives it no slots, so the doubt ends in the former ring
-        assert not simulation.nodes[second].engine.own.view.nodes["d"].tokens
+        assert not simulation.nodes[second].engine.own.ring.nodes["d"].tokens
     cluster.heal()
     simulation.run_for(4.0)
     if third in simulation.nodes:
@@ -175,4 +175,4 @@ def test_a_replaced_primary_does_not_count_again_in_a_new_ring() -> None:
     for _ in range(100):
         simulation.run_for(0.002)
         assert not engine.receiver.counts(token, effects)
-    assert "d" in engine.table.view.nodes
+    assert "d" in engine.table.ring.nodes

@@ -146,7 +146,7 @@ def test_gossip_of_another_rack_takes_no_share_away():
     cluster.wait(5)
 
     assert map_of(cluster) == cluster_map
-    assert node.engine.own.view.nodes["c1"].rack == "c"
+    assert node.engine.own.ring.nodes["c1"].rack == "c"
 
 
 def test_a_stored_map_rules_out_another_rack():

@@ -147,8 +147,8 @@ def report_view(cluster: Cluster, view_number: int, accepts: Accepts) -> None:
     """All peers, which were read in their view 5, report another one."""
     engine = cluster.engine
     for peer in engine.roster.peers.values():
-        peer.token, peer.ring = 5, engine.own.view.ring
-        report = Report(NodeState.NORMAL, EPOCH_MS, view_number, peer.ring, has_all_data=True)
+        peer.token, peer.ring_digest = 5, engine.own.ring.digest
+        report = Report(NodeState.NORMAL, EPOCH_MS, view_number, peer.ring_digest, has_all_data=True)
         engine.cluster.heartbeats.hear(peer, report, accepts)
 
 

@@ -21,7 +21,7 @@ def test_parts_of_a_keyspace_walk_cover_the_ring_once(partitioner: str, start: i
     engine = Simulation(layout([2, 1, 2], partitioner=partitioner), 1).nodes["d1r1n1"]
     engine.start()
     table = engine.engine.table
-    ring_size = table.view.partitioner.ring_size
+    ring_size = table.ring.partitioner.ring_size
     at = start
     for stretch in stretches(engine.engine.table, slots_max, start):
         assert stretch.first == at

@@ -14,7 +14,7 @@ def test_native_core_gets_the_routes_of_a_new_ring_in_the_same_loop_iteration() 
     first = list(engine.table.routes)
     newcomer = evolve(engine.node, name="n3", peer_port=13, tokens=(8191,))
 
-    subject.hub.turn(lambda: engine.adoption.adopt([*engine.table.view.nodes.values(), newcomer]))
+    subject.hub.turn(lambda: engine.adoption.adopt([*engine.table.ring.nodes.values(), newcomer]))
     subject.hub.turn(lambda: None)
 
     routes = engine.table.routes

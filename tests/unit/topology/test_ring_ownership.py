@@ -2,7 +2,7 @@
 
 import pytest
 
-from trio_dynomite.topology.ring import Rack, Ring
+from trio_dynomite.topology.datacenter_ring import DatacenterRing, Rack
 
 RACK = Rack.of("r1", {"n0": (0,), "n1": (1431655765,), "n2": (2863311530,)})
 
@@ -40,13 +40,13 @@ def test_a_token_given_twice_in_a_rack_is_refused_with_both_nodes() -> None:
 
 def test_primaries_are_spread_equally_and_replicas_rotate() -> None:
     racks = [Rack.of(name, {name: (299,)}) for name in ("x", "y", "z")]
-    stretches = Ring.of(racks, 300).stretches
+    stretches = DatacenterRing.of(racks, 300).stretches
     assert [stretch.last for stretch in stretches] == [99, 199, 299]
     assert sorted(stretch.order for stretch in stretches) == [tuple("xyz"), tuple("yzx"), tuple("zxy")]
 
 
 def test_racks_with_different_tokens_are_cut_at_the_tokens_of_both() -> None:
-    ring = Ring.of(
+    ring = DatacenterRing.of(
         [Rack.of("x", {"x1": (99,), "x2": (199,)}), Rack.of("y", {"y1": (149,), "y2": (199,)})], 200
     )
     assert {frozenset(ring.order_at(p)) for p in range(100)} == {frozenset({"x1", "y1"})}
@@ -56,5 +56,5 @@ def test_racks_with_different_tokens_are_cut_at_the_tokens_of_both() -> None:
 
 def test_primaries_are_spread_evenly_even_over_ranges_of_one_position() -> None:
     racks = [Rack.of(name, {name: tuple(range(12))}) for name in ("x", "y", "z")]
-    leads = [Ring.of(racks, 12).order_at(position)[0] for position in range(12)]
+    leads = [DatacenterRing.of(racks, 12).order_at(position)[0] for position in range(12)]
     assert {name: leads.count(name) for name in "xyz"} == {"x": 4, "y": 4, "z": 4}

@@ -52,15 +52,15 @@ def run(options: argparse.Namespace) -> int:
 
 def check(settings: Settings) -> int:
     """Print the ring and the owners of its parts. The configuration is valid if this function is called."""
-    from trio_dynomite.topology import describe, partitioner, planner, view
+    from trio_dynomite.topology import describe, partitioner, planner, ring
 
-    ring = partitioner.make(settings.cluster.partitioner, settings.cluster.hash_tag)
+    chosen = partitioner.make(settings.cluster.partitioner, settings.cluster.hash_tag)
     print(f"cluster {settings.cluster.name}: the configuration is right\n")
     nodes = list(settings.members)
     if not all([node.tokens for node in settings.members]):
         nodes = planner.with_even_shares(nodes, {node.name: node.weight for node in settings.nodes})
         print("The planner divides the racks. A new cluster gets shares like these:\n")
-    described = describe.describe(view.View.of(nodes, ring, spread=settings.cluster.spreads))
+    described = describe.describe(ring.Ring.of(nodes, chosen, spread=settings.cluster.spreads))
     print(described, end="")
     if settings.cluster.seeds is not None and "\nwarning: " in described:
         print("This counts only the nodes of the file. If others have joined, add them to [[nodes]].")

@@ -37,7 +37,7 @@ from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.store import OUTDATED, Store
 from trio_dynomite.topology import partitioner
 from trio_dynomite.topology.divided import holds, part_ends
-from trio_dynomite.topology.view import View
+from trio_dynomite.topology.ring import Ring
 
 _DEPTH = 2
 """`rocksdb.backup_path` has a directory for each node, and that has one for each backup."""
@@ -52,7 +52,7 @@ class _Backup:
     """As `cluster/identity.py` stores it."""
     slots: set[int] | None
     """The slots that it has completely; None: an older version has made it, which stored no ring."""
-    ring: View | None
+    ring: Ring | None
     is_apart: bool = False
     """Its node had not met the cluster of the other backups. It may have been wiped."""
 
@@ -111,7 +111,7 @@ def _opened(path: Path, stack: ExitStack) -> _Backup:
     if holdings is None or "ring" not in holdings:  # as `cluster/recovery/data_ring.py` stores them
         return _Backup(path, store, fingerprint, identity, None if holdings is None else set(), None)
     nodes = [decode_member(packed).node for packed in holdings["ring"]]
-    ring = View.of(nodes, partitioner.make(*fingerprint.split("/", 1)))
+    ring = Ring.of(nodes, partitioner.make(*fingerprint.split("/", 1)))
     return _Backup(path, store, fingerprint, identity, _held(ring, holdings["owner"]), ring)
 
 
@@ -127,7 +127,7 @@ def _with_apart(backups: list[_Backup]) -> list[_Backup]:
     return [evolve(one, is_apart=one.ring is not None and is_apart(one.identity)) for one in backups]
 
 
-def _held(ring: View, owner: str) -> set[int]:
+def _held(ring: Ring, owner: str) -> set[int]:
     parts = [part for part in ring.ranges if owner in part.placement.all]
     slot_of = ring.partitioner.slot_of_position
     return {slot for part in parts for slot in range(slot_of(part.first), slot_of(part.last) + 1)}

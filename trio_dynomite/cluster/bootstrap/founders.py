@@ -64,7 +64,7 @@ class ClusterId:
         here[self.roster.node.name] = self.identity.data
         if members.table.has_seeds:  # there is no list of all nodes: all known ones must be connected
             return list(here.values()) if members.discovery.seeds.are_among(here) else []
-        owners = {name for name, node in roster.own.view.nodes.items() if node.tokens}
+        owners = {name for name, node in roster.own.ring.nodes.items() if node.tokens}
         electors = owners.intersection(self.identity.durable_nodes) or owners
         voices = [data for name, data in here.items() if name in electors]
         return (

@@ -65,7 +65,7 @@ class InitialSync:
     def ring_changed(self, held: set[int], *, has_new_replicas: bool) -> None:
         """Begin for a new ring. `held` are the slots that this node had before."""
         roster, own = self.roster, self.roster.own
-        slots, missing = roster.replica.own_slots(), self.data_ring.missing_slots(own.view)
+        slots, missing = roster.replica.own_slots(), self.data_ring.missing_slots(own.ring)
         if slots != held or has_new_replicas or not own.has_all_data:
             is_serving = roster.has_served and roster.store.capabilities.is_scannable
             own.data = own.data.ring_changed(missing, slots - held, is_serving=is_serving)
@@ -132,13 +132,13 @@ class InitialSync:
     def _finish(self) -> None:
         roster, own, data_ring = self.roster, self.roster.own, self.data_ring
         own.data, self.waits_for = own.data.completed(), ""
-        missing, before = data_ring.missing(own.view), data_ring.ring
+        missing, before = data_ring.missing(own.ring), data_ring.ring
         is_guess = self.identity.is_durable and self.quorum_check.is_unsure_of_ring()
         began_ms = self.runs.since_ms if before is None and not roster.settings.accepts_loss else 0
         self.losses.begin_serving(self.sources, missing)
         if not roster.has_served:
             self.partitions.note_minority()
-        data_ring.complete(own.view, is_guess=is_guess, began_ms=began_ms)
+        data_ring.complete(own.ring, is_guess=is_guess, began_ms=began_ms)
         self.sources.complete()
         self.quorum_check.check()
         self.keep()

@@ -35,7 +35,7 @@ class Obstacles:
     def why_wait(self) -> str:
         """Why this node must not serve a range that its data lacks; "" if it has read enough nodes."""
         missing = (
-            self.data_ring.missing(self.roster.own.view)
+            self.data_ring.missing(self.roster.own.ring)
             if self.roster.store.capabilities.is_scannable
             else []
         )
@@ -117,7 +117,7 @@ class Obstacles:
 
     def _was_swapped(self) -> bool:
         """Whether records of this node's former ranges have arrived. One is enough: a range can be empty."""
-        parts = [part for part in self.data_ring.missing(self.roster.own.view) if part.guessed]
+        parts = [part for part in self.data_ring.missing(self.roster.own.ring) if part.guessed]
         return any(len(self.roster.store.records[slot]) for part in parts for slot in part.slots)
 
     def _why_moved(self, formers: list[str]) -> str:

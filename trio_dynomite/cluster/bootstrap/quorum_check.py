@@ -20,7 +20,7 @@ from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.recovery.unsaved import Unsaved
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.topology.cluster_map import FORMER
-from trio_dynomite.topology.view import View
+from trio_dynomite.topology.ring import Ring
 
 
 @define(eq=False)
@@ -88,7 +88,7 @@ class QuorumCheck:
         table, cluster_map = self.members.table, self.members.table.known_map.cluster_map
         if cluster_map is None or all([share.former == share.tokens for share in cluster_map.shares]):
             return set()
-        former = View.of(table.known_map.nodes(table.known, FORMER), self.roster.own.view.partitioner)
+        former = Ring.of(table.known_map.nodes(table.known, FORMER), self.roster.own.ring.partitioner)
         return {part.placement.in_datacenter(self.roster.node.datacenter) for part in former.ranges}
 
     def _are_most_recovering(self, names: tuple[str, ...]) -> bool:
@@ -125,7 +125,7 @@ class QuorumCheck:
 
     def _may_lack_owners(self) -> bool:
         """Like `Discovery.may_lack_others`, also if no owner, or node that will be one, confirms its ring."""
-        members, nodes = self.members, self.roster.own.view.nodes
+        members, nodes = self.members, self.roster.own.ring.nodes
         if members.discovery.may_lack_others:
             return True
         if not (
@@ -157,5 +157,8 @@ class QuorumCheck:
     def _do_all_agree(self) -> bool:
         """Whether no peer can know a later ring."""
         return all(
-            [peer.is_up and peer.ring == self.roster.own.view.ring for peer in self.roster.peers.values()]
+            [
+                peer.is_up and peer.ring_digest == self.roster.own.ring.digest
+                for peer in self.roster.peers.values()
+            ]
         )

@@ -84,15 +84,15 @@ class StoredState:
         identity.is_upgraded = legacy.is_upgraded(kept, store)
 
     def _read_ranges(self, stored: dict[str, Any]) -> None:
-        own, store, view = self.roster.own, self.roster.store, self.members.stored.presumed_ring
-        self.data_ring.recall(stored, store, view)
+        own, store, ring = self.roster.own, self.roster.store, self.members.stored.presumed_ring
+        self.data_ring.recall(stored, store, ring)
         if not stored:
-            legacy.presume_ranges(self.sources, store, view)
+            legacy.presume_ranges(self.sources, store, ring)
         expects_data = self.identity.is_durable or is_beside_disks(store.start.members)
         self.sources.recall(stored, has_lost_data=store.start.has_lost_data, expects_data=expects_data)
         if self.sources.is_emptied and store.last_members:
-            self.data_ring.remember(store.last_members, self.roster.settings.cluster, own.view)
-        own.data = own.data.lacking(self.data_ring.missing_slots(own.view))
+            self.data_ring.remember(store.last_members, self.roster.settings.cluster, own.ring)
+        own.data = own.data.lacking(self.data_ring.missing_slots(own.ring))
         if store.start.may_lack_writes or stored.get("is_behind"):
             own.data = own.data.lost_writes()
 

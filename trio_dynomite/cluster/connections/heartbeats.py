@@ -72,7 +72,7 @@ class Heartbeats:
         """Process a peer's report: its state, clock, view number, ring, and whether it is synced.
 
         `asked_s` is when this node asked for the report, if it did."""
-        state, ring, has_all_data = report.state, report.ring, report.has_all_data
+        state, ring_digest, has_all_data = report.state, report.ring_digest, report.has_all_data
         if not report.flags & _NO_NEED:
             self.roster.neighbours.wake(peer)
         self.timekeeper.hear(peer, report, asked_s)
@@ -86,10 +86,10 @@ class Heartbeats:
             self.roster.coordinator.failover.routes_changed(peer)
         if (peer.synced or peer.unchanged) and peer.token != report.view_number:
             self.roster.disagree(peer, [number for number, since in accepts if since <= peer.token])
-        has_moved = peer.ring != ring or peer.rank != rank
-        if peer.ring != ring:
+        has_moved = peer.ring_digest != ring_digest or peer.rank != rank
+        if peer.ring_digest != ring_digest:
             self.roster.coordinator.sender.send_all()  # under the agreement that they were made under
-            peer.ring = ring
+            peer.ring_digest = ring_digest
             self.roster.compare_rings(peer)
             self.ring_differs(peer)
         if peer.state != state or peer.has_all_data is not has_all_data:

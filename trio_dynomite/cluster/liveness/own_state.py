@@ -8,8 +8,8 @@ from trio_dynomite.cluster.replica_state import RangeState, ReplicaState
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import BASELINE, Condition
 from trio_dynomite.protocol.messages import Report
+from trio_dynomite.topology.ring import Ring
 from trio_dynomite.topology.spans import Spans, common, union
-from trio_dynomite.topology.view import View
 from trio_dynomite.turn import Turn
 
 
@@ -17,7 +17,7 @@ from trio_dynomite.turn import Turn
 class OwnState:
     """What `Peer` is for other nodes."""
 
-    view: View
+    ring: Ring
     """The ring that this node uses."""
     state: NodeState = NodeState.INIT
     state_ms: int = 0
@@ -48,7 +48,7 @@ class OwnState:
         return not self._missing_slots(spans)
 
     def _missing_slots(self, spans: Spans) -> Spans:
-        slot_of, missing = self.view.partitioner.slot_of_position, self.data.missing
+        slot_of, missing = self.ring.partitioner.slot_of_position, self.data.missing
         return missing and common(missing, union([(slot_of(first), slot_of(last)) for first, last in spans]))
 
     @property
@@ -58,7 +58,7 @@ class OwnState:
 
     def report(self, turn: Turn) -> Report:
         """Return what every heartbeat has."""
-        report = Report(self.state, turn.now_ms, self.view_number, self.view.ring, self.has_all_data)
+        report = Report(self.state, turn.now_ms, self.view_number, self.ring.digest, self.has_all_data)
         report.flags, report.steady_ms = self.flags | self.rank, int(turn.steady_ms)
         if self.data.no_quorum:
             report.flags |= int(Condition.NO_QUORUM)

@@ -96,7 +96,7 @@ class Peer(Contact):
     """How far its wall clock is ahead of this node's, by its last report."""
     round_trip_s: float = inf
     """The time of its quickest answer to a ping."""
-    ring: int = 0
+    ring_digest: int = 0
     """The digest of its ring."""
     has_same_ring: bool = True
     """It has the same ring as this node, so route and view numbers mean the same to both."""

@@ -161,5 +161,5 @@ class Admission:
         running = [
             peer.name for peer in self.roster.peers.values() if peer.is_up and peer.name != call.member
         ]
-        self.sources.give_up(call.member, [self.table.own.name, *running], self.roster.own.view)
+        self.sources.give_up(call.member, [self.table.own.name, *running], self.roster.own.ring)
         return 1

@@ -14,7 +14,7 @@ from trio_dynomite.membership.member import Member, Status
 from trio_dynomite.membership.ring import is_on_ring
 from trio_dynomite.membership.stored import decode_members, map_of_other_cluster
 from trio_dynomite.topology.cluster_map import ClusterMap
-from trio_dynomite.topology.view import View
+from trio_dynomite.topology.ring import Ring
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.settings import RosterSettings
@@ -52,7 +52,7 @@ class LastRing:
         """Whether a file without seeds gives this node other slots than its data has."""
         if self.has_seeds:
             return False
-        ring = View.of(self.listed.values(), self.partitioner)
+        ring = Ring.of(self.listed.values(), self.partitioner)
         return has_other_slots(self.identity.get("holdings", {}), self.me.name, ring)
 
     def ring(self) -> list[Member]:

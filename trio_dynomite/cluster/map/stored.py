@@ -19,7 +19,7 @@ from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member, Status
 from trio_dynomite.membership.ring import is_on_ring, why_not_beside
 from trio_dynomite.membership.stored import decode_members, encode_members, is_beside_disks
-from trio_dynomite.topology.view import View
+from trio_dynomite.topology.ring import Ring
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.map.founding import Founding
@@ -47,7 +47,7 @@ class StoredMembers:
     @property
     def last_ring(self) -> LastRing:
         """What the last run has stored."""
-        roster, partitioner = self.roster, self.roster.own.view.partitioner
+        roster, partitioner = self.roster, self.roster.own.ring.partitioner
         return LastRing(
             roster.store,
             roster.settings,
@@ -105,9 +105,9 @@ class StoredMembers:
         table.use_ring(stored if table.known_map.cluster_map is not None else self.last_ring.ring())
 
     @property
-    def presumed_ring(self) -> View:
+    def presumed_ring(self) -> Ring:
         """The ring of data that names none."""
-        return self.table.old.presumed_ring(self.roster.own.view, self.roster.settings.without_seeds)
+        return self.table.old.presumed_ring(self.roster.own.ring, self.roster.settings.without_seeds)
 
     @property
     def was_alone(self) -> bool:

@@ -98,7 +98,7 @@ class MemberTable:
     @property
     def ring_size(self) -> int:
         """The number of positions on the ring."""
-        return self.roster.own.view.partitioner.ring_size
+        return self.roster.own.ring.partitioner.ring_size
 
     def state_of(self, member: Member) -> NodeState:
         """A member's state: as it reported to this node, or as others say."""
@@ -128,7 +128,7 @@ class MemberTable:
         if self._digest is None or self._digest[0] != self.known_map.packed:
             members = sorted([(member.name, *member.precedence) for member in self.known.values()])
             if not self.has_seeds:  # the files differ during an edit
-                members = [("", 0 if self.known_map.cluster_map else self.roster.own.view.ring, 0)]
+                members = [("", 0 if self.known_map.cluster_map else self.roster.own.ring.digest, 0)]
             # These can become owners without a new version.
             unsure = sorted([one.name for one in self.known.values() if one.pending and not one.incarnation])
             text = repr(members) + "".join(unsure)
@@ -153,7 +153,7 @@ class MemberTable:
             settings.spreads if cluster_map is None else cluster_map.spreads,
         )
         if spread != settings.spreads or {node.name: node for node in nodes} != dict(
-            self.roster.own.view.nodes
+            self.roster.own.ring.nodes
         ):
             self.adopt(nodes)
             self._digest = None
@@ -229,7 +229,7 @@ class MemberTable:
         """Whether nothing but the file tells this node of the ring."""
         if self.known_map.cluster_map is not None or self.data_ring.ring is not None:
             return False
-        return digest_of(self.roster.own.view.nodes.values()) == digest_of(self.listed.values())
+        return digest_of(self.roster.own.ring.nodes.values()) == digest_of(self.listed.values())
 
     def note_durability(self, told: Iterable[Member]) -> None:
         """Without seeds, note who keeps its data. Engines change, and this node's file may not know."""

@@ -20,26 +20,26 @@ from trio_dynomite.membership.member import Member, decode_member, encode_member
 from trio_dynomite.membership.ring import is_on_ring, nodes_of
 from trio_dynomite.membership.stored import decode_members, decode_stored
 from trio_dynomite.model import FormerRange, Node
+from trio_dynomite.topology.ring import Placement, Ring
 from trio_dynomite.topology.spans import Spans, union, without
-from trio_dynomite.topology.view import Placement, View
 
 if TYPE_CHECKING:
     from trio_dynomite.storage.store import Store
 
 
-def ranges_of(view: View) -> tuple[FormerRange, ...]:
+def ranges_of(ring: Ring) -> tuple[FormerRange, ...]:
     """The ranges of a ring."""
-    slot_of = view.partitioner.slot_of_position
-    return tuple([(slot_of(one.first), slot_of(one.last), one.placement.replicas) for one in view.ranges])
+    slot_of = ring.partitioner.slot_of_position
+    return tuple([(slot_of(one.first), slot_of(one.last), one.placement.replicas) for one in ring.ranges])
 
 
-def has_other_slots(stored: Mapping[str, Any], name: str, view: View) -> bool:
+def has_other_slots(stored: Mapping[str, Any], name: str, ring: Ring) -> bool:
     """Whether a ring gives a node other slots than those of a stored `DataRing`."""
-    return "ring" in stored and _slots_of(stored["owner"], _ring_of(stored, view)) != _slots_of(name, view)
+    return "ring" in stored and _slots_of(stored["owner"], _ring_of(stored, ring)) != _slots_of(name, ring)
 
 
-def _slots_of(name: str, view: View) -> Spans:
-    return union([(slots[0], slots[-1]) for slots, names in _holders(ranges_of(view)) if name in names])
+def _slots_of(name: str, ring: Ring) -> Spans:
+    return union([(slots[0], slots[-1]) for slots, names in _holders(ranges_of(ring)) if name in names])
 
 
 def members_of(stored: Mapping[str, Any]) -> list[Member]:
@@ -47,8 +47,8 @@ def members_of(stored: Mapping[str, Any]) -> list[Member]:
     return list(map(decode_member, stored.get("ring", ())))
 
 
-def _ring_of(stored: Mapping[str, Any], view: View) -> View:
-    return View.of([member.node for member in members_of(stored)], view.partitioner)
+def _ring_of(stored: Mapping[str, Any], ring: Ring) -> Ring:
+    return Ring.of([member.node for member in members_of(stored)], ring.partitioner)
 
 
 def _holders(ranges: Iterable[FormerRange]) -> Iterator[tuple[range, frozenset[str]]]:
@@ -77,11 +77,11 @@ class DataRing:
     me: str
     owner: str = ""
     """The node whose ranges in `ring` the data has."""
-    ring: View | None = None
+    ring: Ring | None = None
     """None: the data has no range completely."""
     held: Spans = ()
     """The slots that the data has completely: those of `ring`, and former ones until they are handed over."""
-    former_ring: View | None = None
+    former_ring: Ring | None = None
     """`ring` at the start."""
     began_ms: int = 0
     """`Runs.since_ms` when the node began to serve without a ring, until it has met all others."""
@@ -93,7 +93,7 @@ class DataRing:
     """The number of the last initial sync that the data has."""
     saved_syncs: int = 0
     """That of the last one whose new slots have reached the disk. It is stored beside the data."""
-    _missing: tuple[View, list[Missing]] | None = None
+    _missing: tuple[Ring, list[Missing]] | None = None
 
     @property
     def former_nodes(self) -> Mapping[str, Node]:
@@ -102,29 +102,29 @@ class DataRing:
 
     # The start
 
-    def recall(self, stored: Mapping[str, Any], store: Store, view: View) -> None:
+    def recall(self, stored: Mapping[str, Any], store: Store, ring: Ring) -> None:
         """Read what `stored` has returned."""
         self.syncs, self.saved_syncs = stored.get("syncs", 0), decode_stored(store.last_members).saved_syncs
         if "ring" in stored and not store.is_superseded:
-            self.owner, self.ring, self._missing = stored["owner"], _ring_of(stored, view), None
+            self.owner, self.ring, self._missing = stored["owner"], _ring_of(stored, ring), None
             self.former_ring, self.is_guess = self.ring, stored.get("is_guess", False)
             self.began_ms = stored.get("began_ms", 0)
             self.may_predate_moves = store.start.may_lack_writes or stored.get("may_predate_moves", False)
             self.may_predate_moves |= self.owner == self.me and self.syncs < self.saved_syncs
             self.held = union(stored.get("held", _slots_of(self.owner, self.ring)))
 
-    def remember(self, last_members: bytes, cluster: str, view: View) -> None:
+    def remember(self, last_members: bytes, cluster: str, ring: Ring) -> None:
         """Note the ring of data that was lost, unless it had a cluster map."""
         owner, members, cluster_map = decode_members(last_members, cluster)
         if (
             cluster_map
             or owner != self.me
-            or not all([is_on_ring(m, view.partitioner.ring_size) for m in members])
+            or not all([is_on_ring(m, ring.partitioner.ring_size) for m in members])
         ):
             return
         nodes = nodes_of(members)
         if any([node.tokens for node in nodes]):
-            self.former_ring = View.of(nodes, view.partitioner)
+            self.former_ring = Ring.of(nodes, ring.partitioner)
 
     def stored(self) -> dict[str, Any]:
         """What must outlive this run."""
@@ -155,12 +155,12 @@ class DataRing:
 
     # Copying
 
-    def complete(self, view: View, *, is_guess: bool = False, began_ms: int = 0) -> None:
-        """Note that the data has all of this node's ranges in `view`. The keywords are as the fields."""
+    def complete(self, ring: Ring, *, is_guess: bool = False, began_ms: int = 0) -> None:
+        """Note that the data has all of this node's ranges in `ring`. The keywords are as the fields."""
         self.is_guess, self.began_ms = self.is_guess or is_guess, began_ms or self.began_ms
         self.syncs = max(self.syncs, self.saved_syncs) + 1
-        self.owner, self.ring, self._missing = self.me, view, None
-        self.held = union(self.held + _slots_of(self.me, view))
+        self.owner, self.ring, self._missing = self.me, ring, None
+        self.held = union(self.held + _slots_of(self.me, ring))
 
     def note_saved(self, syncs: int) -> None:
         """Note that the slots of this initial sync have reached the disk."""
@@ -178,28 +178,28 @@ class DataRing:
 
     # What is missing
 
-    def missing(self, view: View) -> list[Missing]:
-        """The parts of this node's ranges in `view` that the data lacks."""
-        if self._missing is None or self._missing[0] is not view:
-            self._missing = view, list(self._find_missing(view))
+    def missing(self, ring: Ring) -> list[Missing]:
+        """The parts of this node's ranges in `ring` that the data lacks."""
+        if self._missing is None or self._missing[0] is not ring:
+            self._missing = ring, list(self._find_missing(ring))
         return self._missing[1]
 
-    def missing_slots(self, view: View) -> Spans:
+    def missing_slots(self, ring: Ring) -> Spans:
         """As `ReplicaState.missing`."""
         if self.ring is None:
             return ALL_SLOTS
-        return union([(part.slots[0], part.slots[-1]) for part in self.missing(view)])
+        return union([(part.slots[0], part.slots[-1]) for part in self.missing(ring)])
 
-    def slots_only_of(self, name: str, running: Collection[str], view: View) -> Spans:
-        """The slots that a member has in `view`, or had in the data's ring, without any running node."""
-        holders = _holders(ranges_of(view) + ranges_of(self.ring or view))
+    def slots_only_of(self, name: str, running: Collection[str], ring: Ring) -> Spans:
+        """The slots that a member has in `ring`, or had in the data's ring, without any running node."""
+        holders = _holders(ranges_of(ring) + ranges_of(self.ring or ring))
         return union(
             [(slots[0], slots[-1]) for slots, names in holders if name in names and names.isdisjoint(running)]
         )
 
-    def _find_missing(self, view: View) -> Iterator[Missing]:
-        slot_of, former = view.partitioner.slot_of_position, self.ring
-        for part in view.ranges:
+    def _find_missing(self, ring: Ring) -> Iterator[Missing]:
+        slot_of, former = ring.partitioner.slot_of_position, self.ring
+        for part in ring.ranges:
             if self.me not in part.placement.all:
                 continue
             replicas = frozenset(part.placement.all) - {self.me}

@@ -105,18 +105,18 @@ class Horizon:
             return False
         if not (is_partial(cutoff) or self.may_have_missed(cutoff)):
             return False
-        view = self.roster.own.view
-        return any([holds(view, self.roster.node.name, end) for end in part_ends([view], slot)])
+        ring = self.roster.own.ring
+        return any([holds(ring, self.roster.node.name, end) for end in part_ends([ring], slot)])
 
     def _proves_deletion(self, key: bytes, cutoff: int) -> bool:
         """Whether an unknown key may be sent as deleted at its slot's cutoff.
 
         An unread latecomer may have it. And a hint can outlast the handoff of its key."""
-        view = self.roster.own.view
+        ring = self.roster.own.ring
         late = (name for name, until in self._until.items() if cutoff <= until)
         if not is_partial(cutoff) and any(map(self._is_unread, late)):
             return False
-        return holds(view, self.roster.node.name, view.partitioner.position(key))
+        return holds(ring, self.roster.node.name, ring.partitioner.position(key))
 
     def _is_unread(self, name: str) -> bool:
         peer = self.roster.peers.get(name)
@@ -148,7 +148,7 @@ class Horizon:
         It would drop them for a cutoff from after it was met. A learner has only copies."""
         until, cutoffs = self.late_until(peer.name), self.roster.store.cutoffs
         is_away = not (peer.is_serving or (peer.is_asleep and peer.is_up))
-        ranges = self.roster.own.view.ranges
+        ranges = self.roster.own.ring.ranges
         if not (until and is_away and any(peer.name in part.placement.all for part in ranges)):
             return set()
         return {slot for slot in slots if cutoffs[slot] <= until}
@@ -281,7 +281,7 @@ class PeerHorizon:
         is_old = (store.is_restored and not self.peer.was_learned) or slot in self.roster.own.data.stale
         is_old |= self.is_outdated or self.horizon.may_have_missed(cutoff)
         # It may have got outdated copies from the holder of another part.
-        is_old |= not self.roster.own.has_all_data and is_divided(self.roster.own.view, slot)
+        is_old |= not self.roster.own.has_all_data and is_divided(self.roster.own.ring, slot)
         late_until = self.horizon.late_until(self.roster.node.name)
         return cutoff > max(store.cutoffs[slot], late_until) and (is_old or is_partial(cutoff))
 

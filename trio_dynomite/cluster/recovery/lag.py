@@ -32,7 +32,9 @@ class Lag:
     def heard(self, peer: Peer, report: Report) -> None:
         """Begin to lag if this peer has served while this node was away. Called before a lease is renewed."""
         own = self.roster.own
-        do_both_serve = own.state is report.state is NodeState.NORMAL and report.ring == own.view.ring
+        do_both_serve = (
+            own.state is report.state is NodeState.NORMAL and report.ring_digest == own.ring.digest
+        )
         if do_both_serve and self._is_silent(peer) and self._was_away(peer):
             own.data = own.data.returned()
             self.roster.set_handicap(own.handicap, is_copying=True)

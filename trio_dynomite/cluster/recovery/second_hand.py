@@ -12,10 +12,10 @@ from trio_dynomite.cluster.replication.replica import Replica
 from trio_dynomite.data.effect import FIELDS, Flat, selected
 from trio_dynomite.data.stamp import is_partial
 from trio_dynomite.topology.divided import holds, is_divided, is_second_hand, part_ends
-from trio_dynomite.topology.view import View
+from trio_dynomite.topology.ring import Ring
 
 
-def first_hand(effects: Flat, ring: View, is_copy: Callable[[bytes], bool]) -> Flat:
+def first_hand(effects: Flat, ring: Ring, is_copy: Callable[[bytes], bool]) -> Flat:
     """Return a peer's records without its copies of other parts, in the slots that `ring` divides."""
     if not (slots := {slot for slot in set(effects[1::FIELDS]) if is_divided(ring, slot)}):
         return effects
@@ -31,7 +31,7 @@ class SecondHand:
     runs: Runs
     replica: Replica
     peer: str
-    served: View | None
+    served: Ring | None
     """The present ring, if the peer had all its parts of it when the sync began."""
 
     @property
@@ -40,14 +40,14 @@ class SecondHand:
         return self.replica.beside.get(self.peer, set())
 
     @property
-    def _ring(self) -> View | None:
+    def _ring(self) -> Ring | None:
         """The ring whose parts this node knows better than the holders of other parts do.
 
         It has none with another node's data."""
         data_ring = self.data_ring
         return data_ring.ring if data_ring.owner == data_ring.me else None
 
-    def _is_copy(self, ring: View, key: bytes) -> bool:
+    def _is_copy(self, ring: Ring, key: bytes) -> bool:
         """Whether the peer has a key second-hand. It may have taken that part over since `ring`."""
         is_new_owner = holds(self.served, self.peer, ring.partitioner.position(key))
         return not is_new_owner and is_second_hand(ring, key, self.peer, self.data_ring.me)
@@ -76,7 +76,7 @@ class SecondHand:
         ring, me = self._ring, self.data_ring.me
         if ring is None or not is_divided(ring, slot):
             return False
-        now, peer = self.own.view, self.peer
+        now, peer = self.own.ring, self.peer
         ours = [end for end in part_ends([ring, now], slot) if holds(ring, me, end)]
         left = [end for end in ours if not (holds(ring, peer, end) or holds(self.served, peer, end))]
         replicas = [set(now.placement_at(end).all) - {me, peer} for end in left]
@@ -94,7 +94,7 @@ class SecondHand:
         """Whether this node takes over another part of a slot, of which the peer was an up-to-date replica.
 
         An older version has decided this node's cutoff without that part, so it shows no deletions there."""
-        before, now, me = self.data_ring.ring, self.own.view, self.data_ring.me
+        before, now, me = self.data_ring.ring, self.own.ring, self.data_ring.me
         if before is None or not is_divided(before, slot):
             return False
         if self.peer in self.runs.were_recovering or is_partial(self.replica.store.cutoffs[slot]):

@@ -11,8 +11,8 @@ from typing import Any
 from attrs import define, field
 
 from trio_dynomite.cluster.recovery.data_ring import DataRing, Missing
+from trio_dynomite.topology.ring import Ring
 from trio_dynomite.topology.spans import Spans, union
-from trio_dynomite.topology.view import View
 
 
 @define(eq=False)
@@ -87,9 +87,9 @@ class Sources:
         """Let all peers count as unread."""
         self.read.clear()
 
-    def give_up(self, name: str, running: Collection[str], view: View) -> None:
+    def give_up(self, name: str, running: Collection[str], ring: Ring) -> None:
         """Accept the loss of the slots that a member had without any running node."""
-        self.given_up = union(self.given_up + self.data_ring.slots_only_of(name, running, view))
+        self.given_up = union(self.given_up + self.data_ring.slots_only_of(name, running, ring))
 
     def complete(self) -> None:
         """Note the end of an initial sync."""
@@ -99,9 +99,9 @@ class Sources:
         """The peers that have withheld keys of a missing part."""
         return {name for name, slots in self.withheld.items() if any(slot in part.slots for slot in slots)}
 
-    def may_get_from(self, name: str, view: View) -> bool:
+    def may_get_from(self, name: str, ring: Ring) -> bool:
         """Whether the peer `name` may have missing data, and was not read yet."""
         return name not in self.read and any(
             part.formers is None or name in part.replicas | part.formers
-            for part in self.data_ring.missing(view)
+            for part in self.data_ring.missing(ring)
         )

@@ -67,7 +67,7 @@ class Sync:
     """The number of the peer's view."""
     primaries: list[str] = field(factory=list)
     """The primary of each route in the peer's view."""
-    ring: int = 0
+    ring_digest: int = 0
     """The ring that those routes belong to."""
     withheld: set[int] = field(factory=set)
     """Slots of which the peer has left out keys, because their writes are in doubt."""
@@ -102,7 +102,7 @@ class Sync:
 
     def __attrs_post_init__(self) -> None:
         roster, own, peer = self.roster, self.roster.own, self.peer
-        served = own.view if peer.is_serving and peer.has_all_data and peer.has_same_ring else None
+        served = own.ring if peer.is_serving and peer.has_all_data and peer.has_same_ring else None
         second_hand = SecondHand(
             own, self.sources.data_ring, self.horizon.runs, roster.replica, peer.name, served
         )
@@ -173,7 +173,7 @@ class Sync:
         if self.token not in (None, page.view_number):
             self._fail()
             return
-        self.token, self.primaries, self.ring = page.view_number, page.primaries, page.ring
+        self.token, self.primaries, self.ring_digest = page.view_number, page.primaries, page.ring_digest
         self.horizon.hear(page.latecomers)
         if page.withheld:  # during a change of the ring, the peer names those of all its routes
             self.withheld.update(set(page.withheld).intersection(self.slots))

@@ -137,7 +137,7 @@ class SyncPage:
     def answer(self) -> Slots:
         """Return how the first slots differ, and this node's view of the primaries."""
         own, slots, named = self.own, self.asked.slots, list[NamedSlot]()
-        page = Slots(self.asked.number, len(slots), [], [], own.view_number, own.primaries, own.view.ring)
+        page = Slots(self.asked.number, len(slots), [], [], own.view_number, own.primaries, own.ring.digest)
         for at in self._differing():
             is_full = len(page.effects) > SYNC_PAGE_EFFECTS * FIELDS or self._weight > PAGE_BYTES
             is_closed = self._needs_records(at) and not self.store.is_open([slots[at]])

@@ -155,20 +155,20 @@ class Syncs:
         return [
             peer
             for peer in roster.peers.values()
-            if peer.is_open and not peer.is_serving and self.sources.may_get_from(peer.name, roster.own.view)
+            if peer.is_open and not peer.is_serving and self.sources.may_get_from(peer.name, roster.own.ring)
         ]
 
     def _copy(self, peer: Peer) -> None:
         """Read the missing slots from a peer, whichever primaries it accepts."""
-        roster, ring = self.roster, self.roster.own.view.ring
-        slots = {slot for part in self.sources.data_ring.missing(roster.own.view) for slot in part.slots}
+        roster, ring_digest = self.roster, self.roster.own.ring.digest
+        slots = {slot for part in self.sources.data_ring.missing(roster.own.ring) for slot in part.slots}
         if roster.own.data.is_recovering:  # the peer will count as read
             slots |= roster.replica.own_slots()
         roster.own.data = roster.own.data.outdated(slots)  # keys may have been deleted while it was down
 
         def done(complete: bool) -> None:
             ended = self.under_way.pop(peer.name)
-            if not ended.slots_left and roster.own.view.ring == ring:
+            if not ended.slots_left and roster.own.ring.digest == ring_digest:
                 ended.note_read()
             if ended.records:
                 roster.log("sync.done", peer=peer.name, records=ended.records)
@@ -209,7 +209,7 @@ class Syncs:
         elif self.knows_formers:
             missing = [
                 part
-                for part in self.sources.data_ring.missing(roster.own.view)
+                for part in self.sources.data_ring.missing(roster.own.ring)
                 if peer.name in (part.formers or ())
             ]
             slots = sorted(
@@ -230,7 +230,7 @@ class Syncs:
             peer.was_learned = True
             self.losses.note_read(peer)
         ended.note_read()
-        agreed = enumerate(ended.primaries) if ended.ring == roster.own.view.ring else ()
+        agreed = enumerate(ended.primaries) if ended.ring_digest == roster.own.ring.digest else ()
         peer.agreed = frozenset(number for number, primary in agreed if primary == roster.node.name)
         if ended.records:
             roster.log("sync.done", peer=peer.name, records=ended.records)

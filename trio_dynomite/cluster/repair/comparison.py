@@ -313,13 +313,13 @@ class Comparison:
         self.repairing.roster.turn.soon(self.go_on)
 
     def _merge(self, answer: list[SlotDifference]) -> None:
-        replica, view = self.repairing.roster.replica, self.repairing.roster.own.view
-        is_copy = partial(is_second_hand, view, sender=self.peer.name, receiver=replica.node.name)
+        replica, ring = self.repairing.roster.replica, self.repairing.roster.own.ring
+        is_copy = partial(is_second_hand, ring, sender=self.peer.name, receiver=replica.node.name)
         replica.merge_floors([(part.slot, unpack(part.floor)) for part in answer])
         for part in answer:
             slot, cutoff = part.slot, unpack(part.cutoff)
             self.comparer.take_cutoff(slot, cutoff)
-            part.effects = first_hand(part.effects, view, is_copy)
+            part.effects = first_hand(part.effects, ring, is_copy)
             self.records += replica.merge_records(part.effects, {slot: cutoff})
             self._pace(part.weight)
             if part.wanted:
@@ -346,7 +346,7 @@ class Comparison:
             part.slot,
         )
         wanted, outdated = set(part.wanted), set[bytes]()
-        may_be_copies = is_divided(roster.own.view, slot) and self.peer.has_all_data
+        may_be_copies = is_divided(roster.own.ring, slot) and self.peer.has_all_data
         for key, record in store.walk(slot) if parts is None else store.found(slot, parts.keys(self._part)):
             if hash_of(key) not in wanted:
                 continue
@@ -363,12 +363,12 @@ class Comparison:
     def _is_copy(self, slot: int, key: bytes, record: Record) -> bool:
         """Whether a record is second-hand, and none of the last writes of this node as its former owner."""
         roster, me = self.repairing.roster, self.repairing.roster.node.name
-        view = roster.own.view
+        ring = roster.own.ring
         was_owner = holds(
-            self.repairing.syncs.sources.data_ring.former_ring, me, view.partitioner.position(key)
+            self.repairing.syncs.sources.data_ring.former_ring, me, ring.partitioner.position(key)
         )
         may_be_news = was_owner and newest(record) > roster.store.cutoffs[slot]
-        return is_second_hand(view, key, me, self.peer.name) and not may_be_news
+        return is_second_hand(ring, key, me, self.peer.name) and not may_be_news
 
     def _pace(self, size: int) -> None:
         """Wait until this many bytes are repair's share of the network."""

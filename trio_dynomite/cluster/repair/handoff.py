@@ -142,10 +142,10 @@ class Handoff:
     def _left(self) -> Iterator[tuple[range, list[int], list[Peer]]]:
         """Iterate over the ranges of other nodes of which this one has anything: their whole slots, those
         with records or a cutoff here, and their replicas."""
-        roster, view = self.roster, self.roster.own.view
+        roster, ring = self.roster, self.roster.own.ring
         records, cutoffs, learned = roster.store.records, roster.store.cutoffs, roster.own.data.learned
-        size = view.partitioner.ring_size // SLOTS
-        for part in view.ranges:
+        size = ring.partitioner.ring_size // SLOTS
+        for part in ring.ranges:
             if roster.node.name not in part.placement.all:
                 whole = range(-(-part.first // size), (part.last + 1) // size)
                 slots = [

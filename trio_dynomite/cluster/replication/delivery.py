@@ -139,10 +139,10 @@ class Delivery:
         """Offer a record to this datacenter's other replicas, if its delta came from another datacenter.
 
         They get that datacenter's effects through this node, so they may have had the same gap."""
-        roster, view, here = self.roster, self.roster.own.view, self.roster.node.datacenter
+        roster, ring, here = self.roster, self.roster.own.ring, self.roster.node.datacenter
         if sender.node.datacenter == here:
             return
-        for name in view.range_at(view.partitioner.position(key)).placement.all:
+        for name in ring.range_at(ring.partitioner.position(key)).placement.all:
             peer = roster.peers.get(name)
             if peer is not None and peer.node.datacenter == here:
                 peer.hints.add_whole(key)

@@ -81,7 +81,7 @@ class Partitions:
         """What must outlive this run."""
         own = self.roster.own
         return {"was_alone": bool(own.flags & Condition.WAS_ALONE)} | self.conflicts.stored(
-            own.view.nodes.values()
+            own.ring.nodes.values()
         )
 
     def recall(self, kept: dict[str, Any]) -> None:
@@ -90,7 +90,7 @@ class Partitions:
         Outdated data may lack the end of a partition. Each failover since would look like a conflict."""
         roster = self.roster
         for name, since_ms in kept.get("apart", {}).items():
-            if (node := roster.own.view.nodes.get(name)) is None:
+            if (node := roster.own.ring.nodes.get(name)) is None:
                 continue
             is_near = node.datacenter == roster.node.datacenter
             if not (is_near and roster.store.start.may_lack_writes):

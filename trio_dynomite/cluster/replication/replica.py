@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from trio_dynomite.model import Node
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.storage.store import Store
-    from trio_dynomite.topology.view import Placement
+    from trio_dynomite.topology.ring import Placement
 
 _NO_CUTOFFS: Mapping[int, int] = MappingProxyType({})
 _LARGE = 1000
@@ -83,7 +83,7 @@ class Replica:
             keyspace.clock.hear(stamp := newest_clock(effects) << NODE_BITS | origin)
             self.on_arrived(stamp)
         try:
-            if "x" in keyspace.event_classes and len(self.own.view.owning_datacenters) > 1:
+            if "x" in keyspace.event_classes and len(self.own.ring.owning_datacenters) > 1:
                 self._expire_overwritten(effects)
             return keyspace.store.apply(origin, effects)
         except UnreadableError as error:  # they are merged in part, and would come again and again
@@ -213,7 +213,7 @@ class Replica:
     def beside(self) -> dict[str, set[int]]:
         """The nodes that hold other parts of this node's slots, each with these (`topology/divided.py`)."""
         if self._beside is None:
-            self._beside = holders_beside(self.own.view, self.node.name)
+            self._beside = holders_beside(self.own.ring, self.node.name)
         return self._beside
 
     def own_slots(self) -> set[int]:
@@ -231,8 +231,8 @@ class Replica:
 
     def _slots(self, is_wanted: Callable[[Placement], bool]) -> list[int]:
         """Return the slots of the ranges whose replicas are wanted."""
-        slot_of = self.own.view.partitioner.slot_of_position
-        wanted = [one for one in self.own.view.ranges if is_wanted(one.placement)]
+        slot_of = self.own.ring.partitioner.slot_of_position
+        wanted = [one for one in self.own.ring.ranges if is_wanted(one.placement)]
         found: list[int] = []
         for first, last in sorted([(slot_of(one.first), slot_of(one.last)) for one in wanted]):
             found += range(max(first, found[-1] + 1) if found else first, last + 1)  # ranges can share a slot

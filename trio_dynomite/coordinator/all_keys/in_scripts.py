@@ -77,7 +77,7 @@ def _are_others_settled(surveyor: Surveyor, own: Route | None) -> bool:
 def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int, resp: int) -> bytes:
     """Answer one of these commands. The caller has checked the `tagged_key`. Raises CommandError."""
     table = surveyor.table
-    partitioner = table.view.partitioner
+    partitioner = table.ring.partitioner
     if surveyor.store.capabilities.is_remote:
         raise CommandError(_ON_SERVER)
     if (key := tagged_key(partitioner, row, args)) is not None:
@@ -111,7 +111,7 @@ def list_borrowed(
     if store.capabilities.is_remote or surveyor.lender is None:
         raise CommandError(_ON_SERVER)
     if not all([route.is_ready for route in surveyor.table.routes]):
-        if (tagged := tagged_key(surveyor.table.view.partitioner, row, args)) is not None:
+        if (tagged := tagged_key(surveyor.table.ring.partitioner, row, args)) is not None:
             copies.reach.failure = LISTS + tagged
         raise CommandError(ON_BORROWER)
     if not _are_others_settled(surveyor, surveyor.table.of_key(surveyor.lender.post.journal)):

@@ -77,9 +77,9 @@ def tag_of(partitioner: Partitioner, pattern: bytes | None) -> bytes | None:
 def _matching(walker: Walker, pattern: bytes | None, slots_max: int, start: int = 0) -> Iterator[Stretch]:
     """Return the stretches from position `start` on in which keys can match a pattern."""
     table = walker.surveyor.table
-    if (tag := tag_of(table.view.partitioner, pattern)) is None:
+    if (tag := tag_of(table.ring.partitioner, pattern)) is None:
         return stretches(table, slots_max, start)
-    position = table.view.partitioner.position(tag)
+    position = table.ring.partitioner.position(tag)
     return stretches(table, slots_max, max(start, position), position)
 
 
@@ -93,7 +93,7 @@ def _keys(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
 def _dbsize(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     """A transaction adds the names that do not count (`server/listings.py`)."""
     level, database = caller.read_level, caller.database
-    position = walker.surveyor.table.view.partitioner.position
+    position = walker.surveyor.table.ring.partitioner.position
     names = sorted(args[1:], key=position)
 
     def asked(first: int, last: int) -> CountKeys:
@@ -147,7 +147,7 @@ def _flushing(
     def fold(value: Any) -> bool:
         if isinstance(value, int):  # there are many keys, and this is the first slot that has them yet
             assert walk.stretch is not None
-            first = value * (walker.surveyor.table.view.partitioner.ring_size // SLOTS)
+            first = value * (walker.surveyor.table.ring.partitioner.ring_size // SLOTS)
             rest = evolve(walk.stretch, first=max(first, walk.stretch.first))
             walk.stretches = chain([rest], walk.stretches)
         return True
@@ -192,7 +192,7 @@ def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
 
 def _cluster_scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     """CLUSTERSCAN cursor [SLOT slot] [options of SCAN]: it covers the whole cluster, at every port."""
-    if walker.surveyor.table.view.partitioner.ring_size != SLOTS:
+    if walker.surveyor.table.ring.partitioner.ring_size != SLOTS:
         raise CommandError(CLUSTER_DISABLED)
     if (cursor := _CLUSTER_CURSOR.fullmatch(args[1])) is None:
         raise CommandError("ERR Invalid cursor")
@@ -232,7 +232,7 @@ def _scan_page(
 ) -> bytes | None:
     """Find the next keys in the stretches that `within` leaves. Every cursor but 0 begins with `prefix`."""
     pattern, count, kind = scan_options(options)
-    partitioner = walker.surveyor.table.view.partitioner
+    partitioner = walker.surveyor.table.ring.partitioner
     found: list[bytes] = []
     database = caller.database  # a transaction selects it only for this call
     ring = within(_matching(walker, pattern, SLOTS, cursor_position(partitioner, cursor)))

@@ -63,7 +63,7 @@ class Surveyor:
 
     def scanner(self, asked: Scan) -> Scanner:
         """Begin one step of SCAN."""
-        return Scanner(self.store, self.windows, self.table.view.partitioner, asked)
+        return Scanner(self.store, self.windows, self.table.ring.partitioner, asked)
 
 
 def perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
@@ -200,19 +200,19 @@ def _has_keys_back(surveyor: Surveyor, survey: Flush | Empty, answer: Answer) ->
 
 def _edges(surveyor: Surveyor, slots: range) -> list[int]:
     """Return those slots of a stretch that may also have keys of other stretches."""
-    return [] if surveyor.table.view.partitioner.ring_size == SLOTS else sorted({slots[0], slots[-1]})
+    return [] if surveyor.table.ring.partitioner.ring_size == SLOTS else sorted({slots[0], slots[-1]})
 
 
 def _is_one_stretch(surveyor: Surveyor, first: int, last: int) -> bool:
     """Whether the stretch has one route here, too, and this node has a complete copy. The sender may use
     another ring, or not know that this node has gone back to a backup."""
-    view, route = surveyor.table.view, surveyor.table.of_position(first)
-    at = bisect_left(view.bounds, first)
-    return view.ranges[at].last >= last and route.is_replica and not route.lacks_keys
+    ring, route = surveyor.table.ring, surveyor.table.of_position(first)
+    at = bisect_left(ring.bounds, first)
+    return ring.ranges[at].last >= last and route.is_replica and not route.lacks_keys
 
 
 def _slots(surveyor: Surveyor, first: int, last: int) -> range:
-    slot_of = surveyor.table.view.partitioner.slot_of_position
+    slot_of = surveyor.table.ring.partitioner.slot_of_position
     return range(slot_of(first), slot_of(last) + 1)
 
 
@@ -220,7 +220,7 @@ def _live_names(
     surveyor: Surveyor, slot: int, first: int, last: int, database: int, pattern: bytes = b"*"
 ) -> Iterator[bytes]:
     """Iterate over a database's live keys in a slot that match, within these ring positions."""
-    partitioner, store, now_ms = surveyor.table.view.partitioner, surveyor.store, surveyor.turn.present_ms
+    partitioner, store, now_ms = surveyor.table.ring.partitioner, surveyor.store, surveyor.turn.present_ms
     names = store.names_in(database, slot)
     if pattern != b"*":
         matches = compile_glob(pattern)
@@ -264,7 +264,7 @@ def count_keys(surveyor: Surveyor, survey: CountKeys) -> int:
 def random_key(surveyor: Surveyor, survey: RandomKey, slots: list[int]) -> list[bytes]:
     """Return a random key from the first of some open slots that has any, in a list; or an empty list."""
     first, last, store = survey.first, survey.last, surveyor.store
-    rng, position = surveyor.router.keyspace.rng, surveyor.table.view.partitioner.position
+    rng, position = surveyor.router.keyspace.rng, surveyor.table.ring.partitioner.position
     for slot in slots:
         names = store.names_in(survey.database, slot)
         while names:

@@ -51,15 +51,15 @@ class Stretch:
 def stretches(table: RouteTable, slots_max: int, start: int = 0, end: int | None = None) -> Iterator[Stretch]:
     """Cut the ring from position `start` (to `end`) into stretches of at most `slots_max` slots, in order."""
     # As they are now: a route that is retired later is cut again.
-    view, of_position = table.view, table.of_position
+    ring, of_position = table.ring, table.of_position
     if end is not None:
         for stretch in stretches(table, slots_max, start):
             if stretch.first > end:
                 return
             yield evolve(stretch, last=min(stretch.last, end))
         return
-    size = slots_max * (view.partitioner.ring_size // SLOTS)
-    for range_ in view.ranges:
+    size = slots_max * (ring.partitioner.ring_size // SLOTS)
+    for range_ in ring.ranges:
         route = of_position(range_.first)
         for first in range(max(start, range_.first), range_.last + 1, size):
             yield Stretch(route, first, min(first + size - 1, range_.last))
@@ -67,7 +67,7 @@ def stretches(table: RouteTable, slots_max: int, start: int = 0, end: int | None
 
 def stretches_to_flush(table: RouteTable, store: Store) -> Iterator[Stretch]:
     """Cut the whole ring into few stretches. Where there are many keys, they are short enough for a turn."""
-    slot_of = table.view.partitioner.slot_of_position
+    slot_of = table.ring.partitioner.slot_of_position
     ring, slots_max = list(stretches(table, SLOTS)), SLOTS_A_SLICE
     sizes = {
         whole.first: [*map(len, store.records[slot_of(whole.first) : slot_of(whole.last) + 1])]

@@ -188,7 +188,7 @@ class Eviction:
             held = [route for route in self.table.routes if route.is_replica]
             self.share = sum([route.is_ready for route in held]) / max(1, len(held))
             usage.draws = min(round(self.samples / (self.share or 1)), _DRAWS_MAX)
-            peers = [peer for route in held for peer in route.everywhere() if peer.ring]
+            peers = [peer for route in held for peer in route.everywhere() if peer.ring_digest]
             surcharge = 0 if all([peer.flags & Ability.SMALL_KEYS for peer in peers]) else _SURCHARGE
             if surcharge != usage.surcharge and isinstance(self.store, NativeStore):
                 usage.surcharge = surcharge
@@ -199,14 +199,14 @@ class Eviction:
 
         Primaries evict when they write. Nothing else would stop one from losing all its keys to the others,
         for example if it counts them a little larger."""
-        usage, store, view = self.store.usage, self.store, self.table.view
+        usage, store, ring = self.store.usage, self.store, self.table.ring
         if usage is None or not usage.limit or self.turn.mono_s < self._slack_s:
             return
         self._slack_s, usage.limit = self.turn.mono_s + _SLACK_EVERY_S, self.limit
         if self.policy == NO_EVICTION or usage.used < _FAIR * self.limit or self.share in (0, 1):
             return
-        keys, slots, slot_of = [0, 0], [0, 0], view.partitioner.slot_of_position
-        for part in view.ranges:
+        keys, slots, slot_of = [0, 0], [0, 0], ring.partitioner.slot_of_position
+        for part in ring.ranges:
             route, first, last = self.table.of_position(part.first), slot_of(part.first), slot_of(part.last)
             if route.is_replica:
                 keys[route.is_ready] += store.key_count(first, last)

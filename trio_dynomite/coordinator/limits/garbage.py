@@ -182,10 +182,10 @@ class EarlyCollection:
 
     def _by_route(self, garbage: set[int]) -> dict[Route, list[int]]:
         """Return those of some slots that this node is primary for, as a whole."""
-        view = self.table.view
-        size = view.partitioner.ring_size // len(self.roster.store.records)
+        ring = self.table.ring
+        size = ring.partitioner.ring_size // len(self.roster.store.records)
         found: dict[Route, list[int]] = {}
-        for part in view.ranges:
+        for part in ring.ranges:
             route = self.table.of_position(part.first)
             if route.is_ready:
                 whole = range(-(-part.first // size), (part.last + 1) // size)

@@ -71,13 +71,13 @@ class FromFile:
             and not members.table.known_map.cluster_map.follows_files
         ):
             return False
-        rack = [one for one in roster.own.view.nodes.values() if one.place == roster.node.place]
+        rack = [one for one in roster.own.ring.nodes.values() if one.place == roster.node.place]
         return roster.settings.has_tokens or roster.settings.rack_size == len(rack) == 1
 
     @property
     def is_waiting(self) -> bool:
         """Whether this node has none of its tokens yet."""
-        return self.decides and not self.roster.own.view.nodes[self.roster.node.name].tokens
+        return self.decides and not self.roster.own.ring.nodes[self.roster.node.name].tokens
 
     @property
     def is_deleted(self) -> bool:
@@ -193,7 +193,7 @@ class FromFile:
         refusing = [name for name, peer in roster.peers.items() if members.admission.is_unknown_to(peer)]
         self.with_other_list = sorted((members.table.listed.keys() & {*answers, *refusing}) - {*agreeing})
         lacking = [name for name in voters if name not in agreeing]
-        owners = [name for name in agreeing if roster.own.view.nodes[name].tokens]
+        owners = [name for name in agreeing if roster.own.ring.nodes[name].tokens]
         is_confirmed = len(owners) > 1 or 2 * len(lacking) < max(len(voters), 1)
         if is_confirmed or self.with_other_list or not self.is_wanted:
             return ""

@@ -119,7 +119,7 @@ class Moves:
         cluster_map, me = known_map.cluster_map, roster.node.name
         self.from_file.follow()
         if cluster_map is None:
-            self._wants_share = not (self.from_file.decides or roster.own.view.nodes[me].tokens)
+            self._wants_share = not (self.from_file.decides or roster.own.ring.nodes[me].tokens)
             self.on_map()
             return
         absent = known_map.absent(self.members.table.known)
@@ -160,7 +160,7 @@ class Moves:
         )
         return Progress(
             epoch=0 if cluster_map is None else cluster_map.epoch,
-            ring=own.view.ring,
+            ring_digest=own.ring.digest,
             has_tokens=roster.settings.has_tokens,
             has_all_data=has_all_data,
             has_copied=has_all_data and self.learning.has_copied,
@@ -234,9 +234,11 @@ class Moves:
             or self.voting.is_busy
         ):
             return
-        ring = roster.own.view.ring
+        ring_digest = roster.own.ring.digest
         current = {
-            name: one for name, one in answers.items() if (one.epoch, one.ring) == (cluster_map.epoch, ring)
+            name: one
+            for name, one in answers.items()
+            if (one.epoch, one.ring_digest) == (cluster_map.epoch, ring_digest)
         }
         for name in sorted(answers.keys() - current.keys()):
             members.exchanges.exchange(roster.peers[name])

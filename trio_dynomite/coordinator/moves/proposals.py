@@ -70,7 +70,7 @@ class Proposals:
     def base(self) -> ClusterMap:
         """Return the cluster map that the planner begins with. Raises MapError if it cannot be used."""
         roster = self.roster
-        if roster.own.view.partitioner.name != SLOTS:
+        if roster.own.ring.partitioner.name != SLOTS:
             raise MapError(
                 "Dynomite's partitioners need tokens: add nodes with tokens, and use CLUSTER FORGET"
             )
@@ -84,11 +84,11 @@ class Proposals:
 
     def current(self) -> ClusterMap:
         """Return the cluster map, or else epoch 0, which describes the ring."""
-        roster, partitioner = self.roster, self.roster.own.view.partitioner
+        roster, partitioner = self.roster, self.roster.own.ring.partitioner
         if self.members.table.known_map.cluster_map is not None:
             return self.members.table.known_map.cluster_map
         cluster_map = ClusterMap.of(
-            roster.own.view.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads
+            roster.own.ring.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads
         )
         is_unsure = (
             bool(self.members.discovery.unmet_seeds) or len(cluster_map.shares) == 1
@@ -108,7 +108,7 @@ class Proposals:
             cluster_map = forget(cluster_map, absent)
         if not any([share.tokens for share in cluster_map.shares]):  # CLUSTER FORGET has left a learner alone
             cluster_map = cluster_map.with_shares(
-                ClusterMap.of(self.roster.own.view.nodes.values(), 0, spreads=True).shares
+                ClusterMap.of(self.roster.own.ring.nodes.values(), 0, spreads=True).shares
             )
         return cluster_map
 
@@ -130,7 +130,7 @@ class Proposals:
         if self._is_planned or not self.waiting[0].needs_planner:
             self._attempt(self.waiting[0])
             return
-        owners = [node.name for node in self.roster.own.view.nodes.values() if node.tokens]
+        owners = [node.name for node in self.roster.own.ring.nodes.values() if node.tokens]
         self._is_asking = True
         self.ask(owners, partial(self._confirmed, self.waiting[0], owners))
 
@@ -163,7 +163,7 @@ class Proposals:
         roster = self.roster
 
         def later(answers: dict[str, Progress]) -> None:
-            then({name: one for name, one in answers.items() if name in roster.own.view.nodes})
+            then({name: one for name, one in answers.items() if name in roster.own.ring.nodes})
 
         # The last answer may be the end of a link, in the middle of a change of the members.
         self.ask([roster.node.name, *roster.peers], lambda answers: roster.turn.soon(partial(later, answers)))
@@ -171,8 +171,12 @@ class Proposals:
     def _confirmed(self, proposal: Proposal, owners: list[str], answers: dict[str, Progress]) -> None:
         self._is_asking = False
         self.weights.update({name: answer.weight for name, answer in answers.items()})
-        ring, peers, epoch = self.roster.own.view.ring, self.roster.peers, self.current().epoch
-        agreeing = {name for name, answer in answers.items() if (answer.ring, answer.epoch) == (ring, epoch)}
+        ring_digest, peers, epoch = self.roster.own.ring.digest, self.roster.peers, self.current().epoch
+        agreeing = {
+            name
+            for name, answer in answers.items()
+            if (answer.ring_digest, answer.epoch) == (ring_digest, epoch)
+        }
         leavers = [*proposal.leavers, *[one.name for one in self.current().shares if one.is_leaving]]
         excused = {name for name in leavers if name in peers and not peers[name].is_up}
         # With a cluster map, no node would wait for them.

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.protocol.calls import AskVote, Vote
-from trio_dynomite.topology.view import View
+from trio_dynomite.topology.ring import Ring
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
@@ -74,7 +74,7 @@ class Voting:
 
     def voters(self, cluster_map: ClusterMap) -> list[str]:
         """Return the voters of a map. Forgotten ones do not count: an operator says that they are gone."""
-        members = self.roster.own.view.nodes
+        members = self.roster.own.ring.nodes
         return [name for name in cluster_map.voters() if name in members] or [min(members)]
 
     def propose(self, base: ClusterMap, cluster_map: ClusterMap, done: Callable[[bool], None]) -> None:
@@ -82,7 +82,7 @@ class Voting:
         roster = self.roster
         self._round = max(self._round + 1, roster.turn.now_ms)  # also above those of earlier runs
         call = AskVote(
-            self.members.table.known_map.packed, roster.own.view.ring, (self._round, roster.node.id), b""
+            self.members.table.known_map.packed, roster.own.ring.digest, (self._round, roster.node.id), b""
         )
         proposal = replace(cluster_map, epoch=base.epoch + 1).encoded()
         until_s = roster.turn.mono_s + 2 * roster.settings.down_after_s
@@ -136,16 +136,16 @@ class Voting:
         self._ballot = None
         ballot.done(has_won)
 
-    def _may_begin_with(self, ring: int) -> bool:
+    def _may_begin_with(self, ring_digest: int) -> bool:
         """Whether the first map may have this ring. 0.3.0 may have switched to an edited file."""
-        roster, view = self.roster, self.roster.own.view
-        if ring == view.ring or self.members.table.has_seeds or not roster.has_served:
-            return ring == view.ring
+        roster, ring = self.roster, self.roster.own.ring
+        if ring_digest == ring.digest or self.members.table.has_seeds or not roster.has_served:
+            return ring_digest == ring.digest
         return (
-            ring
-            == View.of(
-                self.members.table.listed.values(), view.partitioner, spread=roster.settings.spreads
-            ).ring
+            ring_digest
+            == Ring.of(
+                self.members.table.listed.values(), ring.partitioner, spread=roster.settings.spreads
+            ).digest
         )
 
     def _vote(self, call: AskVote) -> Vote | None:
@@ -156,7 +156,7 @@ class Voting:
         members.exchanges.hear([], call.cluster_map)
         vote = members.table.known_map.vote
         is_same = vote.cluster_map == call.cluster_map and (
-            bool(call.cluster_map) or self._may_begin_with(call.ring)
+            bool(call.cluster_map) or self._may_begin_with(call.ring_digest)
         )
         if is_same and call.ballot >= vote.promised:
             accepted = (call.ballot, call.proposal) if call.proposal else (vote.accepted, vote.proposal)

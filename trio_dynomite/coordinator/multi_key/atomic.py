@@ -63,7 +63,7 @@ def reads_more_keys(router: Router, row: Row, args: list[bytes]) -> bool:
     """Whether the command may read further keys, not yet known, that may have other primaries."""
     if row.more_keys is None or len(router.table.routes) == 1:
         return False
-    return straying_option(args, router.table.view.partitioner.position) is not None
+    return straying_option(args, router.table.ring.partitioner.position) is not None
 
 
 def routes_of(router: Router, keys: list[bytes]) -> list[Route]:
@@ -106,7 +106,7 @@ def may_touch(router: Router, row: Row, args: list[bytes]) -> str | None:
 def _are_beside(router: Router, reach: Reach, keys: list[bytes]) -> bool:
     """Whether undeclared keys are here in any ring. Keys that are here by chance do not count: a script that
     strays must do so from its first run, before it is pipelined."""
-    position_of = router.table.view.partitioner.position
+    position_of = router.table.ring.partitioner.position
     if reach.positions is None:
         reach.positions = set(map(position_of, reach.keys))
     return len(router.table.routes) == 1 or reach.positions.issuperset(map(position_of, keys))
@@ -138,7 +138,7 @@ def _why_patterns_are_refused(router: Router, row: Row, args: list[bytes]) -> st
     if not reads_more_keys(router, row, args):
         return None
     # Without a borrower, a tag behind the star is accepted.
-    position_of = router.table.view.partitioner.position
+    position_of = router.table.ring.partitioner.position
     if (word := straying_option(args, position_of, is_strict=router.may_borrow)) is None:
         return None
     return (

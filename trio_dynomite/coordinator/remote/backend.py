@@ -196,7 +196,7 @@ class ServerBackend(Backend):
         lane = caller.lane if isinstance(caller, Forward) and caller.args is args else None
         lanes = caller.lanes if lane is None else lane.client
         stays = row.write and lanes is not None and lanes.stays
-        return stays or self.engine.table.view.partitioner.may_have_tag(args[row.first])
+        return stays or self.engine.table.ring.partitioner.may_have_tag(args[row.first])
 
 
 def _may_overwrite(store: RemoteStore, key: bytes) -> TypeGuard[ListedStore]:

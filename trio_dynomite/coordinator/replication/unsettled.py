@@ -308,11 +308,11 @@ class Unsettled(WriteGate):
         """Return the routes of the other parts of a peer's slots, by their last positions.
 
         The peer keeps copies of them, which would bring a withdrawn write back."""
-        return {end: self.table.of_position(end) for end in parts_beside(self.table.view, peer.name)}
+        return {end: self.table.of_position(end) for end in parts_beside(self.table.ring, peer.name)}
 
     def _in_doubt(self, parts: dict[int, Route]) -> set[bytes]:
         """Return the doubtful keys in the slots of these parts."""
-        slots = set(map(self.table.view.partitioner.slot_of_position, parts))
+        slots = set(map(self.table.ring.partitioner.slot_of_position, parts))
         doubts, slot_of = self.doubts.on(parts.values()), self.roster.store.slot_of
         return {key for doubt in doubts for key in doubt.keys if slot_of(key) in slots}
 

@@ -21,7 +21,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.coordinator.routing.levels import quorum
-from trio_dynomite.topology.view import Placement
+from trio_dynomite.topology.ring import Placement
 
 
 def lacking_for_quorum(

@@ -29,8 +29,8 @@ from trio_dynomite.coordinator.routing.levels import (
 from trio_dynomite.coordinator.routing.succession import Succession
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.frames import Ability, Condition
+from trio_dynomite.topology.ring import Placement
 from trio_dynomite.topology.spans import Spans
-from trio_dynomite.topology.view import Placement
 
 if TYPE_CHECKING:
     from trio_dynomite.native.clients import Route as Native

@@ -18,8 +18,8 @@ from trio_dynomite.model import Node
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.topology.partitioner import BRACE
+from trio_dynomite.topology.ring import Placement, Ring
 from trio_dynomite.topology.spans import Spans, common
-from trio_dynomite.topology.view import Placement, View
 
 
 @define(eq=False)
@@ -27,7 +27,7 @@ class RouteTable:
     """All routes of the ring that a node uses. Many parts hold the table, so a new ring changes its
     contents."""
 
-    view: View
+    ring: Ring
     routes: list[Route]
     of_key: Callable[[bytes], Route]
     """Returns the route of a key."""
@@ -53,12 +53,12 @@ class RouteTable:
 
     def become(self, other: RouteTable) -> None:
         """Take over the routes of another table."""
-        self.view, self.routes = other.view, other.routes
+        self.ring, self.routes = other.ring, other.routes
         self.of_key, self.locate, self.of_position = other.of_key, other.locate, other.of_position
 
     def of_slot(self, slot: int) -> Route:
         """Return the route of a slot's first position."""
-        return self.of_position(slot * (self.view.partitioner.ring_size // SLOTS))
+        return self.of_position(slot * (self.ring.partitioner.ring_size // SLOTS))
 
     def of_keys(self, keys: Iterable[bytes]) -> list[Route]:
         """Return the routes of these keys, each once."""
@@ -83,11 +83,11 @@ class RouteTable:
 
     def routes_of(self, slots: range) -> Iterator[tuple[Route, range]]:
         """Iterate over the routes of some slots, each with its part of them."""
-        size = self.view.partitioner.ring_size // SLOTS
+        size = self.ring.partitioner.ring_size // SLOTS
         first, last = (
-            bisect_left(self.view.bounds, at) for at in (slots.start * size, slots.stop * size - 1)
+            bisect_left(self.ring.bounds, at) for at in (slots.start * size, slots.stop * size - 1)
         )
-        for part in self.view.ranges[first : last + 1]:
+        for part in self.ring.ranges[first : last + 1]:
             yield (
                 self.of_position(part.first),
                 range(max(part.first // size, slots[0]), min(part.last // size, slots[-1]) + 1),
@@ -95,7 +95,7 @@ class RouteTable:
 
     def slots_held_by(self, name: str) -> set[int]:
         """Return this node's slots of which node `name` is a present or a former replica."""
-        slot_of = self.view.partitioner.slot_of_position
+        slot_of = self.ring.partitioner.slot_of_position
         shared = [route for route in self.routes if route.is_replica and name in route.holders]
         spans = [span for route in shared for span in route.spans]
         return {slot for first, last in spans for slot in range(slot_of(first), slot_of(last) + 1)}
@@ -115,9 +115,9 @@ class RouteTable:
 
 @define(eq=False)
 class Formers:
-    """Finds the former replicas of each placement in a new view."""
+    """Finds the former replicas of each placement in a new ring."""
 
-    view: View
+    ring: Ring
     before: RouteTable
     peers: Mapping[str, Peer]
     me: str
@@ -128,8 +128,8 @@ class Formers:
     _made: dict[Placement, JointQuorum] = field(factory=dict)
 
     def __attrs_post_init__(self) -> None:
-        former = self.before.view
-        for range_ in self.view.ranges:
+        former = self.before.ring
+        for range_ in self.ring.ranges:
             found = self._overlaps.setdefault(range_.placement, {})
             at = bisect_left(former.bounds, range_.first)
             while at < len(former.ranges) and former.ranges[at].first <= range_.last:
@@ -167,17 +167,17 @@ class Formers:
 
 
 def make_routes(
-    view: View,
+    ring: Ring,
     node: Node,
     peers: Mapping[str, Peer],
     keyspace: StoreKeyspace,
     before: RouteTable | None = None,
 ) -> RouteTable:
-    """The routes of `view` as `node` sees them; where nothing changes, those of the table `before` it."""
+    """The routes of `ring` as `node` sees them; where nothing changes, those of the table `before` it."""
     made: dict[Placement, Route] = {}
-    past = None if before is None else Formers(view, before, peers, node.name, node.datacenter)
+    past = None if before is None else Formers(ring, before, peers, node.name, node.datacenter)
     spans: dict[Placement, list[tuple[int, int]]] = {}
-    for range_ in view.ranges:
+    for range_ in ring.ranges:
         spans.setdefault(range_.placement, []).append((range_.first, range_.last))
     for placement, stretches in spans.items():
         route = past.same(placement) if past is not None else None
@@ -191,35 +191,35 @@ def make_routes(
             route.unsynced = unsynced(placement, route.formers)
         route.number = len(made)
         made[placement] = route
-    by_range = [made[range_.placement] for range_ in view.ranges]
-    bounds = view.bounds
+    by_range = [made[range_.placement] for range_ in ring.ranges]
+    bounds = ring.bounds
 
     def of_position(position: int) -> Route:
         return by_range[bisect_left(bounds, position)]
 
     by_slot: list[Route] = []
-    if view.partitioner.ring_size == view.partitioner.slot_count:  # else a token may cut a slot in two
-        for part, route in zip(view.ranges, by_range, strict=True):
+    if ring.partitioner.ring_size == ring.partitioner.slot_count:  # else a token may cut a slot in two
+        for part, route in zip(ring.ranges, by_range, strict=True):
             by_slot += [route] * part.size
-    of_key = _key_lookup(view, by_slot, of_position)
+    of_key = _key_lookup(ring, by_slot, of_position)
     return RouteTable(
-        view, list(made.values()), of_key, _locator(view, by_slot, of_key, keyspace), of_position
+        ring, list(made.values()), of_key, _locator(ring, by_slot, of_key, keyspace), of_position
     )
 
 
 def _key_lookup(
-    view: View, by_slot: list[Route], of_position: Callable[[int], Route]
+    ring: Ring, by_slot: list[Route], of_position: Callable[[int], Route]
 ) -> Callable[[bytes], Route]:
-    position_of = view.partitioner.position
+    position_of = ring.partitioner.position
     if by_slot:
         return lambda key: by_slot[position_of(key)]
     return lambda key: of_position(position_of(key))
 
 
 def _locator(
-    view: View, by_slot: list[Route], of_key: Callable[[bytes], Route], keyspace: StoreKeyspace
+    ring: Ring, by_slot: list[Route], of_key: Callable[[bytes], Route], keyspace: StoreKeyspace
 ) -> Callable[[bytes], Route]:
-    slot_of, mask = view.partitioner.slot, SLOTS - 1
+    slot_of, mask = ring.partitioner.slot, SLOTS - 1
 
     def locate_hashed(key: bytes) -> Route:
         keyspace.slot, keyspace.key = slot_of(key), key

@@ -116,7 +116,7 @@ def ring_picture(engine: Engine) -> str:
 def _primary_at(engine: Engine, point: int) -> str | None:
     """Return the name of the primary at one of the 60 points."""
     table = engine.table
-    route = table.of_position(point * table.view.partitioner.ring_size // _POINTS)
+    route = table.of_position(point * table.ring.partitioner.ring_size // _POINTS)
     if route.is_primary:
         return engine.node.name
     return None if route.primary is None else route.primary.name

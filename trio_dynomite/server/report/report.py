@@ -108,7 +108,7 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     """Requests a second, then microseconds within which half and 99 of 100 were answered."""
     read_level: int
     write_level: int
-    ring: int
+    ring_digest: int
     unready: list[int]
     """The routes of which it is primary but cannot write."""
     standings: list[Standing]
@@ -193,7 +193,7 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         ),
         read_level=server.read_level,
         write_level=server.write_level,
-        ring=engine.table.view.ring,
+        ring_digest=engine.table.ring.digest,
         unready=[
             route.number
             for route in lasting

@@ -79,7 +79,7 @@ class Sentinel:
     def quorum(self) -> int:
         """A majority of the nodes of this datacenter."""
         here = self.engine.node.datacenter
-        return sum([node.datacenter == here for node in self.engine.table.view.nodes.values()]) // 2 + 1
+        return sum([node.datacenter == here for node in self.engine.table.ring.nodes.values()]) // 2 + 1
 
     @property
     def is_cut_off(self) -> bool:

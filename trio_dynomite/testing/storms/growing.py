@@ -134,7 +134,7 @@ class GrowingStorm(Storm):
 
     def _is_well(self) -> bool:
         engines = [node.engine for node in self.simulation.nodes.values()]
-        if {engine.table.view.ring for engine in engines} != {engines[0].table.view.ring}:
+        if {engine.table.ring.digest for engine in engines} != {engines[0].table.ring.digest}:
             return False
         if not all(engine.own.has_all_data and not engine.moves.from_file.is_waiting for engine in engines):
             return False

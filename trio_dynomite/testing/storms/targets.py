@@ -136,7 +136,7 @@ class Target:
         for engine in [node.engine for node in nodes.values() if node.run_number]:
             route = engine.table.of_key(self.key)
             is_near = engine.node.datacenter == home.node.datacenter
-            if is_near and (route.formers or engine.table.view.ring != home.table.view.ring):
+            if is_near and (route.formers or engine.table.ring.digest != home.table.ring.digest):
                 return  # the former ring may have acknowledged it
             if is_near and route.is_replica:
                 held = self.held(record_on(engine), engine.turn.now_ms)

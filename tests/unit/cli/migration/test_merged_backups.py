@@ -8,7 +8,7 @@ import pytest
 
 from tests.integration.released_data import unpack
 from tests.rocks import keyspace
-from tests.unit.topology.test_view import node
+from tests.unit.topology.test_ring import node
 from tests.writes import NOW
 from trio_dynomite.cli.migration.backups import backups_at, merged
 from trio_dynomite.cli.migration.entries import Entry

@@ -110,7 +110,7 @@ def with_a_divided_slot(nodes: str) -> SimCluster:
 def collected_by_an_older_version(nodes: str, *deleted: str, has_restarted: bool = False) -> SimCluster:
     """The replicas of each part of the slot have collected their tombstones by themselves."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(replica, "holders_beside", lambda view, name: {})
+        patch.setattr(replica, "holders_beside", lambda ring, name: {})
         cluster = with_a_divided_slot(nodes)
         if has_restarted:
             restart(cluster)  # nodes copy the other part

@@ -328,7 +328,7 @@ def test_flush_removes_earlier_writes_in_flight_on_all_replicas() -> None:
     node = simulation.nodes[NAMES[0]]
     table = node.engine.table
     key = next(key for key in KEYS if table.of_key(key).is_primary)
-    range_ = next(each for each in table.view.ranges if table.of_position(each.first).is_primary)
+    range_ = next(each for each in table.ring.ranges if table.of_position(each.first).is_primary)
     simulation.call(NAMES[0], Level.DC_ONE, [b"SET", key, b"1"], said.append)
     node.turn(
         lambda: perform(

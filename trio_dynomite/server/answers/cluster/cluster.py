@@ -162,7 +162,7 @@ class _Listed(NamedTuple):
 
 def _listed(session: Session) -> list[_Listed]:
     roster, table = session.server.engine.roster, session.server.engine.table
-    found, members = shards(table, roster), table.view.nodes
+    found, members = shards(table, roster), table.ring.nodes
     led = {shard.primary.name: shard.slots for shard in found}
     followed = primaries_of_replicas(found, roster)
     return [
@@ -187,7 +187,7 @@ def _node_line(listed: _Listed, session: Session) -> str:
         endpoint.id,
         f"{node.host}:{endpoint.reached(with_tls=session.is_secure)}@{node.peer_port}{hostname}",
         ",".join(filter(None, ["myself" if endpoint.id == me.id else "", role, flag])),
-        f"{'-' if primary is None else primary.id} 0 {_heard_ms(peer, engine)} {engine.table.view.generation}",
+        f"{'-' if primary is None else primary.id} 0 {_heard_ms(peer, engine)} {engine.table.ring.generation}",
         "connected" if peer is None or peer.is_up else "disconnected",
         *(str(first) if first == last else f"{first}-{last}" for first, last in led),
     ]
@@ -204,8 +204,8 @@ def _heard_ms(peer: Peer | None, engine: Engine) -> int:
 def info(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER INFO: the state is ok while every slot has a live replica in this datacenter."""
     engine = session.server.engine
-    view, served = engine.table.view, slots_served(engine.table)
-    flags = [flag_of(node, engine.roster) for node in view.nodes.values()]
+    ring, served = engine.table.ring, slots_served(engine.table)
+    flags = [flag_of(node, engine.roster) for node in ring.nodes.values()]
     facts = {
         "cluster_state": "ok" if served == SLOT_COUNT else "fail",
         "cluster_slots_assigned": SLOT_COUNT,
@@ -214,10 +214,10 @@ def info(session: Session, args: list[bytes]) -> bytes:
         "cluster_slots_fail": SLOT_COUNT - served,
         "cluster_nodes_pfail": flags.count("fail?"),
         "cluster_nodes_fail": flags.count("fail"),
-        "cluster_known_nodes": len(view.nodes),
+        "cluster_known_nodes": len(ring.nodes),
         "cluster_size": len(shards(engine.table, engine.roster)),
-        "cluster_current_epoch": view.generation,
-        "cluster_my_epoch": view.generation,
+        "cluster_current_epoch": ring.generation,
+        "cluster_my_epoch": ring.generation,
     }
     text = "".join([f"{name}:{value}\r\n" for name, value in facts.items()])
     return verbatim(text.encode(), session.resp)
@@ -241,7 +241,7 @@ def key_slot(session: Session, args: list[bytes]) -> bytes:
 def failure_reports(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER COUNT-FAILURE-REPORTS node-id. Every node judges for itself: 1 when this one has, else 0."""
     engine = session.server.engine
-    for node in engine.table.view.nodes.values():
+    for node in engine.table.ring.nodes.values():
         if args[2] in (node.cluster_id.encode(), node.primary_id.encode()):
             return integer(is_down(node, engine.roster))
     raise CommandError(f"ERR Unknown node {quoted(args[2])}")

@@ -134,7 +134,7 @@ def primaries_of_replicas(found: list[Shard], roster: Roster) -> dict[str, Endpo
     """
     named = {shard.primary.name: 0 for shard in found}
     announced: dict[str, Endpoint] = {}
-    for name, node in roster.own.view.nodes.items():
+    for name, node in roster.own.ring.nodes.items():
         own = next((at + 1 for at, shard in enumerate(found) if shard.primary is node), 0)
         others = [shard for shard in found[own:] + found[:own] if name in shard.replicas]
         able = others or found[max(0, own - 1) :]
@@ -201,7 +201,7 @@ def slot_map(table: RouteTable, roster: Roster) -> list[tuple[int, int, list[Nod
     """
     known = {id(route): alive(replicas_of(route, roster), roster) for route in table.routes}
     found: list[tuple[int, int, list[Node]]] = []
-    for part in table.view.ranges:
+    for part in table.ring.ranges:
         nodes = known[id(table.of_position(part.first))]
         if not nodes:
             continue
@@ -216,7 +216,7 @@ def shards(table: RouteTable, roster: Roster) -> list[Shard]:
     """Return a shard for each node that clients should use as a primary, in order of their first slots."""
     made: dict[str, Shard] = {}
     members = {id(route): replicas_of(route, roster) for route in table.routes}
-    for part in table.view.ranges:
+    for part in table.ring.ranges:
         nodes = members[id(table.of_position(part.first))]
         living = alive(nodes, roster)
         if living:
@@ -227,7 +227,7 @@ def shards(table: RouteTable, roster: Roster) -> list[Shard]:
 
 def slots_served(table: RouteTable) -> int:
     """Return how many slots have a live replica in this node's datacenter."""
-    return sum([part.size for part in table.view.ranges if _is_served(part.first, table)])
+    return sum([part.size for part in table.ring.ranges if _is_served(part.first, table)])
 
 
 def _is_served(position: int, table: RouteTable) -> bool:

@@ -70,7 +70,7 @@ def slot_stats(session: Session, args: list[bytes]) -> bytes:
     It covers the slots of this node's copy; at `shard_port`, those of which it is primary."""
     engine = session.server.engine
     has = session.server.shares.has if session.is_at_shard_port else lambda route: route.is_replica
-    ranges = [(part, engine.table.of_position(part.first)) for part in engine.table.view.ranges]
+    ranges = [(part, engine.table.of_position(part.first)) for part in engine.table.ring.ranges]
     parts = [part for part, route in ranges if has(route) and not route.lacks_keys]
     slots = [slot for part in parts for slot in range(part.first, part.last + 1)]
 

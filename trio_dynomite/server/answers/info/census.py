@@ -52,14 +52,14 @@ class Census:
 
     def ask(self, then: Callable[[], None]) -> None:
         """Call `then` when `tallies` are up to date: immediately, if counting is quick."""
-        store, view = self.engine.store, self.engine.table.view
+        store, ring = self.engine.store, self.engine.table.ring
         if not store.is_numbered or perf_counter() < self._good_until_s:
             then()
             return
         self._waiting.append(then)
         if not self._left:
-            is_cut = view.partitioner.ring_size == SLOTS
-            ranges = [range(part.first, part.last + 1) for part in view.ranges] if is_cut else [range(SLOTS)]
+            is_cut = ring.partitioner.ring_size == SLOTS
+            ranges = [range(part.first, part.last + 1) for part in ring.ranges] if is_cut else [range(SLOTS)]
             self._counted, self._began_s = {}, perf_counter()
             self._left = deque([(slots[0], deque(store.filled(slots))) for slots in ranges])
             self._go_on()

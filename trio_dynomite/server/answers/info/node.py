@@ -253,7 +253,7 @@ def keyspace_fields(server: Server, share: Callable[[Route], bool] | None = None
     engine, store = server.engine, server.engine.store
     slots = [(0, SLOTS - 1)]
     if share is not None:
-        ranges = engine.table.view.ranges
+        ranges = engine.table.ring.ranges
         slots = [(part.first, part.last) for part in ranges if share(engine.table.of_position(part.first))]
     numbered = server.census.tallies(slots)
     keys = sum([store.key_count(first, last) for first, last in slots])
@@ -285,20 +285,20 @@ def dynomite_fields(server: Server) -> Fields:
         "cluster_id": f"{identity.cluster:016x}" if identity.cluster else "",
         "data_id": f"{identity.data:016x}",
         "loss_id": f"{engine.cluster.stored.last_loss:016x}" if engine.cluster.stored.last_loss else "",
-        "partitioner": engine.table.view.partitioner.fingerprint,
+        "partitioner": engine.table.ring.partitioner.fingerprint,
         "node": engine.node.name,
         "datacenter": engine.node.datacenter,
         "rack": engine.node.rack,
         "state": engine.own.state.name,
         "read_consistency": server.read_level.name,
         "write_consistency": server.write_level.name,
-        "members": len(engine.table.view.nodes),
-        "epoch": engine.table.view.generation,
-        "ring": f"{engine.table.view.ring:016x}",
+        "members": len(engine.table.ring.nodes),
+        "epoch": engine.table.ring.generation,
+        "ring": f"{engine.table.ring.digest:016x}",
         "is_warm": int(engine.own.has_all_data),
         "ranges_changing": sum([_is_changing(server, route) for route in engine.table.routes]),
         "ranges_led": sum(
-            [engine.table.of_position(part.first).is_primary for part in engine.table.view.ranges]
+            [engine.table.of_position(part.first).is_primary for part in engine.table.ring.ranges]
         ),
     }
     for name, peer in sorted(engine.roster.peers.items()):
