@@ -1,6 +1,6 @@
 """A turn: what a node does between two waits for its sockets. Its time stands still meanwhile.
 
-Only the time of commands moves on, between two requests of a long turn (`Engine.keep_time`).
+Only the time of commands moves on, between two requests of a long turn (`Coordinator.keep_time`).
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 """Our side of the comparisons about access control: the server's answers over a server that is little more
-than its users, without an engine."""
+than its users, without a coordinator."""
 
 from collections.abc import Callable
 from functools import cached_property
@@ -36,7 +36,7 @@ class Keyspace:
 
 
 @define(eq=False)
-class Engine:
+class Coordinator:
     turn: Turn = field(factory=lambda: Turn(1_000_000))
     keyspace: Keyspace = field(factory=Keyspace)
 
@@ -54,7 +54,7 @@ class AclServer:
     """What the answers look at of a server."""
 
     users: Users = field(factory=Users)
-    engine: Engine = field(factory=Engine)
+    coordinator: Coordinator = field(factory=Coordinator)
     sessions: dict[int, "AclSession"] = field(factory=dict)
     shared: int = 0
     """How often the other nodes were told."""

@@ -76,8 +76,8 @@ class NativeSubject:
         self.server, self.hub = raw.server, make_hub(raw, self._fail, self._read_clocks)
         self.memcached = Memcached(self.server, ITEM_MAX)
         assert (self.server.native is not None) is self.is_native
-        self.hub.turn(lambda: serve_at_once(raw.engine))
-        peer = raw.engine.roster.peers["n2"]
+        self.hub.turn(lambda: serve_at_once(raw.coordinator))
+        peer = raw.coordinator.roster.peers["n2"]
         peer.hints = self._hints = Hints(peer.hints)
 
     @property
@@ -110,23 +110,25 @@ class NativeSubject:
 
     def records(self) -> dict[bytes, Any]:
         """Every key and its record."""
-        return {key: plain(one) for slot in self.server.engine.store.records for key, one in slot.items()}
+        return {
+            key: plain(one) for slot in self.server.coordinator.store.records for key, one in slot.items()
+        }
 
     def numbers(self) -> list[tuple[int, int]]:
         """The digest sum of each slot that has one, and its dead."""
-        store = self.server.engine.keyspace.store
+        store = self.server.coordinator.keyspace.store
         return [(at, total & SUM_MASK, store.dead[at]) for at, total in enumerate(store.sums) if total]
 
     def counts(self) -> tuple[int, int, int, int]:
         """Keys that were read and found, and that were not there; keys that expire; commands."""
         self.server.catch_up()
-        keyspace = self.server.engine.keyspace
+        keyspace = self.server.coordinator.keyspace
         expiring = keyspace.store.expiring([(0, len(keyspace.store.records) - 1)], NOW_MS)[0]
         return keyspace.hits, keyspace.misses, expiring, self.server.statistics.commands
 
     def joint_digest(self) -> int:
         """Of all keys that are known, and one that is not."""
-        return self.server.engine.keyspace.store.digest_of([*sorted(self.records()), b"unknown"])
+        return self.server.coordinator.keyspace.store.digest_of([*sorted(self.records()), b"unknown"])
 
     def close(self) -> None:
         for wire in self.wires:

@@ -140,12 +140,12 @@ class Pair:
 
 def turn(subject: Subject) -> None:
     least = 3
-    while least > 0 or subject.engine.turn.has_more:
+    while least > 0 or subject.coordinator.turn.has_more:
         least -= 1
-        subject.engine.end()
+        subject.coordinator.end()
         subject.server.end()
-        subject.engine.begin(time.time_ns() // 1_000_000, time.monotonic())
-    subject.engine.end()
+        subject.coordinator.begin(time.time_ns() // 1_000_000, time.monotonic())
+    subject.coordinator.end()
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from trio_dynomite.cluster.hints import block
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.errors import ConfigError
-from trio_dynomite.node.engine_factory import in_memory
+from trio_dynomite.node.coordinator_factory import in_memory
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.folder import SNAPSHOT
 from trio_dynomite.storage.keyspace import StoreKeyspace

@@ -63,10 +63,10 @@ def hear(pair: Pair, name: str, hearer: Incoming | Link, frame: bytes) -> None:
 
 def go_on(pair: Pair) -> None:
     """Check that both nodes still run, and can send all their records."""
-    for name, engine in pair.engines.items():
-        pair.turn(name, engine.tick)
-        keys = [key for records in engine.store.records if len(records) for key in records]
-        encode(Kind.RECORDS, 0, engine.replica.records_of(keys))
+    for name, coordinator in pair.coordinators.items():
+        pair.turn(name, coordinator.tick)
+        keys = [key for records in coordinator.store.records if len(records) for key in records]
+        encode(Kind.RECORDS, 0, coordinator.replica.records_of(keys))
     pair.settle()
 
 
@@ -89,15 +89,17 @@ def test_nonsense_from_a_peer_ends_its_connection_at_most(opener: bool) -> None:
             pair.wires.remove(wire)
             go_on(pair)
 
-    engine = pair.engines[name]
-    assert all([verify(engine.store, slot) for slot in range(SLOTS)])
+    coordinator = pair.coordinators[name]
+    assert all([verify(coordinator.store, slot) for slot in range(SLOTS)])
 
 
 def test_nonsense_from_a_stranger_ends_its_connection_at_most() -> None:
     pair, there, back = acquainted()
-    engine, known = pair.engines[B], there.incoming
-    members = [encode_member(engine.cluster.members.own)]
-    question = encode(Kind.MEMBERS, PROTOCOL, "demo", "slots/{}", members, engine.cluster.identity.claim())
+    coordinator, known = pair.coordinators[B], there.incoming
+    members = [encode_member(coordinator.cluster.members.own)]
+    question = encode(
+        Kind.MEMBERS, PROTOCOL, "demo", "slots/{}", members, coordinator.cluster.identity.claim()
+    )
     frames = [bodies(there.near.said)[0], bodies(back.near.said)[0], question[HEAD:]]
 
     for what, frame in spoilt(frames, spoil_frame):
@@ -105,7 +107,7 @@ def test_nonsense_from_a_stranger_ends_its_connection_at_most() -> None:
         near.far, far.far = far, near
         near.handler = there.link
         with watched(what):
-            far.handler = engine.cluster.callers.accept(far)
+            far.handler = coordinator.cluster.callers.accept(far)
             hear(pair, B, far.handler, frame)
             go_on(pair)
         assert known.peer is not None

@@ -63,7 +63,7 @@ async def running(settings: Settings) -> AsyncIterator[list[NodeProcess]]:
         async with trio.open_nursery() as starting:
             for node in nodes:
                 starting.start_soon(nursery.start, node.run, trio.Event())
-        peers = [peer for node in nodes for peer in node.engine.roster.peers.values()]
+        peers = [peer for node in nodes for peer in node.coordinator.roster.peers.values()]
         await until(lambda: all(peer.synced and peer.is_serving and peer.grants_lease for peer in peers))
         yield nodes
         nursery.cancel_scope.cancel()
@@ -78,7 +78,7 @@ async def cancel(node: NodeProcess, name: str) -> None:
 
 
 async def connect(node: NodeProcess) -> trio.SocketStream:
-    return await trio.open_tcp_stream(HOST, node.engine.node.client_port)
+    return await trio.open_tcp_stream(HOST, node.coordinator.node.client_port)
 
 
 async def say(stream: trio.SocketStream, *words: str) -> Any:
@@ -98,7 +98,7 @@ async def ask(node: NodeProcess, *words: str) -> Any:
 
 def own_key(node: NodeProcess) -> str:
     """Return a key whose primary is `node`."""
-    return next(f"k{n}" for n in range(1000) if node.engine.table.of_key(b"k%d" % n).is_primary)
+    return next(f"k{n}" for n in range(1000) if node.coordinator.table.of_key(b"k%d" % n).is_primary)
 
 
 async def assert_replicates(primary: NodeProcess, replica: NodeProcess) -> None:
@@ -111,7 +111,7 @@ async def assert_replicates(primary: NodeProcess, replica: NodeProcess) -> None:
 async def heartbeats(node: NodeProcess, peer: Peer, count: int = 3) -> None:
     """Wait until `peer` has answered some more of the node's heartbeats."""
     for _ in range(count):
-        before_s = node.engine.turn.mono_s
+        before_s = node.coordinator.turn.mono_s
         await until(lambda: peer.leased_s > before_s)  # noqa: B023 - it is awaited here
 
 
@@ -130,7 +130,7 @@ async def test_peer_listener_closes_its_port_and_keeps_its_peers(cluster: Cluste
     async with running(cluster("ab")) as (a, b):
         await cancel(a, "peer listener")
         with pytest.raises(OSError, match="failed"):
-            await trio.open_tcp_stream(HOST, a.engine.node.peer_port)
+            await trio.open_tcp_stream(HOST, a.coordinator.node.peer_port)
         await assert_replicates(b, a)
 
 
@@ -138,26 +138,26 @@ async def test_gossip_ends_and_links_keep_the_peer_up(cluster: Cluster) -> None:
     async with running(cluster("ab")) as (a, b):
         await cancel(a, "gossip")
         with socket.socket(type=socket.SOCK_DGRAM) as successor:
-            successor.bind((HOST, a.engine.node.peer_port))
-        await heartbeats(b, b.engine.roster.peers["a"])
+            successor.bind((HOST, a.coordinator.node.peer_port))
+        await heartbeats(b, b.coordinator.roster.peers["a"])
         await assert_replicates(a, b)
 
 
 async def test_hinted_handoff_keeps_hints_instead_of_delivering_them(cluster: Cluster) -> None:
     async with running(cluster("ab")) as (a, b):
-        roster = a.engine.roster
+        roster = a.coordinator.roster
         peer = roster.peers["b"]
         await assert_replicates(a, b)
         peer.hints.add(own_key(a).encode())
         await until(lambda: not peer.hints and not peer.is_delivering)
-        delivered = a.engine.cluster.delivery.sent_bytes
+        delivered = a.coordinator.cluster.delivery.sent_bytes
         assert delivered
 
         await cancel(a, "hinted handoff")
         peer.hints.add(own_key(a).encode())
         await heartbeats(a, peer)
-        assert (len(peer.hints), a.engine.cluster.delivery.sent_bytes) == (1, delivered)
-        assert a.engine.cluster.due_s > 0, "the node rests, although it has a hint"
+        assert (len(peer.hints), a.coordinator.cluster.delivery.sent_bytes) == (1, delivered)
+        assert a.coordinator.cluster.due_s > 0, "the node rests, although it has a hint"
         await assert_replicates(b, a)
 
 
@@ -166,8 +166,8 @@ async def test_peer_connections_close_and_reads_continue(cluster: Cluster) -> No
         await assert_replicates(a, b)
         key = own_key(a)
         await cancel(a, "peer connections")
-        await heartbeats(b, b.engine.roster.peers["a"])
-        assert a.engine.roster.peers["b"].link is None
+        await heartbeats(b, b.coordinator.roster.peers["a"])
+        assert a.coordinator.roster.peers["b"].link is None
         assert await ask(a, "GET", key) == b"new"
 
 
@@ -180,29 +180,29 @@ async def freeze(node: NodeProcess) -> None:
 async def test_read_repair_ends_its_comparisons_and_reads_continue(cluster: Cluster) -> None:
     settings = cluster("ab", 'request = "60s"\n[repair]\nread_chance = 1.0')
     async with running(settings) as (a, b):
-        repair, key = a.engine.router.read_repair, own_key(a)
+        repair, key = a.coordinator.router.read_repair, own_key(a)
         assert repair is not None
         await freeze(b)
         assert await ask(a, "GET", key) is None
-        assert (repair.under_way, a.engine.load.in_flight) == (1, 1)
+        assert (repair.under_way, a.coordinator.load.in_flight) == (1, 1)
 
         await cancel(a, "read repair")
-        assert (repair.under_way, a.engine.load.in_flight) == (0, 0)
+        assert (repair.under_way, a.coordinator.load.in_flight) == (0, 0)
         assert await ask(a, "GET", key) is None
         assert repair.compared == 1
 
 
 async def test_failure_detection_cancels_the_scope_of_a_silent_peer(cluster: Cluster) -> None:
     async with running(cluster("ab", down_after="600ms")) as (a, b):
-        roster, supervisor = a.engine.roster, a.supervisors.of_peer["b"]
-        peer, on_down, names = roster.peers["b"], a.engine.cluster.detector.on_down, a.services.names
+        roster, supervisor = a.coordinator.roster, a.supervisors.of_peer["b"]
+        peer, on_down, names = roster.peers["b"], a.coordinator.cluster.detector.on_down, a.services.names
         scopes: list[trio.CancelScope] = []
 
         def note_scope(peer: Peer) -> None:
             scopes.append(supervisor.scope)
             on_down(peer)
 
-        a.engine.cluster.detector.on_down = note_scope
+        a.coordinator.cluster.detector.on_down = note_scope
         await freeze(b)
         await until(lambda: scopes and peer.liveness is Liveness.DOWN)
         assert scopes[0].cancel_called
@@ -238,7 +238,7 @@ async def test_a_restart_of_an_external_server_is_noticed(cluster: Cluster, tmp_
         storage = f'[storage]\nengine = "redis"\npath = "{tmp_path}"\n[redis]\naddress = "unix:{path}"'
         async with running(cluster("a", storage)) as (node,):
             assert await ask(node, "APPEND", "key", "x") == len(found) + 1
-            return node.engine.store.start.may_lack_writes
+            return node.coordinator.store.start.may_lack_writes
 
     found: list[bool] = []
     for _ in range(2):
@@ -324,4 +324,4 @@ async def test_far_datacenters_meet_with_tls_and_default_timeouts(
         nursery.start_soon(nodes[-1].run, trio.Event(), trio.TASK_STATUS_IGNORED)
 
     with trio.fail_after(PATIENCE_S):
-        await until(lambda: any(peer.is_open for peer in nodes[1].engine.roster.peers.values()))
+        await until(lambda: any(peer.is_open for peer in nodes[1].coordinator.roster.peers.values()))

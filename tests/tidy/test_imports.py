@@ -35,7 +35,7 @@ FOLDERS = {
         {"links"},
         {"liveness"},
         {"replication"},
-        {"coordinator"},
+        {"upcalls"},
         {"roster"},
         {"recovery"},
         {"legacy"},
@@ -152,4 +152,4 @@ def test_imports_inside_functions_count() -> None:
 
 
 def test_every_module_is_read() -> None:
-    assert {"", "__main__", "node", "coordinator.engine", "server.session"} <= names()
+    assert {"", "__main__", "node", "coordinator.coordinator", "server.session"} <= names()

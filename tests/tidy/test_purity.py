@@ -16,7 +16,7 @@ PURE_PARTS = {
     *("native", "storage", "cluster", "coordinator", "membership"),
 }
 PURE_MODULES = {
-    *("cli.launch.backoff", "cli.launch.exits", "cli.launch.welcome", "node.engine_factory"),
+    *("cli.launch.backoff", "cli.launch.exits", "cli.launch.welcome", "node.coordinator_factory"),
     *("node.passthrough.backend", "node.passthrough.outcomes", "node.passthrough.store"),
 }
 NOT_PURE = {

@@ -9,7 +9,7 @@ FOLDER = Path(__file__).parent.parent / "sim"
 INTERFACE = tuple(
     f"trio_dynomite.testing.{name}" for name in ("sim_cluster", "sim_client", "stories", "storms")
 )
-INSIDE = {"engine", "front", "roster", "raw", "session", "monkeypatch", "MonkeyPatch", "mock"}
+INSIDE = {"coordinator", "engine", "front", "roster", "raw", "session", "monkeypatch", "MonkeyPatch", "mock"}
 
 
 def reaches_inside(source):
@@ -41,7 +41,7 @@ def test_simulations_use_only_the_interface():
         "from trio_dynomite.testing import simulation",
         "import tests.sim.test_moves",
         "cluster._simulation",
-        "node.engine.store",
+        "node.coordinator.store",
         "def test(monkeypatch): ...",
     ],
 )

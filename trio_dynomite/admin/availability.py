@@ -17,7 +17,7 @@ from trio_dynomite.model import Level, NodeState
 from trio_dynomite.server.report.report import NO_PRIMARY, Report, Standing, standing
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.topology.ring import Range
 
@@ -34,7 +34,7 @@ class Levels:
 class Availability:
     """The ring of one datacenter at this moment."""
 
-    engine: Engine
+    coordinator: Coordinator
     datacenter: str
     levels: Levels
     standings: Mapping[int, Standing]
@@ -73,7 +73,7 @@ class Availability:
 
     def at(self, position: int) -> dict[str, Any]:
         """The datacenter with the one range that has a position."""
-        ring, route = self.engine.table.ring, self.engine.table.of_position(position)
+        ring, route = self.coordinator.table.ring, self.coordinator.table.of_position(position)
         part = ring.range_at(position)
         return {
             "name": self.datacenter,
@@ -85,8 +85,8 @@ class Availability:
     def ranges(self) -> list[dict[str, Any]]:
         """All ranges; neighbours that have all in common are one, for other datacenters cut the ring, too."""
         ranges: list[dict[str, Any]] = []
-        before, of_position = None, self.engine.table.of_position
-        for part in self.engine.table.ring.ranges:
+        before, of_position = None, self.coordinator.table.of_position
+        for part in self.coordinator.table.ring.ranges:
             state = self.state_of(part, of_position(part.first))
             if state is before:
                 ranges[-1]["last"] = part.last
@@ -97,7 +97,7 @@ class Availability:
 
     def all(self) -> dict[str, Any]:
         """The datacenter's entry in the document."""
-        ring, routes = self.engine.table.ring, self.engine.table.routes
+        ring, routes = self.coordinator.table.ring, self.coordinator.table.routes
         racks = [dict(each) for each in {tuple(route.racks.items()) for route in routes}]
         read_needed, write_needed = (
             max([self.needed(level, each) for each in racks], default=0)
@@ -129,11 +129,11 @@ class Availability:
 
 
 def availability_of(
-    engine: Engine, datacenter: str, default: Levels, reports: Mapping[str, Report]
+    coordinator: Coordinator, datacenter: str, default: Levels, reports: Mapping[str, Report]
 ) -> Availability:
     """The ring of a datacenter, by the newest `reports` of its nodes, this one's own among them."""
-    table, own = engine.table, engine.node.datacenter
-    local = [report for name, report in reports.items() if _is_in(engine, name, datacenter)]
+    table, own = coordinator.table, coordinator.node.datacenter
+    local = [report for name, report in reports.items() if _is_in(coordinator, name, datacenter)]
     levels = Levels(
         Level(max([report.read_level for report in local], default=default.read)),
         Level(max([report.write_level for report in local], default=default.write)),
@@ -141,9 +141,9 @@ def availability_of(
     kin = [report for report in local if report.ring_digest == table.ring.digest]
     others = next((report.standings for report in kin if len(report.standings) == len(table.routes)), None)
     if datacenter == own:
-        found: Sequence[Standing] = [_for_own_clients(engine, route, reports) for route in table.routes]
+        found: Sequence[Standing] = [_for_own_clients(coordinator, route, reports) for route in table.routes]
     else:
-        found = others or list(_seen_from_here(engine, datacenter))
+        found = others or list(_seen_from_here(coordinator, datacenter))
     unready = {number for report in kin for number in report.unready}
     # The routes of another ring have other numbers, so all routes of such a primary count.
     unable = {
@@ -153,7 +153,7 @@ def availability_of(
         if now.primary != NO_PRIMARY and route.placement.in_datacenter(datacenter)[now.primary] in unable:
             unready.add(route.number)
     return Availability(
-        engine,
+        coordinator,
         datacenter,
         levels,
         {
@@ -161,18 +161,20 @@ def availability_of(
             for route, now in zip(table.routes, found, strict=True)
         },
         frozenset([name for name, report in reports.items() if report.has_full_storage]),
-        frozenset(_passed_over(engine)),
+        frozenset(_passed_over(coordinator)),
     )
 
 
-def _passed_over(engine: Engine) -> Iterator[str]:
-    if engine.own.state is not NodeState.NORMAL or engine.own.rank:
-        yield engine.node.name
-    yield from [name for name, peer in engine.roster.peers.items() if peer.rank or not peer.may_be_primary]
+def _passed_over(coordinator: Coordinator) -> Iterator[str]:
+    if coordinator.own.state is not NodeState.NORMAL or coordinator.own.rank:
+        yield coordinator.node.name
+    yield from [
+        name for name, peer in coordinator.roster.peers.items() if peer.rank or not peer.may_be_primary
+    ]
 
 
-def _is_in(engine: Engine, name: str, datacenter: str) -> bool:
-    node = engine.table.ring.nodes.get(name)
+def _is_in(coordinator: Coordinator, name: str, datacenter: str) -> bool:
+    node = coordinator.table.ring.nodes.get(name)
     return node is not None and node.datacenter == datacenter
 
 
@@ -181,12 +183,12 @@ def _stopped(now: Standing) -> Standing:
     return Standing(now.primary, now.serving, now.readable, 0)
 
 
-def _for_own_clients(engine: Engine, route: Route, reports: Mapping[str, Report]) -> Standing:
+def _for_own_clients(coordinator: Coordinator, route: Route, reports: Mapping[str, Report]) -> Standing:
     """Without a copy, reads depend on the replica that gets them. Only that knows of its former replicas."""
-    now = standing(route, engine.own)
-    reader = None if route.is_replica else route.nearest_reader(engine.node.rack)
+    now = standing(route, coordinator.own)
+    reader = None if route.is_replica else route.nearest_reader(coordinator.node.rack)
     report = None if reader is None else reports.get(reader.name)
-    if report is None or report.ring_digest != engine.table.ring.digest:
+    if report is None or report.ring_digest != coordinator.table.ring.digest:
         return now
     if route.number in report.without_keys:  # it would have copied them from another replica
         return Standing(now.primary, 0, 0, 0)
@@ -195,7 +197,7 @@ def _for_own_clients(engine: Engine, route: Route, reports: Mapping[str, Report]
     return Standing(now.primary, now.serving, now.readable & 1 << Level.DC_ONE, now.writable)
 
 
-def _seen_from_here(engine: Engine, datacenter: str) -> Iterator[Standing]:
+def _seen_from_here(coordinator: Coordinator, datacenter: str) -> Iterator[Standing]:
     """Estimate each route's primary and reachable levels there, from this node's connections."""
     known: dict[Any, int] = {}
 
@@ -206,8 +208,8 @@ def _seen_from_here(engine: Engine, datacenter: str) -> Iterator[Standing]:
             known[key] = sum([1 << level for level in Level if short[level] is None])
         return known[key]
 
-    for route in engine.table.routes:
-        peers, own = route.remote.get(datacenter, []), {engine.node.datacenter: len(route.order)}
+    for route in coordinator.table.routes:
+        peers, own = route.remote.get(datacenter, []), {coordinator.node.datacenter: len(route.order)}
         primary = next((at for at, peer in enumerate(peers) if peer.may_be_primary), NO_PRIMARY)
         alive = own | {name: sum([peer.is_up for peer in others]) for name, others in route.remote.items()}
         serving = own | {name: sum(map(route.may_know, others)) for name, others in route.remote.items()}

@@ -34,16 +34,16 @@ async def drain(site: Site, request: Request) -> Response:
     """Let other nodes become primary, and wait until running requests have finished."""
     await given(request, ())
     _refuse_if_stopping(site)
-    refuse_if_starting(site.engine)
-    engine, peers = site.engine, None
+    refuse_if_starting(site.coordinator)
+    coordinator, peers = site.coordinator, None
     with trio.move_on_after(DRAIN_S):
         peers = await site.task.drain()
     return json_reply(
         {
-            "state": engine.own.state.name,
+            "state": coordinator.own.state.name,
             "drained": peers is not None,
-            "requests_in_flight": engine.load.in_flight,
-            "unsent_to": left_behind(engine) if peers is None else peers,
+            "requests_in_flight": coordinator.load.in_flight,
+            "unsent_to": left_behind(coordinator) if peers is None else peers,
         }
     )
 
@@ -58,10 +58,10 @@ def set_state(site: Site, wanted: NodeState) -> str:
     """Request a state. Returns the current one, which may be an intermediate state."""
     _refuse_if_stopping(site)
     if wanted is not NodeState.NORMAL:  # a node that starts is on its way there
-        refuse_if_starting(site.engine)
+        refuse_if_starting(site.coordinator)
     site.task.was_drained = False
-    site.observer.turn(lambda: enter(site.engine, wanted))
-    return site.engine.own.state.name
+    site.observer.turn(lambda: enter(site.coordinator, wanted))
+    return site.coordinator.own.state.name
 
 
 def _refuse_if_stopping(site: Site) -> None:
@@ -94,7 +94,7 @@ async def log_level(site: Site, request: Request) -> Response:
 
 def set_log_level(site: Site, level: str) -> None:
     """Log from `level` up."""
-    logs.configure(site.engine.node.name, level)
+    logs.configure(site.coordinator.node.name, level)
 
 
 def current_log_level() -> int:
@@ -117,9 +117,9 @@ async def repair(site: Site, request: Request) -> Response:
 async def forget(site: Site, request: Request) -> Response:
     """CLUSTER FORGET, by name."""
     fields = await given(request, _FORGET)
-    refuse_if_starting(site.engine)
+    refuse_if_starting(site.coordinator)
     name, words = fields["node"], ["FORCE"] if fields.get("force") else []
-    members = site.engine.cluster.members.table.known
+    members = site.coordinator.cluster.members.table.known
     if name not in members:
         raise RefusedError(
             404, f"there is no node {name[:60]!r}; the nodes are: {', '.join(sorted(members))}"

@@ -31,16 +31,16 @@ _CONFLICT = 409
 
 async def show(site: Site, request: Request) -> Response:
     """The cluster map that this node uses."""
-    cluster_map = site.engine.cluster.members.table.known_map.cluster_map
+    cluster_map = site.coordinator.cluster.members.table.known_map.cluster_map
     return json_reply(summary(cluster_map or _base(site)))
 
 
 async def change(site: Site, request: Request) -> Response:
     """Make the next epoch, or only show it."""
-    asked, proposals = await given(request, _CHANGE), site.engine.moves.proposals
-    refuse_if_starting(site.engine)
+    asked, proposals = await given(request, _CHANGE), site.coordinator.moves.proposals
+    refuse_if_starting(site.coordinator)
     cluster_map, wanted = (
-        site.engine.cluster.members.table.known_map.cluster_map,
+        site.coordinator.cluster.members.table.known_map.cluster_map,
         {field for field, value in asked.items() if value},
     )
     if (
@@ -53,18 +53,18 @@ async def change(site: Site, request: Request) -> Response:
             site, request, partial(Proposal, partial(replace, incomplete=()), needs_planner=False)
         )
     base, leavers = _base(site), _names(asked, "remove")
-    known = site.engine.cluster.members.table.known
+    known = site.coordinator.cluster.members.table.known
     if not asked.get("ignore_unknown") and (unknown := [name for name in leavers if name not in known]):
         raise RefusedError(404, f"there is no node {unknown[0][:60]!r}")
     configured = await _configured_weights(site, [one for one in _names(asked, "add") if not base.share(one)])
-    edit = partial(_edited, asked, site.engine.table.ring.nodes, configured)
+    edit = partial(_edited, asked, site.coordinator.table.ring.nodes, configured)
     try:
         preview = edit(replace(proposals.updated(_base(site)), follows_files=False))
     except changes.MapError as refusal:
         raise RefusedError(_CONFLICT, str(refusal)) from None
     if asked.get("preview"):
         return json_reply(summary(preview))
-    staying = site.engine.table.ring.nodes.keys() - {one.name for one in base.shares if one.is_leaving}
+    staying = site.coordinator.table.ring.nodes.keys() - {one.name for one in base.shares if one.is_leaving}
     is_repeated = wanted - {"whole_racks", "ignore_unknown"} == {"remove"} and staying.isdisjoint(leavers)
     if is_repeated and (not base.epoch or base.follows_files):
         return await show(site, request)  # CLUSTER FORGET has done that, without the planner
@@ -82,7 +82,7 @@ async def _propose(
         refusals.append(refusal)
         is_done.set()
 
-    site.observer.turn(lambda: site.engine.moves.proposals.add(make(done)))
+    site.observer.turn(lambda: site.coordinator.moves.proposals.add(make(done)))
     await is_done.wait()
     if refusals[0]:
         raise RefusedError(_CONFLICT, refusals[0])
@@ -91,7 +91,7 @@ async def _propose(
 
 async def _configured_weights(site: Site, names: list[str]) -> dict[str, int]:
     """Ask nodes for the weights in their files. For those that do not answer, use this node's file."""
-    proposals, is_done = site.engine.moves.proposals, trio.Event()
+    proposals, is_done = site.coordinator.moves.proposals, trio.Event()
     weights = dict(proposals.weights)
 
     def answered(answers: dict[str, Progress]) -> None:
@@ -105,7 +105,7 @@ async def _configured_weights(site: Site, names: list[str]) -> dict[str, int]:
 
 def _base(site: Site) -> ClusterMap:
     try:
-        return site.engine.moves.proposals.base()
+        return site.coordinator.moves.proposals.base()
     except changes.MapError as refusal:
         raise RefusedError(_CONFLICT, str(refusal)) from None
 

@@ -25,7 +25,7 @@ _SLOW = 10
 
 def cluster_of(server: Server) -> dict[str, Any]:
     """What all nodes have in common."""
-    ring, peers = server.engine.table.ring, server.engine.roster.peers.values()
+    ring, peers = server.coordinator.table.ring, server.coordinator.roster.peers.values()
     return {
         "name": server.settings.cluster.name,
         "version": __version__,
@@ -47,7 +47,7 @@ def nodes_of(
     """Every member; this node's datacenter first.
 
     `reports` are the current ones among `heard`. `owned`: the part of its keys that each has."""
-    ring, own = server.engine.table.ring, server.engine.node.datacenter
+    ring, own = server.coordinator.table.ring, server.coordinator.node.datacenter
     shares = primary_ratios(datacenters, ring.partitioner.ring_size)
     lags: dict[str, float] = {}
     for one in [one for report in reports.values() for one in report.peers or ()]:
@@ -86,10 +86,10 @@ def primary_ratios(datacenters: list[dict[str, Any]], ring_size: int) -> dict[st
 
 def _seen(server: Server, node: Node, heard: Received | None) -> dict[str, Any]:
     """What is seen of a node from here."""
-    engine = server.engine
-    peer = engine.roster.peers.get(node.name)
+    coordinator = server.coordinator
+    peer = coordinator.roster.peers.get(node.name)
     if peer is None:
-        status = ("up", engine.own.state, engine.own.state_ms or server.started_ms, "")
+        status = ("up", coordinator.own.state, coordinator.own.state_ms or server.started_ms, "")
     else:
         reason = "" if peer.is_up else peer.reason
         status = (peer.liveness.value, peer.state, peer.changed_ms or server.started_ms, reason)
@@ -106,8 +106,10 @@ def _seen(server: Server, node: Node, heard: Received | None) -> dict[str, Any]:
         "state": None if state is NodeState.UNKNOWN else state.name,
         "since": since_ms / 1000,
         "reason": reason,
-        "stores": not (engine.own.handicap if peer is None else peer.handicap) & Condition.NO_ACKS,
-        "heard_seconds": None if heard is None else round(max(0.0, engine.turn.mono_s - heard.when_s), 1),
+        "stores": not (coordinator.own.handicap if peer is None else peer.handicap) & Condition.NO_ACKS,
+        "heard_seconds": None
+        if heard is None
+        else round(max(0.0, coordinator.turn.mono_s - heard.when_s), 1),
     }
 
 
@@ -118,7 +120,7 @@ def _reported(server: Server, heard: Received | None) -> dict[str, Any]:
         unknown = [None] * POINTS
         return {**dict.fromkeys(_FIGURES), "history": _history((unknown, unknown, unknown))}
     assert heard is not None
-    age_s = server.engine.turn.mono_s - heard.when_s
+    age_s = server.coordinator.turn.mono_s - heard.when_s
     is_fresh = age_s < FRESH_S
     figures = (
         report.version,

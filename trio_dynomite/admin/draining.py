@@ -14,7 +14,7 @@ from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.server.server import Server
 
 _POLL_S, _REPAIR_POLL_S = 0.01, 0.1
@@ -27,47 +27,52 @@ _PATIENCE_S = 10.0
 
 
 async def drain(
-    engine: Engine, turn: Callable[..., object], *, repair_s: float = inf, stopping: Server | None = None
+    coordinator: Coordinator,
+    turn: Callable[..., object],
+    *,
+    repair_s: float = inf,
+    stopping: Server | None = None,
 ) -> list[str]:
     """Enter STANDBY, and wait until `is_drained`. Requests of connected clients are then forwarded.
 
     Peers rarely sync with a node in STANDBY. So it first waits up to `repair_s` for those `to_serve`.
     A `stopping` server runs no request that it may not answer: clients such as redis-py would repeat it.
     Returns the peers that are `left_behind` all the same."""
-    if peers := dict.fromkeys([*to_serve(engine), *to_repair(engine)]):
-        engine.log("drain.waiting", peers=[peer.name for peer in peers], reason="they may lack data")
+    if peers := dict.fromkeys([*to_serve(coordinator), *to_repair(coordinator)]):
+        coordinator.log("drain.waiting", peers=[peer.name for peer in peers], reason="they may lack data")
     patient_until_s = trio.current_time() + _PATIENCE_S
     with trio.move_on_after(repair_s):
-        while to_serve(engine) or (to_repair(engine) and trio.current_time() < patient_until_s):
-            turn(lambda: hurry_repair(engine))
+        while to_serve(coordinator) or (to_repair(coordinator) and trio.current_time() < patient_until_s):
+            turn(lambda: hurry_repair(coordinator))
             await trio.sleep(_REPAIR_POLL_S)
-    turn(lambda: engine.failover.set_state(NodeState.STANDBY))
-    start_s = engine.turn.mono_s
+    turn(lambda: coordinator.failover.set_state(NodeState.STANDBY))
+    start_s = coordinator.turn.mono_s
     with trio.move_on_after(_FAREWELL_S):
-        while not engine.cluster.heartbeats.have_heard_since(start_s):
+        while not coordinator.cluster.heartbeats.have_heard_since(start_s):
             await trio.sleep(_POLL_S)  # the hub has no event for it
     if stopping is not None:
         turn(partial(stopping.pause.begin, inf, is_for_all=True))
-    request_s, drained_s = engine.deadlines.patience_s, (engine.turn.now_ms - engine.own.state_ms) / 1000
+    request_s = coordinator.deadlines.patience_s
+    drained_s = (coordinator.turn.now_ms - coordinator.own.state_ms) / 1000
     # A repeated drain does not wait for a long request timeout anew.
     with trio.move_on_after(max(request_s - drained_s, min(request_s, _PATIENCE_S))):
         # A new owner reads this node also in STANDBY, and then reports that it has the data.
-        while not is_drained(engine) or _successors(engine, partial(_takes_over, engine)):
+        while not is_drained(coordinator) or _successors(coordinator, partial(_takes_over, coordinator)):
             await trio.sleep(_POLL_S)
     if stopping is not None:
         await _dismiss_clients(stopping, turn)
     # A busy node may never be idle. By now, it only passes on new requests and the writes of other nodes.
-    gate, start_s = engine.store.gate, engine.turn.mono_s
+    gate, start_s = coordinator.store.gate, coordinator.turn.mono_s
     made = 0 if gate is None else gate.made
     called_s: dict[Peer, float] = {}
     while (
-        _calls_cut_off(engine, turn, called_s)
+        _calls_cut_off(coordinator, turn, called_s)
         or (gate is not None and gate.safe < made)
-        or _awaited(engine, start_s)
+        or _awaited(coordinator, start_s)
     ):
         await trio.sleep(_POLL_S)
     turn()
-    return left_behind(engine, start_s)
+    return left_behind(coordinator, start_s)
 
 
 async def _dismiss_clients(server: Server, turn: Callable[..., object]) -> None:
@@ -75,7 +80,7 @@ async def _dismiss_clients(server: Server, turn: Callable[..., object]) -> None:
 
     def close(*, is_late: bool) -> None:
         for session in list(server.clients.values()):
-            if is_late or not (server.engine.load.in_flight or server.has_replies(session)):
+            if is_late or not (server.coordinator.load.in_flight or server.has_replies(session)):
                 session.pipe.close_when_sent()
 
     with trio.move_on_after(_LAST_REPLIES_S):
@@ -85,70 +90,76 @@ async def _dismiss_clients(server: Server, turn: Callable[..., object]) -> None:
     turn(partial(close, is_late=True))
 
 
-def _calls_cut_off(engine: Engine, turn: Callable[..., object], called_s: dict[Peer, float]) -> bool:
+def _calls_cut_off(
+    coordinator: Coordinator, turn: Callable[..., object], called_s: dict[Peer, float]
+) -> bool:
     """Call each peer that is `_cut_off` once, and return whether one may still answer.
 
     What is known of it is as old as the last attempt. Since then, it may have returned or ended."""
-    peers, now_s = dict.fromkeys(_cut_off(engine)), trio.current_time()
+    peers, now_s = dict.fromkeys(_cut_off(coordinator)), trio.current_time()
     for peer in peers:
         if peer not in called_s:
             called_s[peer] = now_s
-            turn(partial(engine.roster.on_called, peer))
-    return any([now_s < called_s[peer] + engine.roster.settings.down_after_s for peer in peers])
+            turn(partial(coordinator.roster.on_called, peer))
+    return any([now_s < called_s[peer] + coordinator.roster.settings.down_after_s for peer in peers])
 
 
-def to_serve(engine: Engine) -> list[Peer]:
+def to_serve(coordinator: Coordinator) -> list[Peer]:
     """Return the peers that need this node in service to get data of which it may have the only copy."""
-    if engine.own.state is not NodeState.NORMAL:
+    if coordinator.own.state is not NodeState.NORMAL:
         return []
-    peers, repaired = _successors(engine, partial(_lacks_data, engine)), to_repair(engine)
+    peers, repaired = _successors(coordinator, partial(_lacks_data, coordinator)), to_repair(coordinator)
     return [peer for peer in peers if peer.state.is_warming or peer in repaired]
 
 
-def to_repair(engine: Engine) -> list[Peer]:
+def to_repair(coordinator: Coordinator) -> list[Peer]:
     """Return the peers that lack writes which would end with this node, and can get them only by repair."""
-    if engine.own.state is not NodeState.NORMAL:
+    if coordinator.own.state is not NodeState.NORMAL:
         return []
-    peers = engine.roster.peers.values()
-    return [peer for peer in peers if peer.is_serving and peer.has_same_ring and _lost_hints(engine, peer)]
+    peers = coordinator.roster.peers.values()
+    return [
+        peer for peer in peers if peer.is_serving and peer.has_same_ring and _lost_hints(coordinator, peer)
+    ]
 
 
-def hurry_repair(engine: Engine) -> None:
+def hurry_repair(coordinator: Coordinator) -> None:
     """Ask for the next comparison with the peers `to_repair`. One fails while the peer is still syncing."""
-    if engine.repair.comparison is None:
-        for peer in to_repair(engine):
-            engine.repair.hurry(peer)
+    if coordinator.repair.comparison is None:
+        for peer in to_repair(coordinator):
+            coordinator.repair.hurry(peer)
 
 
-def is_drained(engine: Engine) -> bool:
+def is_drained(coordinator: Coordinator) -> bool:
     """Whether requests have ended, the storage has confirmed them, and connected peers have all writes."""
-    gate = engine.store.gate
-    return not (engine.load.in_flight or (gate is not None and gate.made != gate.safe) or _awaited(engine))
+    gate = coordinator.store.gate
+    return not (
+        coordinator.load.in_flight or (gate is not None and gate.made != gate.safe) or _awaited(coordinator)
+    )
 
 
-def left_behind(engine: Engine, before_s: float = inf) -> list[str]:
+def left_behind(coordinator: Coordinator, before_s: float = inf) -> list[str]:
     """Return the names of the peers that may lack data of which the only copy ends with this node.
 
     Writes that were sent after `before_s` do not count."""
 
     def lacks(peer: Peer) -> bool:
-        return _awaits_writes(engine, peer, before_s) or _lacks_data(engine, peer)
+        return _awaits_writes(coordinator, peer, before_s) or _lacks_data(coordinator, peer)
 
-    return sorted({peer.name for peer in [*_successors(engine, lacks), *_cut_off(engine)]})
+    return sorted({peer.name for peer in [*_successors(coordinator, lacks), *_cut_off(coordinator)]})
 
 
-def _cut_off(engine: Engine) -> Iterator[Peer]:
+def _cut_off(coordinator: Coordinator) -> Iterator[Peer]:
     """Yield the replicas of the routes on which all that may be running are unreachable and lack writes.
 
     Functions are on all nodes, so for them, all peers are the replicas."""
-    if engine.cluster.identity.is_durable:
+    if coordinator.cluster.identity.is_durable:
         return
     running = dict.fromkeys(
-        [one for one in engine.roster.peers.values() if one.is_open or not _has_ended(one)]
+        [one for one in coordinator.roster.peers.values() if one.is_open or not _has_ended(one)]
     )
     if all([peer.lacks_libraries for peer in running]):
         yield from running
-    for route in engine.table.routes:
+    for route in coordinator.table.routes:
         peers = [peer for peer in route.everywhere() if peer in running]
         behind = [peer for peer in peers if not peer.is_open and (peer.hints or peer.hints.is_incomplete)]
         if route.is_replica and behind == peers:
@@ -159,54 +170,60 @@ def _has_ended(peer: Peer) -> bool:
     return peer.was_refused or peer.is_unnamed or peer.state is NodeState.STANDBY
 
 
-def _successors(engine: Engine, lacks: Callable[[Peer], bool]) -> list[Peer]:
+def _successors(coordinator: Coordinator, lacks: Callable[[Peer], bool]) -> list[Peer]:
     """Return the peers that lack something, of the routes on which no connected replica has everything."""
-    roster, here = engine.roster, engine.node.datacenter
-    if engine.cluster.identity.is_durable:
+    roster, here = coordinator.roster, coordinator.node.datacenter
+    if coordinator.cluster.identity.is_durable:
         return []
     behind = [peer for peer in roster.peers.values() if peer.is_open and lacks(peer)]
     found: set[Peer] = set()
-    for route in engine.table.routes if behind else ():
-        if engine.node.name in route.holders:  # a new owner copies from the former ones
+    for route in coordinator.table.routes if behind else ():
+        if coordinator.node.name in route.holders:  # a new owner copies from the former ones
             peers = [peer for peer in route.everywhere() if peer.is_open]
             # Another datacenter gets its writes through one of its nodes.
-            far = {peer.node.datacenter for peer in peers if _awaits_writes(engine, peer) and peer in behind}
+            far = {
+                peer.node.datacenter for peer in peers if _awaits_writes(coordinator, peer) and peer in behind
+            }
             if all([peer in behind or peer.node.datacenter in far - {here} for peer in peers]):
                 found.update(peers)
     return [peer for peer in behind if peer in found]
 
 
-def _awaited(engine: Engine, before_s: float = inf) -> list[Peer]:
+def _awaited(coordinator: Coordinator, before_s: float = inf) -> list[Peer]:
     """Return the peers that must still acknowledge writes. One with a full disk counts only as last copy."""
-    peers = [peer for peer in engine.roster.peers.values() if _awaits_writes(engine, peer, before_s)]
-    last = [] if all([peer.acknowledges for peer in peers]) else left_behind(engine, before_s)
+    peers = [
+        peer for peer in coordinator.roster.peers.values() if _awaits_writes(coordinator, peer, before_s)
+    ]
+    last = [] if all([peer.acknowledges for peer in peers]) else left_behind(coordinator, before_s)
     return [peer for peer in peers if peer.acknowledges or peer.name in last]
 
 
-def _awaits_writes(engine: Engine, peer: Peer, before_s: float = inf) -> bool:
+def _awaits_writes(coordinator: Coordinator, peer: Peer, before_s: float = inf) -> bool:
     if peer.link is None or not peer.link.is_open:
         return False
     if peer.link.unacked_bytes and peer.link.lag_s(before_s) >= 0:
         return True
-    return bool(peer.hints and not engine.cluster.delivery.outlasts_stop(peer))
+    return bool(peer.hints and not coordinator.cluster.delivery.outlasts_stop(peer))
 
 
-def _lacks_data(engine: Engine, peer: Peer) -> bool:
+def _lacks_data(coordinator: Coordinator, peer: Peer) -> bool:
     """Whether a peer may lack data that only a sync or a repair brings."""
     # A change of the ring resets this node's `has_all_data`, also if it only gives slots away.
-    is_source = engine.own.has_all_data or (engine.roster.has_served and peer.state.is_warming)
-    is_copying = (is_source and not peer.has_all_data) or _takes_over(engine, peer)
-    return _lost_hints(engine, peer) or (is_copying and engine.store.key_count(0, SLOTS - 1) > 0)
+    is_source = coordinator.own.has_all_data or (coordinator.roster.has_served and peer.state.is_warming)
+    is_copying = (is_source and not peer.has_all_data) or _takes_over(coordinator, peer)
+    return _lost_hints(coordinator, peer) or (is_copying and coordinator.store.key_count(0, SLOTS - 1) > 0)
 
 
-def _takes_over(engine: Engine, peer: Peer) -> bool:
+def _takes_over(coordinator: Coordinator, peer: Peer) -> bool:
     """Whether a peer that serves has got slots of this node, and has not said that it has their data."""
-    if not (engine.roster.has_served and peer.is_serving) or (peer.has_same_ring and peer.has_all_data):
+    if not (coordinator.roster.has_served and peer.is_serving) or (peer.has_same_ring and peer.has_all_data):
         return False
-    given = [one for one in engine.table.routes if not one.is_replica and engine.node.name in one.holders]
+    given = [
+        one for one in coordinator.table.routes if not one.is_replica and coordinator.node.name in one.holders
+    ]
     return any([peer.name in route.unsynced for route in given])
 
 
-def _lost_hints(engine: Engine, peer: Peer) -> bool:
-    can_repair = peer.is_open and engine.store.capabilities.is_scannable
-    return can_repair and peer.hints.is_incomplete and not engine.cluster.identity.is_durable
+def _lost_hints(coordinator: Coordinator, peer: Peer) -> bool:
+    can_repair = peer.is_open and coordinator.store.capabilities.is_scannable
+    return can_repair and peer.hints.is_incomplete and not coordinator.cluster.identity.is_durable

@@ -36,7 +36,7 @@ async def info(site: Site, request: Request) -> Response:
 async def describe(site: Site, request: Request) -> Response:
     """The ring, as Dyno's `DynomiteHttpEndpointBasedTokenMapSupplier` reads it."""
     datacenters: dict[str, dict[str, list[dict[str, object]]]] = {}
-    for node in site.engine.table.ring.nodes.values():
+    for node in site.coordinator.table.ring.nodes.values():
         servers = datacenters.setdefault(node.datacenter, {}).setdefault(node.rack, [])
         server = {"name": node.name, "host": node.host, "port": node.peer_port}
         servers += [server | {"token": token} for token in node.tokens]
@@ -71,7 +71,7 @@ async def set_consistency(site: Site, request: Request) -> Response:
 
 async def get_state(site: Site, request: Request) -> Response:
     """The state of this node."""
-    return text_reply(f"State: {site.engine.own.state.name}\n")
+    return text_reply(f"State: {site.coordinator.own.state.name}\n")
 
 
 async def state(site: Site, request: Request) -> Response:
@@ -83,13 +83,15 @@ async def state(site: Site, request: Request) -> Response:
 async def get_timeout_factor(site: Site, request: Request) -> Response:
     """By how much requests may take longer than configured."""
     configured_s = site.observer.server.settings.timeouts.request
-    return text_reply(f"Timeout factor: {round(site.engine.deadlines.request_timeout_s / configured_s)}\n")
+    return text_reply(
+        f"Timeout factor: {round(site.coordinator.deadlines.request_timeout_s / configured_s)}\n"
+    )
 
 
 async def set_timeout_factor(site: Site, request: Request) -> Response:
     """Multiplies `timeouts.request`."""
     factor = min(max(_number(request, "factor"), 1), _FACTOR_MAX)
-    site.engine.deadlines.request_timeout_s = site.observer.server.settings.timeouts.request * factor
+    site.coordinator.deadlines.request_timeout_s = site.observer.server.settings.timeouts.request * factor
     return text_reply(OK)
 
 
@@ -121,7 +123,7 @@ async def reset_histograms(site: Site, request: Request) -> Response:
 
 async def reset_peer(site: Site, request: Request) -> Response:
     """Reconnect to a peer, or to all."""
-    name, peers = request.path_params["peer"], site.engine.roster.peers
+    name, peers = request.path_params["peer"], site.coordinator.roster.peers
     if name != "all" and name not in peers:
         raise RefusedError(
             404, f"there is no peer {name[:60]!r}; the peers are: {', '.join(sorted(peers))}, all"

@@ -73,8 +73,8 @@ _FAMILY_OF = {row.name: family for family, rows in FAMILIES.items() for row in r
 def info(server: Server) -> dict[str, object]:
     """The whole document."""
     server.catch_up()
-    engine, calls = (
-        server.engine,
+    coordinator, calls = (
+        server.coordinator,
         {name: tally.calls for name, tally in server.statistics.tallies.all().items()},
     )
     usec = sum([tally.usec for tally in server.statistics.tallies.all().values()])
@@ -85,12 +85,12 @@ def info(server: Server) -> dict[str, object]:
     reads, writes = _reads_and_writes(calls)
     return {
         "service": "trio-dynomite",
-        "source": engine.node.name,
+        "source": coordinator.node.name,
         "version": __version__,
-        "uptime": max(0, engine.turn.now_ms - server.started_ms) // 1000,
-        "timestamp": engine.turn.now_ms // 1000,
-        "rack": engine.node.rack,
-        "dc": engine.node.datacenter,
+        "uptime": max(0, coordinator.turn.now_ms - server.started_ms) // 1000,
+        "timestamp": coordinator.turn.now_ms // 1000,
+        "rack": coordinator.node.rack,
+        "dc": coordinator.node.datacenter,
         "latency_max": percentile(spans, 1),
         **latencies,
         "latency_mean": round(usec / max(1, sum(calls.values()))),
@@ -103,7 +103,7 @@ def info(server: Server) -> dict[str, object]:
             **_pool(server),
             "client_read_requests": reads,
             "client_write_requests": writes,
-            engine.node.name: {
+            coordinator.node.name: {
                 **_OF_SERVER,
                 "read_requests": reads,
                 "read_responses": reads,
@@ -144,9 +144,9 @@ def _by_kind(calls: Mapping[str, int]) -> dict[str, int]:
 
 
 def _pool(server: Server) -> dict[str, int]:
-    engine = server.engine
-    here = engine.node.datacenter
-    peers = [peer for peer in engine.roster.peers.values() if peer.is_open]
+    coordinator = server.coordinator
+    here = coordinator.node.datacenter
+    peers = [peer for peer in coordinator.roster.peers.values() if peer.is_open]
 
     def unsent(*, near: bool) -> int:
         links = [peer.link for peer in peers if (peer.node.datacenter == here) is near]
@@ -154,10 +154,10 @@ def _pool(server: Server) -> dict[str, int]:
 
     return {
         "client_connections": len(server.clients),
-        "client_dropped_requests": engine.counters.refused,
-        "dnode_client_connections": len(engine.roster.acceptors),
+        "client_dropped_requests": coordinator.counters.refused,
+        "dnode_client_connections": len(coordinator.roster.acceptors),
         "peer_connections": len(peers),
-        "peer_requests": engine.counters.forwarded,
+        "peer_requests": coordinator.counters.forwarded,
         "peer_request_bytes": server.statistics.peer_traffic.sent,
         "peer_response_bytes": server.statistics.peer_traffic.received,
         "peer_out_queue_bytes": unsent(near=True),

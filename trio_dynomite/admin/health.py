@@ -17,20 +17,20 @@ if TYPE_CHECKING:
     from starlette.responses import Response
 
     from trio_dynomite.admin.site import Site
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
 
 _HAS_COPIED = "has copied its slots, and waits for other nodes: see `status`"
 _NO_CLUSTER = "if no node has kept its data, delete `joins` or `replaces` from the file of one"
 
 
-def _why_no_tokens(engine: Engine) -> str:
-    from_file, learning = engine.moves.from_file, engine.moves.learning
+def _why_no_tokens(coordinator: Coordinator) -> str:
+    from_file, learning = coordinator.moves.from_file, coordinator.moves.learning
     if from_file.is_deleted:
-        has_left = engine.cluster.members.table.known_map.has_left
+        has_left = coordinator.cluster.members.table.known_map.has_left
         return f"it was deleted from [[nodes]], and {'can be stopped' if has_left else 'hands its keys over'}"
     if names := ", ".join(from_file.with_other_list):
         return f"other nodes must restart with this node in [[nodes]] ({names})"
-    cluster_map, node = engine.cluster.members.table.known_map.cluster_map, engine.node
+    cluster_map, node = coordinator.cluster.members.table.known_map.cluster_map, coordinator.node
     if cluster_map is not None and node.place in cluster_map.incomplete:
         return why_incomplete(node.place)
     doing = learning.obstacle or (
@@ -39,23 +39,23 @@ def _why_no_tokens(engine: Engine) -> str:
     return from_file.obstacle or f"it {doing}"
 
 
-def why_not_ready(engine: Engine) -> str:
+def why_not_ready(coordinator: Coordinator) -> str:
     """Why the node does not serve; "" when it does."""
-    state = engine.own.state
-    if state is NodeState.NORMAL and engine.moves.from_file.is_waiting:
-        return engine.cluster.initial_sync.waits_for or _why_no_tokens(engine)
-    if state is NodeState.NORMAL and engine.moves.awaits_rack:
+    state = coordinator.own.state
+    if state is NodeState.NORMAL and coordinator.moves.from_file.is_waiting:
+        return coordinator.cluster.initial_sync.waits_for or _why_no_tokens(coordinator)
+    if state is NodeState.NORMAL and coordinator.moves.awaits_rack:
         return "its rack has no copy of the keys yet"
     if state is NodeState.NORMAL:
-        return "" if engine.table.routes[0].order else "its datacenter has no copy of the keys yet"
+        return "" if coordinator.table.routes[0].order else "its datacenter has no copy of the keys yet"
     if state is NodeState.INIT:
         return "starting: the node is opening its storage"
-    if state is NodeState.JOINING and engine.cluster.recognition.is_refused:
-        peer = next(peer for peer in engine.roster.peers.values() if peer.refusal)
+    if state is NodeState.JOINING and coordinator.cluster.recognition.is_refused:
+        peer = next(peer for peer in coordinator.roster.peers.values() if peer.refusal)
         return f"refused by {peer.name}: {peer.refusal}"
-    if engine.cluster.initial_sync.waits_for:
-        return engine.cluster.initial_sync.waits_for
-    members = engine.cluster.members
+    if coordinator.cluster.initial_sync.waits_for:
+        return coordinator.cluster.initial_sync.waits_for
+    members = coordinator.cluster.members
     if state is NodeState.JOINING and not members.table.is_introduced and members.discovery.seeds.refusals:
         address, reason = min(members.discovery.seeds.refusals.items())
         return f"refused by the seed {joined(*address)}: {reason}"
@@ -65,9 +65,9 @@ def why_not_ready(engine: Engine) -> str:
         return f"joining: {members.discovery.waits_for or 'the node is waiting for its peers'}"
     if state is NodeState.STANDBY:
         return "drained or stopping: other nodes serve"
-    if engine.cluster.clocks.is_off:
+    if coordinator.cluster.clocks.is_off:
         return "its clock differs from the others' by more than timeouts.max_clock_drift"
-    left = sum([sync.slots_left for sync in engine.cluster.syncs])
+    left = sum([sync.slots_left for sync in coordinator.cluster.syncs])
     return f"syncing with other nodes: {counted(left, 'slot')} left"
 
 
@@ -78,8 +78,8 @@ async def livez(site: Site, request: Request) -> Response:
 
 async def readyz(site: Site, request: Request) -> Response:
     """200 while the node serves, else 503."""
-    reason = why_not_ready(site.engine)
-    reply = {"ready": not reason, "state": site.engine.own.state.name}
+    reason = why_not_ready(site.coordinator)
+    reply = {"ready": not reason, "state": site.coordinator.own.state.name}
     tells_why = reason and may_read(site, request)
     return json_reply(reply | ({"reason": reason} if tells_why else {}), 503 if reason else 200)
 

@@ -35,7 +35,7 @@ async def get_seeds(site: Site, request: Request) -> Response:
         ":".join(
             [joined(node.host, node.peer_port), node.rack, node.datacenter, ",".join(map(str, node.tokens))]
         )
-        for node in site.engine.table.ring.nodes.values()
+        for node in site.coordinator.table.ring.nodes.values()
     ]
     return text_reply("|".join(seeds))
 
@@ -45,10 +45,10 @@ async def cluster_describe(site: Site, request: Request) -> Response:
 
     The hash tag is left out: if it gets one, Dyno sends all keys without a tag to one node. Dyno joins the
     replies of one rack's nodes to SCAN, so it gets the ports at which each lists only its own keys."""
-    engine, hosts = site.engine, []
-    for node in engine.table.ring.nodes.values():
+    coordinator, hosts = site.coordinator, []
+    for node in coordinator.table.ring.nodes.values():
         # With slots, these ports are those of primaries, which are in all racks.
-        ports = as_replica(node) if is_cluster(site.observer.server) else as_primary(node, engine.roster)
+        ports = as_replica(node) if is_cluster(site.observer.server) else as_primary(node, coordinator.roster)
         host = {
             "hostname": node.host,
             "ip": node.host,
@@ -67,9 +67,9 @@ async def cluster_describe(site: Site, request: Request) -> Response:
 
 async def status(site: Site, request: Request) -> Response:
     """The status of this node."""
-    server, engine = site.observer.server, site.engine
-    warms = engine.own.state.is_warming or engine.own.state is NodeState.INIT
-    is_stored = not engine.store.health.refusal
+    server, coordinator = site.observer.server, site.coordinator
+    warms = coordinator.own.state.is_warming or coordinator.own.state is NodeState.INIT
+    is_stored = not coordinator.store.health.refusal
     reply = {
         "warmup": {"status": "pending" if warms else "completed"},
         "backup": _backup(site),
@@ -78,9 +78,9 @@ async def status(site: Site, request: Request) -> Response:
         "health": {
             "dynomiteAlive": True,
             "storageAlive": is_stored,
-            "Overall": is_stored and not why_not_ready(engine),
+            "Overall": is_stored and not why_not_ready(coordinator),
         },
-        "tokens": ",".join(map(str, engine.table.ring.nodes[engine.node.name].tokens)),
+        "tokens": ",".join(map(str, coordinator.table.ring.nodes[coordinator.node.name].tokens)),
         "storage engine": server.settings.storage.engine,
     }
     tag = server.settings.cluster.hash_tag

@@ -68,7 +68,7 @@ class NodeCollector(Collector):
 
     def __init__(self, server: Server, document: Mapping[str, Any]) -> None:
         self.server, self.document = server, document
-        self.own = next(node for node in document["nodes"] if node["name"] == server.engine.node.name)
+        self.own = next(node for node in document["nodes"] if node["name"] == server.coordinator.node.name)
 
     def collect(self) -> Iterator[Metric]:
         """Yield all metrics."""
@@ -122,7 +122,7 @@ class NodeCollector(Collector):
         )
 
     def _loans(self) -> Iterator[Metric]:
-        counters, loans = self.server.engine.counters, self.server.engine.store.hidden.loans
+        counters, loans = self.server.coordinator.counters, self.server.coordinator.store.hidden.loans
         totals = {
             "spanning_requests": ("Requests of clients on keys of several primaries", counters.spanning),
             "spanning_seconds": ("Time that those requests took", counters.spanning_s),
@@ -134,8 +134,8 @@ class NodeCollector(Collector):
         yield _gauge("keys_on_loan", "Keys of this node's copy that are lent now", [({}, len(loans))])
 
     def _peers(self) -> Iterator[Metric]:
-        engine = self.server.engine
-        peers = [node for node in self.document["nodes"] if node["name"] != engine.node.name]
+        coordinator = self.server.coordinator
+        peers = [node for node in self.document["nodes"] if node["name"] != coordinator.node.name]
         ups = [({"peer": node["name"]}, node["liveness"] == "up") for node in peers]
         yield _gauge("peer_up", "Whether a peer is connected", ups)
         since = [({"peer": node["name"]}, node["since"]) for node in peers]
@@ -145,14 +145,14 @@ class NodeCollector(Collector):
         places = sorted({node["datacenter"] for node in peers})
         lags = [({"datacenter": place}, lag_of(peers, place)) for place in places]
         yield _gauge("datacenter_lag_seconds", "The longest lag of a datacenter's peers", lags)
-        found = engine.repair.agreed_s.items()
-        agreed = [({"peer": name}, round(engine.turn.mono_s - agreed_s, 1)) for name, agreed_s in found]
+        found = coordinator.repair.agreed_s.items()
+        agreed = [({"peer": name}, round(coordinator.turn.mono_s - agreed_s, 1)) for name, agreed_s in found]
         yield _gauge("peer_agreed_seconds", "Time since a peer was last found to have equal data", agreed)
         own = {hint["peer"]: hint for hint in self.document["hints"]}
         for name, help_text in _HINTS.items():
             kept = [({"peer": node["name"]}, own.get(node["name"], {name: 0})[name]) for node in peers]
             yield _gauge(f"peer_{name}", help_text, kept)
-        refused = [({"peer": name}, peer.hints.refused) for name, peer in engine.roster.peers.items()]
+        refused = [({"peer": name}, peer.hints.refused) for name, peer in coordinator.roster.peers.items()]
         yield _counter("peer_hints_refused", "Keys for which there was no room among a peer's hints", refused)
 
     def _problems(self) -> Iterator[Metric]:

@@ -46,7 +46,7 @@ class Observer:
             datacenters.append(self._availability(name).all())
             await trio.lowlevel.checkpoint()  # with many tokens it takes time: clients come first
         fresh = self.reports.fresh
-        others = with_other_users(self.server.engine.node.name, fresh)
+        others = with_other_users(self.server.coordinator.node.name, fresh)
         result = self._seen(fresh, datacenters, users_differ=others, reports_missing=self.reports.missing)
         heard = self.reports.heard
         result["slow_commands"] = document.slow_commands_of(heard)
@@ -57,11 +57,11 @@ class Observer:
         self, reports: Mapping[str, Report], datacenters: list[dict[str, Any]], **seen_here: list[str]
     ) -> dict[str, Any]:
         """Build the document from these reports. `seen_here` has the nodes for further kinds of problems."""
-        server, engine = self.server, self.server.engine
+        server, coordinator = self.server, self.server.coordinator
         result: dict[str, Any] = {
             "format": document.FORMAT,
-            "time": round(engine.turn.now_ms / 1000, 1),
-            "answered_by": engine.node.name,
+            "time": round(coordinator.turn.now_ms / 1000, 1),
+            "answered_by": coordinator.node.name,
             "status": "ok",
             "cluster": document.cluster_of(server),
             "datacenters": datacenters,
@@ -75,14 +75,14 @@ class Observer:
         for datacenter in datacenters:
             datacenter["lag_seconds"] = document.lag_of(result["nodes"], datacenter["name"])
         troubles = {name: report.troubles for name, report in reports.items()}
-        own = engine.node.name
+        own = coordinator.node.name
         found = [Trouble(kind, result["time"], nodes) for kind, nodes in seen_here.items() if nodes]
         troubles[own] = [*troubles[own], *found]
         listed = frozenset([node.name for node in server.settings.nodes if node.may_be_first])
-        engines = [server.settings.engine_of(node) for node in server.settings.nodes]
-        has_servers = any([name in kinds.SERVED for name in engines])
+        coordinators = [server.settings.engine_of(node) for node in server.settings.nodes]
+        has_servers = any([name in kinds.SERVED for name in coordinators])
         settings = Settings(
-            server.settings.hints.max_window, listed, has_servers, engine.moves.from_file.decides
+            server.settings.hints.max_window, listed, has_servers, coordinator.moves.from_file.decides
         )
         result["problems"] = find_problems(result, troubles, settings)
         result["status"] = status_of(result["problems"])
@@ -91,10 +91,10 @@ class Observer:
     def where(self, key: bytes) -> dict[str, Any]:
         """Where a key is: its position and its ranges."""
         self.turn(self.reports.look)
-        engine = self.server.engine
-        position = engine.table.ring.partitioner.position(name_of(0, key))
+        coordinator = self.server.coordinator
+        position = coordinator.table.ring.partitioner.position(name_of(0, key))
         return {
-            "time": round(engine.turn.now_ms / 1000, 1),
+            "time": round(coordinator.turn.now_ms / 1000, 1),
             "key": key.decode("utf-8", "replace"),
             "position": position,
             "datacenters": [self._availability(name).at(position) for name in self._datacenters],
@@ -106,7 +106,7 @@ class Observer:
 
         self.turn(self.reports.look)
         self.turn(self.reports.compare_users)
-        node, peers = self.server.engine.node, self.server.engine.roster.peers.values()
+        node, peers = self.server.coordinator.node, self.server.coordinator.roster.peers.values()
         # Each node tells of its own datacenter, and of those in which no node may be left to tell.
         telling = {node.datacenter} | {peer.node.datacenter for peer in peers if peer.is_up}
         names = [node.datacenter, *[name for name in self._datacenters if name not in telling]]
@@ -116,7 +116,7 @@ class Observer:
         return text_of(self.server, seen | {"datacenters": datacenters[:1]})
 
     def _owned_ratios(self) -> dict[str, float]:
-        ring = self.server.engine.table.ring
+        ring = self.server.coordinator.table.ring
         if self._owned is None or self._owned[0] is not ring:
             shares = [owned_share(ring, datacenter) for datacenter in self._datacenters]
             self._owned = ring, {name: share for shared in shares for name, share in shared.items()}
@@ -125,12 +125,12 @@ class Observer:
     @property
     def _datacenters(self) -> list[str]:
         """Those with a part in the ring, this node's first."""
-        ring, own = self.server.engine.table.ring, self.server.engine.node.datacenter
+        ring, own = self.server.coordinator.table.ring, self.server.coordinator.node.datacenter
         names = {name for part in ring.ranges[:1] for name, _ in part.placement.replicas}
         return sorted(names, key=lambda name: (name != own, name))
 
     def _availability(self, datacenter: str) -> Availability:
         server = self.server
         return availability_of(
-            server.engine, datacenter, Levels(server.read_level, server.write_level), self.reports.fresh
+            server.coordinator, datacenter, Levels(server.read_level, server.write_level), self.reports.fresh
         )

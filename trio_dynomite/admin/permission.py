@@ -113,5 +113,5 @@ def _sent(request: Request) -> bytes | None:
 
 def _names(site: Site) -> set[str]:
     """The hosts of the cluster's nodes."""
-    nodes = site.engine.table.ring.nodes.values()
+    nodes = site.coordinator.table.ring.nodes.values()
     return {node.host.lower() for node in nodes} | {site.settings.host.lower()}

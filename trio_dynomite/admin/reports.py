@@ -77,24 +77,24 @@ class Reports:
 
     def look(self) -> None:
         """Update this node's own report."""
-        engine = self.server.engine
-        self.heard[engine.node.name] = Received(report_of(self.server), engine.turn.mono_s)
+        coordinator = self.server.coordinator
+        self.heard[coordinator.node.name] = Received(report_of(self.server), coordinator.turn.mono_s)
 
     def compare_users(self) -> None:
         """Ask the next node by name for its users. If all nodes do so, one finds any difference.
 
         A digest of the users among the metrics would need no call, but would help to guess passwords."""
-        engine, own = self.server.engine, self.server.engine.node.name
-        peers = [peer for peer in engine.roster.peers.values() if peer.is_up]
+        coordinator, own = self.server.coordinator, self.server.coordinator.node.name
+        peers = [peer for peer in coordinator.roster.peers.values() if peer.is_up]
         peer = min(peers, key=lambda one: (one.name < own, one.name), default=None)
         if peer is None:
             self.with_other_users = []
-        elif engine.turn.mono_s >= self._compares_s:
-            self._compares_s = engine.turn.mono_s + EVERY_S
-            engine.broadcasts.send(peer, AskReport(False), partial(self._compared, peer.name))
+        elif coordinator.turn.mono_s >= self._compares_s:
+            self._compares_s = coordinator.turn.mono_s + EVERY_S
+            coordinator.broadcasts.send(peer, AskReport(False), partial(self._compared, peer.name))
 
     def _compared(self, name: str, answer: Any) -> None:
-        own, report = self.server.engine.node.name, _report_in(answer)
+        own, report = self.server.coordinator.node.name, _report_in(answer)
         if own not in self.heard:  # this node is no member any more
             return
         both = {own: self.heard[own].report} | ({name: report} if report else {})
@@ -103,8 +103,8 @@ class Reports:
     @property
     def fresh(self) -> Mapping[str, Report]:
         """The reports that tell how things are now. That of a node which is down does not."""
-        engine = self.server.engine
-        since_s, peers = engine.turn.mono_s - FRESH_S, engine.roster.peers
+        coordinator = self.server.coordinator
+        since_s, peers = coordinator.turn.mono_s - FRESH_S, coordinator.roster.peers
         return {
             name: heard.report
             for name, heard in self.heard.items()
@@ -114,26 +114,26 @@ class Reports:
     @property
     def missing(self) -> list[str]:
         """The peers that are up and were asked, but of whose problems nothing current is known."""
-        peers, lacking = self.server.engine.roster.peers, self._waiting - self.fresh.keys()
+        peers, lacking = self.server.coordinator.roster.peers, self._waiting - self.fresh.keys()
         return sorted([name for name in lacking if name in peers and peers[name].is_up])
 
     def _send(self) -> None:
         """Send the requests that are due. Runs in a turn."""
         self.look()
-        engine = self.server.engine
-        is_recent = self._asked_s is not None and engine.turn.mono_s - self._asked_s < EVERY_S - _SLACK_S
+        coordinator = self.server.coordinator
+        is_recent = self._asked_s is not None and coordinator.turn.mono_s - self._asked_s < EVERY_S - _SLACK_S
         if is_recent or self._awaited:
             return
-        members = engine.table.ring.nodes
+        members = coordinator.table.ring.nodes
         self.heard = {name: heard for name, heard in self.heard.items() if name in members}
-        peers = [peer for peer in engine.roster.peers.values() if peer.is_up]
+        peers = [peer for peer in coordinator.roster.peers.values() if peer.is_up]
         silent, self._waiting = self._waiting, {peer.name for peer in peers}
         self._awaited, self._have = self._waiting - silent, trio.Event()
-        self._asked_s = engine.turn.mono_s
+        self._asked_s = coordinator.turn.mono_s
         speakers = self._speakers(peers, silent)
         for peer in peers:
             peer.use()
-            engine.broadcasts.send(peer, AskReport(peer in speakers), partial(self._answered, peer.name))
+            coordinator.broadcasts.send(peer, AskReport(peer in speakers), partial(self._answered, peer.name))
 
     def _speakers(self, peers: list[Peer], silent: set[str]) -> list[Peer]:
         """Choose a node in each other datacenter to report on its replicas; the same one if possible."""
@@ -142,7 +142,7 @@ class Reports:
             before = self.heard.get(peer.name)
             return peer.name in silent, before is None or not before.report.standings, peer.name
 
-        own = self.server.engine.node.datacenter
+        own = self.server.coordinator.node.datacenter
         chosen: dict[str, Peer] = {}
         for peer in sorted([peer for peer in peers if peer.may_be_primary], key=rank):
             chosen.setdefault(peer.node.datacenter, peer)
@@ -151,7 +151,7 @@ class Reports:
     def _answered(self, name: str, answer: Any) -> None:
         report = _report_in(answer)
         if report is not None:
-            self.heard[name] = Received(report, self.server.engine.turn.mono_s)
+            self.heard[name] = Received(report, self.server.coordinator.turn.mono_s)
         self._waiting.discard(name)
         if name in self._awaited:
             self._awaited.remove(name)

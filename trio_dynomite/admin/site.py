@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from trio_dynomite.admin.observer import Observer
     from trio_dynomite.admin.task import AdminTask
     from trio_dynomite.config.admin import Admin
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
 
 SHARED_S = 0.9
 """How old an answer may be that several visitors get: one who asks every second gets a new one each time."""
@@ -68,9 +68,9 @@ class Site:
         return self.task.observer
 
     @property
-    def engine(self) -> Engine:
-        """The node's engine."""
-        return self.observer.server.engine
+    def coordinator(self) -> Coordinator:
+        """The node's coordinator."""
+        return self.observer.server.coordinator
 
     @property
     def settings(self) -> Admin:

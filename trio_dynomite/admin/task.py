@@ -109,7 +109,7 @@ class AdminTask:
     def ports(self) -> list[Port]:
         """Where it listens."""
         server = self.observer.server
-        host, node = server.settings.admin.host, server.settings.node(server.engine.node.name)
+        host, node = server.settings.admin.host, server.settings.node(server.coordinator.node.name)
         has_tls = "admin_port" in server.settings.tls.ports
         found = [
             Port("admin_port", (host, node.admin_port), has_tls),

@@ -1,4 +1,4 @@
-"""A cluster in this process and in virtual time, with the servers and engines of real nodes."""
+"""A cluster in this process and in virtual time, with the servers and coordinators of real nodes."""
 
 from __future__ import annotations
 
@@ -125,8 +125,8 @@ class SimulatedCluster:
         node = self.simulation.nodes[name]
         if not node.is_up:
             return None
-        if self.servers[name].engine is not node.engine:
-            if node.engine.own.state is not NodeState.NORMAL:
+        if self.servers[name].coordinator is not node.coordinator:
+            if node.coordinator.own.state is not NodeState.NORMAL:
                 return None
             self._serve(name)
         connection = SimulatedConnection(self, name, on_data)
@@ -137,7 +137,7 @@ class SimulatedCluster:
     def turn(self, name: str, act: Callable[[], None]) -> None:
         """Run `act` in a turn of a node."""
         node = self.simulation.nodes[name]
-        if node.is_up and self.servers[name].engine is node.engine:
+        if node.is_up and self.servers[name].coordinator is node.coordinator:
             node.turn(act)
 
     def run_for(self, seconds: float) -> None:

@@ -1,7 +1,7 @@
 """The other nodes: who they are, whether they are up, and how data gets to them and from them.
 
 `cluster.py` makes the parts. They share `roster.py`, which has the node and its peers, and reach the
-coordinator above them only through the protocols of `coordinator.py`. From the bottom to the top:
+coordinator above them only through the protocols of `upcalls.py`. From the bottom to the top:
 
 * `replica_state.py`: what this node's copy of each range is good for;
 * `hints/`: the keys that a replica has missed while it was down;

@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterable
 
 from attrs import define, field
 
-from trio_dynomite.cluster.coordinator import Coordinator
 from trio_dynomite.cluster.hints.queue import HintBudget, HintQueue
 from trio_dynomite.cluster.links.acceptor import Acceptor
 from trio_dynomite.cluster.links.broadcast import Broadcasts
@@ -20,6 +19,7 @@ from trio_dynomite.cluster.liveness.own_state import OwnState
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.liveness.settings import RosterSettings
 from trio_dynomite.cluster.replication.replica import Replica
+from trio_dynomite.cluster.upcalls import Upcalls
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -44,7 +44,7 @@ class Roster:
     neighbours: Neighbours[Peer]
     broadcasts: Broadcasts
     log: Callable[..., None]
-    coordinator: Coordinator = field(init=False)
+    coordinator: Upcalls = field(init=False)
     on_called: Callable[[Peer], None] = lambda peer: None
     """Called when this node should connect to a peer now: it has called, or is needed after its sleep."""
     has_served: bool = False

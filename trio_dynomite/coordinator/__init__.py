@@ -10,9 +10,9 @@ Read `dispatch.py` and `execute.py` first, then the folders in the order of a re
 * `limits/`: memory, disk and deadlines;
 * `remote/`: nodes whose records are on a storage server.
 
-`assembly.py` makes these parts, and `engine.py` runs their turns. Each receives what it needs, and submits
-commands through `requests/router.py`; only the backends (`requests/backend.py`) know the engine itself. These
-things happen in one place only:
+`assembly.py` makes these parts, and `coordinator.py` runs their turns. Each receives what it needs, and
+submits commands through `requests/router.py`; only the backends (`requests/backend.py`) know the coordinator
+itself. These things happen in one place only:
 
 * `failover.py`: a range gets another primary.
 * `adoption.py`: the node begins to use another ring.

@@ -11,8 +11,8 @@ from trio_dynomite.coordinator.all_keys.survey import Surveyor
 from trio_dynomite.coordinator.all_keys.walk import Walker
 from trio_dynomite.coordinator.all_keys.windows import Windows
 from trio_dynomite.coordinator.blocking.blocking import Blocking
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.dispatch import Dispatcher
-from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.coordinator.expirations import Expirations
 from trio_dynomite.coordinator.failover import Failover
@@ -55,23 +55,23 @@ from trio_dynomite.protocol.calls import CheckToken
 from trio_dynomite.protocol.frames import LOANS_IN_USE, Ability
 
 
-def assemble_engine(cluster: Cluster, deadlines: Deadlines, load: Load) -> Engine:
-    """Make an engine whose records are in memory. `Dispatcher.use` gives it another backend."""
+def assemble_engine(cluster: Cluster, deadlines: Deadlines, load: Load) -> Coordinator:
+    """Make a coordinator whose records are in memory. `Dispatcher.use` gives it another backend."""
     roster = cluster.roster
     table = make_routes(roster.own.ring, roster.node, roster.peers, roster.keyspace)
-    engine = roster.coordinator = Engine(roster, cluster, table, deadlines, load, cluster.repair)
-    engine.common = Common(roster.broadcasts, roster.keyspace.clock)
+    coordinator = roster.coordinator = Coordinator(roster, cluster, table, deadlines, load, cluster.repair)
+    coordinator.common = Common(roster.broadcasts, roster.keyspace.clock)
     able = roster.store.capabilities
-    unsettled = _make_unsettled(cluster, table, engine.common) if able.has_stamps else None
-    engine.unsettled = unsettled or WriteGate(roster)
-    _add_writing(engine, unsettled.doubts.terms.overrule if unsettled else lambda route: None)
-    _add_requests(engine)
-    _add_all_keys(engine)
-    _add_changes(engine)
-    _add_peers(engine, unsettled.unconfirmed if unsettled else None)
+    unsettled = _make_unsettled(cluster, table, coordinator.common) if able.has_stamps else None
+    coordinator.unsettled = unsettled or WriteGate(roster)
+    _add_writing(coordinator, unsettled.doubts.terms.overrule if unsettled else lambda route: None)
+    _add_requests(coordinator)
+    _add_all_keys(coordinator)
+    _add_changes(coordinator)
+    _add_peers(coordinator, unsettled.unconfirmed if unsettled else None)
     if able.is_scannable and able.has_stamps and able.has_types:
-        _add_loans(engine)
-    return engine
+        _add_loans(coordinator)
+    return coordinator
 
 
 def _make_unsettled(cluster: Cluster, table: RouteTable, common: Common) -> Unsettled:
@@ -85,80 +85,102 @@ def _make_unsettled(cluster: Cluster, table: RouteTable, common: Common) -> Unse
     return unsettled
 
 
-def _add_writing(engine: Engine, overrule: Callable[[Route], None]) -> None:
+def _add_writing(coordinator: Coordinator, overrule: Callable[[Route], None]) -> None:
     """Add what runs commands, sends their effects, and makes room for them."""
-    roster, table, turn, keyspace = engine.roster, engine.table, engine.turn, engine.keyspace
-    sender = engine.sender = Sender(engine.node, turn, table, engine.deadlines, engine.unsettled)
-    executor = engine.executor = Executor(keyspace, sender.mark_dirty, engine.counters, engine.log)
-    executor.keep_time = engine.keep_time
-    garbage = EarlyCollection(
-        roster, engine.cluster.horizon, engine.cluster.clocks, table, engine.repair.tombstones, overrule
+    roster, table = coordinator.roster, coordinator.table
+    turn, keyspace = coordinator.turn, coordinator.keyspace
+    sender = coordinator.sender = Sender(
+        coordinator.node, turn, table, coordinator.deadlines, coordinator.unsettled
     )
-    eviction = engine.eviction = Eviction(keyspace, turn, table, executor, engine.broadcasts, garbage)
-    engine.disk = FullDisk(roster, sender, eviction, engine.counters)
-    engine.memory = FullMemory(roster, eviction)
-    engine.acknowledgements = Acknowledgements(engine.node, turn, table, engine.broadcasts, engine.parking)
+    executor = coordinator.executor = Executor(
+        keyspace, sender.mark_dirty, coordinator.counters, coordinator.log
+    )
+    executor.keep_time = coordinator.keep_time
+    garbage = EarlyCollection(
+        roster,
+        coordinator.cluster.horizon,
+        coordinator.cluster.clocks,
+        table,
+        coordinator.repair.tombstones,
+        overrule,
+    )
+    eviction = coordinator.eviction = Eviction(
+        keyspace, turn, table, executor, coordinator.broadcasts, garbage
+    )
+    coordinator.disk = FullDisk(roster, sender, eviction, coordinator.counters)
+    coordinator.memory = FullMemory(roster, eviction)
+    coordinator.acknowledgements = Acknowledgements(
+        coordinator.node, turn, table, coordinator.broadcasts, coordinator.parking
+    )
 
 
-def _add_requests(engine: Engine) -> None:
+def _add_requests(coordinator: Coordinator) -> None:
     """Add the dispatcher, and the parts in which a request waits."""
-    turn, load, deadlines, executor = engine.turn, engine.load, engine.deadlines, engine.executor
-    parking, eviction = engine.parking, engine.eviction
+    turn, load = coordinator.turn, coordinator.load
+    deadlines, executor = coordinator.deadlines, coordinator.executor
+    parking, eviction = coordinator.parking, coordinator.eviction
     long_replies = LongReplies(turn, load, executor.report_bug)
-    router = engine.router = Dispatcher(
-        engine.table,
-        engine.keyspace,
+    router = coordinator.router = Dispatcher(
+        coordinator.table,
+        coordinator.keyspace,
         turn,
         deadlines,
         load,
         executor,
-        engine.unsettled,
+        coordinator.unsettled,
         eviction,
-        engine.disk,
+        coordinator.disk,
         long_replies,
     )
-    groups = GroupSender(turn, load, deadlines, engine.read_your_writes, engine.counters)
-    blocking = Blocking(router, engine.store, turn, engine.broadcasts, parking, groups)
-    written = WrittenKeys(engine.store, blocking, evicted=lambda: eviction.evicted)
+    groups = GroupSender(turn, load, deadlines, coordinator.read_your_writes, coordinator.counters)
+    blocking = Blocking(router, coordinator.store, turn, coordinator.broadcasts, parking, groups)
+    written = WrittenKeys(coordinator.store, blocking, evicted=lambda: eviction.evicted)
     blocking.on_queued, blocking.call_again = written.listen, written.call_again
-    waiting = (load, deadlines, turn, engine.counters)
+    waiting = (load, deadlines, turn, coordinator.counters)
     forwarder = Forwarder(
         router,
         groups,
         parking,
         *waiting,
-        engine.node.rack,
+        coordinator.node.rack,
         written.run_late,
         written.read_elsewhere,
-        engine.cluster.initial_sync,
+        coordinator.cluster.initial_sync,
     )
-    comparing = Comparing(engine.replica, engine.cluster.horizon, *waiting, engine.unsettled)
-    engine.quorums = router.quorums = Quorums(comparing, executor, forwarder, long_replies, engine.messages)
-    engine.blocking = router.blocking = blocking
-    engine.written_keys = router.written_keys = written
-    engine.forwarder = router.forwarder = forwarder
+    comparing = Comparing(coordinator.replica, coordinator.cluster.horizon, *waiting, coordinator.unsettled)
+    coordinator.quorums = router.quorums = Quorums(
+        comparing, executor, forwarder, long_replies, coordinator.messages
+    )
+    coordinator.blocking = router.blocking = blocking
+    coordinator.written_keys = router.written_keys = written
+    coordinator.forwarder = router.forwarder = forwarder
     router.long_restores = LongRestores(forwarder)
 
 
-def _add_all_keys(engine: Engine) -> None:
+def _add_all_keys(coordinator: Coordinator) -> None:
     """Add what goes through all keys: commands such as SCAN, and expiry."""
-    router, table, store, turn = engine.router, engine.table, engine.store, engine.turn
-    windows = Windows(engine.written_keys, turn)
-    surveyor = Surveyor(router, table, store, turn, engine.disk, windows, engine.quorums)
-    engine.walker = router.walker = Walker(
-        surveyor, engine.forwarder.groups, engine.parking, engine.roster.peers
+    router, table, store, turn = coordinator.router, coordinator.table, coordinator.store, coordinator.turn
+    windows = Windows(coordinator.written_keys, turn)
+    surveyor = Surveyor(router, table, store, turn, coordinator.disk, windows, coordinator.quorums)
+    coordinator.walker = router.walker = Walker(
+        surveyor, coordinator.forwarder.groups, coordinator.parking, coordinator.roster.peers
     )
-    engine.expiry = Expiry(engine.keyspace, turn)
+    coordinator.expiry = Expiry(coordinator.keyspace, turn)
     expirations = Expirations(
-        engine.node, table, engine.keyspace, engine.executor, engine.expiry, engine.written_keys
+        coordinator.node,
+        table,
+        coordinator.keyspace,
+        coordinator.executor,
+        coordinator.expiry,
+        coordinator.written_keys,
     )
     store.on_expired, store.written_ms = expirations.expired, expirations.written_ms
-    engine.repair.horizon.collector.on_emptied = expirations.emptied
+    coordinator.repair.horizon.collector.on_emptied = expirations.emptied
 
 
-def _add_changes(engine: Engine) -> None:
+def _add_changes(coordinator: Coordinator) -> None:
     """Add what follows changes of the primaries and of the ring."""
-    roster, table, router = engine.roster, engine.table, engine.router
+    roster, table, router = coordinator.roster, coordinator.table, coordinator.router
 
     def on_serving() -> None:
         router.backend.serve()
@@ -166,56 +188,77 @@ def _add_changes(engine: Engine) -> None:
     def on_adopted(before: set[int]) -> None:
         router.backend.ring_changed(before)
 
-    engine.failover = Failover(
+    coordinator.failover = Failover(
         roster,
-        engine.cluster.syncs,
-        engine.cluster.state_changed,
+        coordinator.cluster.syncs,
+        coordinator.cluster.state_changed,
         table,
-        engine.unsettled,
-        engine.retry_waiting,
+        coordinator.unsettled,
+        coordinator.retry_waiting,
         on_serving,
     )
-    engine.adoption = Adoption(
+    coordinator.adoption = Adoption(
         roster,
-        engine.cluster,
+        coordinator.cluster,
         table,
-        engine.sender,
-        engine.failover,
-        engine.unsettled,
-        engine.read_your_writes,
+        coordinator.sender,
+        coordinator.failover,
+        coordinator.unsettled,
+        coordinator.read_your_writes,
         on_adopted,
     )
-    engine.moves = Moves(roster, engine.cluster, table, engine.repair.handoff, engine.unsettled)
-    members = engine.cluster.members.table
-    members.adopt, members.on_map = engine.adoption.adopt, engine.moves.follow
+    coordinator.moves = Moves(
+        roster, coordinator.cluster, table, coordinator.repair.handoff, coordinator.unsettled
+    )
+    members = coordinator.cluster.members.table
+    members.adopt, members.on_map = coordinator.adoption.adopt, coordinator.moves.follow
 
 
-def _add_peers(engine: Engine, unconfirmed: UnconfirmedWrites | None) -> None:
+def _add_peers(coordinator: Coordinator, unconfirmed: UnconfirmedWrites | None) -> None:
     """Add what answers the frames of other nodes."""
-    turn, unsettled = engine.turn, engine.unsettled
-    engine.serving = Serving(
-        engine.router, engine.roster, turn, engine.counters, engine.node.name, engine.update_time
+    turn, unsettled = coordinator.turn, coordinator.unsettled
+    coordinator.serving = Serving(
+        coordinator.router,
+        coordinator.roster,
+        turn,
+        coordinator.counters,
+        coordinator.node.name,
+        coordinator.update_time,
     )
-    engine.calls = PeerCalls(engine.keyspace, engine.broadcasts, engine.walker, unsettled, engine.update_time)
-    engine.receiver = Receiver(
-        engine.own, engine.table, engine.sender, engine.read_your_writes, unconfirmed, engine.disk.takes
+    coordinator.calls = PeerCalls(
+        coordinator.keyspace, coordinator.broadcasts, coordinator.walker, unsettled, coordinator.update_time
     )
-    engine.broadcasts.listen(CheckToken, engine.receiver.check_token)
-    engine.link_events = LinkEvents(
-        turn, engine.failover, engine.common, unsettled, engine.blocking, engine.acknowledgements
+    coordinator.receiver = Receiver(
+        coordinator.own,
+        coordinator.table,
+        coordinator.sender,
+        coordinator.read_your_writes,
+        unconfirmed,
+        coordinator.disk.takes,
+    )
+    coordinator.broadcasts.listen(CheckToken, coordinator.receiver.check_token)
+    coordinator.link_events = LinkEvents(
+        turn,
+        coordinator.failover,
+        coordinator.common,
+        unsettled,
+        coordinator.blocking,
+        coordinator.acknowledgements,
     )
 
 
-def _add_loans(engine: Engine) -> None:
+def _add_loans(coordinator: Coordinator) -> None:
     """Add what runs requests on keys of several primaries."""
-    router, blocking = engine.router, engine.blocking
-    post = Post(engine.roster, engine.table, engine.executor, engine.sender, engine.deadlines)
-    recalls = Recalls(post, engine.forwarder)
-    borrower = Borrower(router, post, engine.load, engine.disk, engine.messages)
-    spanning = Spanning(router, engine.roster, engine.load, borrower, engine.parking)
-    lender = engine.walker.surveyor.lender = Lender(post, recalls, engine.disk)
+    router, blocking = coordinator.router, coordinator.blocking
+    post = Post(
+        coordinator.roster, coordinator.table, coordinator.executor, coordinator.sender, coordinator.deadlines
+    )
+    recalls = Recalls(post, coordinator.forwarder)
+    borrower = Borrower(router, post, coordinator.load, coordinator.disk, coordinator.messages)
+    spanning = Spanning(router, coordinator.roster, coordinator.load, borrower, coordinator.parking)
+    lender = coordinator.walker.surveyor.lender = Lender(post, recalls, coordinator.disk)
     router.loans = Loans(spanning, borrower, lender, recalls)
-    engine.own.flags |= Ability.LOANS | LOANS_IN_USE
-    engine.calls.lent_among = recalls.lent_among
-    engine.quorums.on_loan = recalls.read_again
+    coordinator.own.flags |= Ability.LOANS | LOANS_IN_USE
+    coordinator.calls.lent_among = recalls.lent_among
+    coordinator.quorums.on_loan = recalls.read_again
     blocking.when_free, blocking.is_for_borrower = recalls.when_free, spanning.is_for_borrower

@@ -30,7 +30,7 @@ from trio_dynomite.storage.rocksdb.store import RocksStore
 
 if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -93,18 +93,18 @@ class _Run:
 class DiskBackend(Backend):
     """Holds the requests of one node that find more on its disk than they name."""
 
-    engine: Engine
+    coordinator: Coordinator
     _fetcher: Fetcher = field(init=False)
     _held: dict[_Run, Forward] = field(factory=dict, init=False)
     _is_sorting: bool = field(default=False, init=False)
 
     def __attrs_post_init__(self) -> None:
-        assert isinstance(self.engine.store, RocksStore)
-        self._fetcher = fetcher = self.engine.store.fetcher
-        fetcher.draw, fetcher.is_finding = self.engine.keyspace.rng.randrange, self._is_finding
+        assert isinstance(self.coordinator.store, RocksStore)
+        self._fetcher = fetcher = self.coordinator.store.fetcher
+        fetcher.draw, fetcher.is_finding = self.coordinator.keyspace.rng.randrange, self._is_finding
 
     def _is_finding(self) -> bool:
-        scripts = self.engine.keyspace.scripts
+        scripts = self.coordinator.keyspace.scripts
         return self._is_sorting or (scripts is not None and scripts.is_running)
 
     def may_hold(self, row: Row, args: list[bytes]) -> bool:
@@ -117,9 +117,9 @@ class DiskBackend(Backend):
             return False
         if row.more_keys is None:
             return is_script(row, args)
-        engine = self.engine
-        return len(engine.table.of_keys(row.keys(args))) == 1 and not reads_more_keys(
-            engine.router, row, args
+        coordinator = self.coordinator
+        return len(coordinator.table.of_keys(row.keys(args))) == 1 and not reads_more_keys(
+            coordinator.router, row, args
         )
 
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
@@ -130,16 +130,16 @@ class DiskBackend(Backend):
             return self._submit_now(route, row, args, caller)
         passed = caller.steps if isinstance(caller, Forward) and caller.args is args else 0
         self._fetcher.careful -= not passed
-        engine = self.engine
-        until_s = engine.read_mono_s() + _RUN_MAX_S if row.more_keys is None else inf
-        run = _Run(engine.keyspace, self._go_on, passed, lambda: engine.read_mono_s() > until_s)
+        coordinator = self.coordinator
+        until_s = coordinator.read_mono_s() + _RUN_MAX_S if row.more_keys is None else inf
+        run = _Run(coordinator.keyspace, self._go_on, passed, lambda: coordinator.read_mono_s() > until_s)
         if row.more_keys is None:
             reply = self._try_script(run, route, row, args, caller)
             if not run.is_stopped:
                 return reply
         elif run.has_lookups(row, args):
             return self._submit_now(route, row, args, caller)
-        self._held[run] = request = engine.forwarder.hold(route, row, args, caller, goes_first=True)
+        self._held[run] = request = coordinator.forwarder.hold(route, row, args, caller, goes_first=True)
         request.steps = run.steps
         return None
 
@@ -153,11 +153,11 @@ class DiskBackend(Backend):
     def _try_script(
         self, run: _Run, route: Route, row: Row, args: list[bytes], caller: Caller
     ) -> bytes | None:
-        self.engine.keyspace.scripts.must_stop = run.must_stop
+        self.coordinator.keyspace.scripts.must_stop = run.must_stop
         try:
             return self.router.dispatch_to(route, row, args, caller)
         finally:
-            self.engine.keyspace.scripts.must_stop = None
+            self.coordinator.keyspace.scripts.must_stop = None
 
     def _can_wait(self, route: Route, row: Row, caller: Caller) -> bool:
         """Whether a request would run here now, and could wait without losing its place or its time."""
@@ -169,10 +169,10 @@ class DiskBackend(Backend):
         is_next = is_next and not (lanes and lanes.hold_command(route, row))
         has_deadline = lanes is not None and row.write and lanes.until_ms != inf
         is_late = isinstance(caller, Request) and self._is_late(caller)
-        return is_next and not (has_deadline or is_late or self.engine.load.is_high)
+        return is_next and not (has_deadline or is_late or self.coordinator.load.is_high)
 
     def _is_late(self, request: Request) -> bool:
-        limit_s = self.engine.turn.mono_s + _PATIENCE * self.engine.deadlines.request_timeout_s
+        limit_s = self.coordinator.turn.mono_s + _PATIENCE * self.coordinator.deadlines.request_timeout_s
         return 0 < request.deadline_s < limit_s
 
     def _go_on(self, run: _Run) -> None:

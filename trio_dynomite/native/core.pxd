@@ -34,7 +34,7 @@ cdef class Core:
     cdef readonly list resumed  # clients with requests that have to go on
     cdef list bundles
     cdef int64_t turn_ms, turn_ns  # the wall clock and the monotonic one when Python's turn began
-    cdef int64_t kept_ns  # when `Engine.keep_time` was last called from here
+    cdef int64_t kept_ns  # when `Coordinator.keep_time` was last called from here
     cdef double steady_ms  # the clock of deadlines at that time
     cdef int64_t offset_ms, lead_ms  # from the wall clock to the keyspace's time, and on to that of timestamps
     cdef int64_t now_ns

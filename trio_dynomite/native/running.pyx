@@ -84,7 +84,7 @@ cdef class Runner:
         return 0
 
     cdef int keep_time(self) except -1:
-        """As `Engine.keep_time`."""
+        """As `Coordinator.keep_time`."""
         self.to_python()
         self.executor.keep_time()
         return self._follow_time()

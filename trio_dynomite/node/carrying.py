@@ -17,15 +17,15 @@ if TYPE_CHECKING:
 
 def carry_over(before: NodeProcess, node: NodeProcess) -> None:
     """Give a node that has not started what clients and operators have changed in the run before it."""
-    old, has_caught_up = before.engine.store, before.engine.own.data.has_recovered
-    node.engine.store.start = old.start.next_run(
+    old, has_caught_up = before.coordinator.store, before.coordinator.own.data.has_recovered
+    node.coordinator.store.start = old.start.next_run(
         old.witness, old.metadata.members, has_caught_up=has_caught_up
     )
     _carry_shared(before.server, node.server)
     _carry_parameters(before.server, node.server)
     if (pause := before.server.pause).is_on:
-        node.server.pause.begin(pause.until_s - node.engine.turn.mono_s, is_for_all=pause.is_for_all)
-    node.admin.was_drained = before.admin.was_drained or before.engine.own.state is NodeState.STANDBY
+        node.server.pause.begin(pause.until_s - node.coordinator.turn.mono_s, is_for_all=pause.is_for_all)
+    node.admin.was_drained = before.admin.was_drained or before.coordinator.own.state is NodeState.STANDBY
 
 
 def _carry_shared(before: Server, server: Server) -> None:
@@ -38,7 +38,7 @@ def _carry_shared(before: Server, server: Server) -> None:
     scripts = {name: one for name, one in before.scripts.shared.entries.items() if not is_of_libraries(name)}
     server.scripts.merge(scripts)
     stamps = [server.users.newest, events.since, *[since for since, _ in scripts.values()]]
-    server.engine.keyspace.clock.observe(max(stamps))
+    server.coordinator.keyspace.clock.observe(max(stamps))
 
 
 def _carry_parameters(before: Server, server: Server) -> None:

@@ -48,7 +48,7 @@ async def run(
     def begin(managed: ManagedServer | None = None, before: NodeProcess | None = None) -> NodeProcess:
         nonlocal asks_for_share
         node = NodeProcess(settings, name, managed, before.certificates if before else None)
-        node.engine.moves.must_ask, asks_for_share = asks_for_share, False
+        node.coordinator.moves.must_ask, asks_for_share = asks_for_share, False
         if reload is not None:
             reload.begin(node)
         return node

@@ -56,7 +56,7 @@ class Listeners:
     def make(self, entrance: Entrance) -> None:
         """Make the listeners, without opening them."""
         server = self.server
-        settings, node, store = server.settings, server.engine.node, server.engine.store
+        settings, node, store = server.settings, server.coordinator.node, server.coordinator.store
         own, limits, instead = settings.node(node.name), settings.limits, settings.tls.ports
 
         def listen(port: int, serve: Callable[[Channel, str], None]) -> Listener:
@@ -84,7 +84,7 @@ class Listeners:
         accept_of_shard = partial(self._accept_client, of_shard=True)
         add(self.shards, ports, accept_of_shard, _PLAIN_REDIS, is_tls=is_tls)
         if self.shards:
-            server.engine.own.flags |= Ability.SHARDS
+            server.coordinator.own.flags |= Ability.SHARDS
         is_tls = "sentinel_port" in instead
         add(self.clients, (own.sentinel_port, 0), self._accept_sentinel, _PLAIN_REDIS, is_tls=is_tls)
         if own.memcached_port or own.memcached_tls_port:
@@ -108,7 +108,7 @@ class Listeners:
                 listener.open()
             for listener in self.shards:
                 if why := listener.open_if_free():
-                    self.server.engine.own.flags &= ~Ability.SHARDS
+                    self.server.coordinator.own.flags &= ~Ability.SHARDS
                     self.server.troubles.reasons["shard_port_closed"] = partial(str, why)
                     log.warning("cluster clients are served at client_port: set shard_port", reason=why)
             task_status.started()

@@ -27,7 +27,7 @@ from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.cluster.hints.task import HintTask
 from trio_dynomite.cluster.links.security import Security
 from trio_dynomite.config import Settings
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.errors import (
     ConfigError,
     ConfigProblem,
@@ -83,7 +83,7 @@ log = get_logger()
 
 @define(eq=False)
 class NodeProcess:
-    """One node in this process: the engine, the hub, the listeners and the tasks."""
+    """One node in this process: the coordinator, the hub, the listeners and the tasks."""
 
     settings: Settings
     name: str
@@ -92,7 +92,7 @@ class NodeProcess:
     certificates: Certificates | None = None
     """Where TLS is used. Those of an earlier run stay, since the files may be half replaced."""
     raw: RawNode = field(init=False)
-    engine: Engine = field(init=False)
+    coordinator: Coordinator = field(init=False)
     hub: Hub = field(init=False)
     alarm: Alarm = field(init=False)
     server: Server = field(init=False)
@@ -134,36 +134,36 @@ class NodeProcess:
             log=log_event,
             make_store=store_factory.store_maker(self.settings.of_node(self.name), self.name),
         )
-        self.engine, self.server = engine, server = raw.engine, raw.server
+        self.coordinator, self.server = coordinator, server = raw.coordinator, raw.server
         self.settings = settings = server.settings
-        self.keeper = raw.keeper = store_factory.make_keeper(settings, engine)
+        self.keeper = raw.keeper = store_factory.make_keeper(settings, coordinator)
         if self.keeper is not None:
             server.troubles.reasons["hints_unstored"] = self.keeper.failure
-        self.hub, raw.engine.read_mono_s = make_hub(raw, self._on_error), time.monotonic
+        self.hub, raw.coordinator.read_mono_s = make_hub(raw, self._on_error), time.monotonic
         self.alarm = Alarm(self.hub)
         raw.ticker.set_alarm = self.alarm.set
-        self.snapshots = store_factory.make_snapshotter(settings, engine, self.hub.turn)
+        self.snapshots = store_factory.make_snapshotter(settings, coordinator, self.hub.turn)
         if self.snapshots is not None:
-            engine.cluster.unsaved.save = self.snapshots.want
+            coordinator.cluster.unsaved.save = self.snapshots.want
         self.storage = self._make_storage()
-        self.disk_tasks = store_factory.make_disk_tasks(settings, engine, self.hub.turn)
-        self.backups = store_factory.make_backups(settings, engine, self.hub.turn)
+        self.disk_tasks = store_factory.make_disk_tasks(settings, coordinator, self.hub.turn)
+        self.backups = store_factory.make_backups(settings, coordinator, self.hub.turn)
         server.snapshots = self.backups or self.snapshots
-        engine.cluster.unsaved.sync = self._how_to_sync()
+        coordinator.cluster.unsaved.sync = self._how_to_sync()
         self._make_connections()
-        raw.on_state, engine.cluster.recognition.on_taken = self._on_state, self._on_taken
-        engine.moves.on_map = self._on_map
+        raw.on_state, coordinator.cluster.recognition.on_taken = self._on_state, self._on_taken
+        coordinator.moves.on_map = self._on_map
         self._make_gossip()
         observer = Observer(self.server, self._turn)
-        self.admin = AdminTask(observer, lambda: drain(engine, self.hub.turn), self.certificates)
+        self.admin = AdminTask(observer, lambda: drain(coordinator, self.hub.turn), self.certificates)
 
     def _make_storage(self) -> StorageSession | None:
         """Make the session with the storage server, if the node has one."""
-        if not self.engine.store.capabilities.is_remote:
+        if not self.coordinator.store.capabilities.is_remote:
             return None
         from trio_dynomite.node.storage_session import open_session
 
-        return open_session(self.settings, self.name, self.managed, self.hub, self.engine.store)
+        return open_session(self.settings, self.name, self.managed, self.hub, self.coordinator.store)
 
     def _how_to_sync(self) -> Callable[[OnSaved], None] | None:
         """As `Unsaved.sync`."""
@@ -181,7 +181,7 @@ class NodeProcess:
             self.certificates = certificates = self.certificates or Certificates(settings.tls)
             server.certificate_days = certificates.days_left
             server.troubles.reasons["certificates_unused"] = lambda: certificates.failure
-        node, cluster = self.engine.node, self.engine.cluster
+        node, cluster = self.coordinator.node, self.coordinator.cluster
         security = Security(settings=settings.peers, place=node.place)
         self.handshakes = Handshakes(self.hub)
         output_max = 2 * settings.limits.peer_output
@@ -212,9 +212,9 @@ class NodeProcess:
         if isinstance(error, NoRoomError):  # no mistake: the node ends for it
             return
         if isinstance(error, UnreadableError):
-            self.engine.store.health.on_unreadable(error)
+            self.coordinator.store.health.on_unreadable(error)
             return
-        self.engine.counters.internal_errors += 1
+        self.coordinator.counters.internal_errors += 1
         log.error("a connection was closed by a mistake in the node", exc_info=error)
 
     # Callbacks
@@ -240,33 +240,36 @@ class NodeProcess:
         Raises UnsentError if it may have had the only copy of data that running peers lack, or drops writes
         that its storage has refused."""
         log.info("starting", version=__version__, core=core_of(self.server))
-        pauses = collector.tune(self.engine.store.freeze)
+        pauses = collector.tune(self.coordinator.store.freeze)
         self.server.statistics.more = self._statistics(pauses)
         try:
             async with trio.open_nursery() as nursery:
                 self.services = Services(nursery)
                 await unless_set(stop, self._start_services)
                 if not stop.is_set():
-                    log.info("ready", clients=endpoint((self.engine.node.host, self.engine.node.client_port)))
+                    log.info(
+                        "ready",
+                        clients=endpoint((self.coordinator.node.host, self.coordinator.node.client_port)),
+                    )
                     task_status.started()
                     await stop.wait()
                 if "ticker" in self.services.names:  # otherwise it still waits for its storage server
                     await self._drain()
                 nursery.cancel_scope.cancel()
             # Before the node has begun, only the loaded snapshot shows whether writes are missing.
-            if self.snapshots is not None and self.engine.own.state is not NodeState.INIT:
+            if self.snapshots is not None and self.coordinator.own.state is not NodeState.INIT:
                 await self.snapshots.last()
         finally:
             self.hub.close()
             if self.keeper is not None:
                 self.keeper.commit()
-            self.engine.store.close()
+            self.coordinator.store.close()
             collector.forget(pauses)
             if self._left_behind:
                 log_event("stop.unsent", peers=self._left_behind)
                 if not isinstance(sys.exc_info()[1], Exception):  # do not hide a crash
                     raise UnsentError("the node has stopped, and data that only it had may be lost")
-        if stop.is_set() and self.engine.store.health.has_unstored:
+        if stop.is_set() and self.coordinator.store.health.has_unstored:
             raise UnsentError("the node has stopped with writes that its storage has refused")
         if stop.is_set() and self.managed is None:  # a managed server has yet to write its files
             await self.note_stop()
@@ -274,7 +277,7 @@ class NodeProcess:
     async def note_stop(self) -> None:
         """Note that the files have every write, if the node has stored them all."""
         if not uses_files(self.settings):
-            self.engine.store.metadata.copy_members_again()
+            self.coordinator.store.metadata.copy_members_again()
         if self.raw.has_stored_all(has_opened=self._has_noted_start):
             await self._note_run(has_stopped=True)
 
@@ -287,7 +290,7 @@ class NodeProcess:
             start_soon("certificates", self.certificates.run)
         if self.storage is not None:
             await start("storage connection", partial(self._keep_storage, self.storage))
-        last = self.engine.cluster.members.stored.last_ring
+        last = self.coordinator.cluster.members.stored.last_ring
         checks = {
             "cluster.seeds": last.why_no_seeds,
             "cluster.name": last.why_no_copy,
@@ -311,8 +314,8 @@ class NodeProcess:
             start_soon("client handshakes", self.handshakes.run)
             start_soon("peer handshakes", self.peer_handshakes.run)
         await start("hinted handoff", self._hand_off_hints)
-        if self.engine.router.read_repair is not None:
-            await start("read repair", partial(self._repair_reads, self.engine.router.read_repair))
+        if self.coordinator.router.read_repair is not None:
+            await start("read repair", partial(self._repair_reads, self.coordinator.router.read_repair))
         await start("peer listener", self.listeners.serve_peers)
         await start("gossip", self.gossip.run)
         await start("peer connections", self.supervisors.run)
@@ -321,8 +324,8 @@ class NodeProcess:
         await self.is_normal.wait()
         if self.admin.was_drained:  # not earlier: peers take a node in STANDBY to have its data
             self.admin.was_drained = False
-            self.hub.turn(lambda: self.engine.failover.set_state(NodeState.STANDBY))
-        while self.engine.moves.awaits_rack:
+            self.hub.turn(lambda: self.coordinator.failover.set_state(NodeState.STANDBY))
+        while self.coordinator.moves.awaits_rack:
             self._has_map = trio.Event()
             await self._has_map.wait()
         await start("client listener", self.listeners.serve_clients)
@@ -332,11 +335,11 @@ class NodeProcess:
 
         def failed(error: Exception) -> None:
             if isinstance(error, UnreadableError):  # as if it had not waited; else it would never go on
-                self.engine.store.abandon_turn(error)
+                self.coordinator.store.abandon_turn(error)
             else:
                 self._on_error(error)
 
-        await store_factory.make_reading(self.engine, failed).run(self.hub.add, self.hub.remove)
+        await store_factory.make_reading(self.coordinator, failed).run(self.hub.add, self.hub.remove)
 
     async def _keep_storage(self, storage: StorageSession, *, task_status: trio.TaskStatus[None]) -> None:
         """Keep the connection to the storage server. A node cannot serve without it, so its end ends all."""
@@ -351,11 +354,11 @@ class NodeProcess:
     async def _note_start(self, *, task_status: trio.TaskStatus[None]) -> None:
         """Note this run before the node takes writes. Files that it cannot read stay the newest until it
         serves."""
-        if self.engine.store.other_data:
+        if self.coordinator.store.other_data:
             task_status.started()
             task_status = trio.TASK_STATUS_IGNORED
             await self.is_normal.wait()
-        able, witness = self.engine.store.capabilities, self.engine.store.witness
+        able, witness = self.coordinator.store.capabilities, self.coordinator.store.witness
         self._has_noted_start = True
         await self._note_run(has_stopped=False)
         if witness or (able.is_remote and able.is_scannable and uses_files(self.settings)):
@@ -367,32 +370,32 @@ class NodeProcess:
         folder = store_factory.folder_of(self.settings, self.name)
         while True:
             await trio.sleep(NOTE_S if noted else _WITNESS_S)  # an empty server soon gets one
-            if self.engine.store.witness > noted:
-                noted = self.engine.store.witness
+            if self.coordinator.store.witness > noted:
+                noted = self.coordinator.store.witness
                 await trio.to_thread.run_sync(update_witness, folder, noted)
 
     async def _note_run(self, *, has_stopped: bool) -> None:
         note = partial(store_factory.note_run, self.settings, self.name, has_stopped=has_stopped)
-        await trio.to_thread.run_sync(partial(note, witness=self.engine.store.witness))
+        await trio.to_thread.run_sync(partial(note, witness=self.coordinator.store.witness))
 
     async def _ticker(self, *, task_status: trio.TaskStatus[None]) -> None:
         """Begin to join the cluster, and wake the node for its periodic work."""
         if self.storage is not None:
-            self.engine.keyspace.clock.observe(self.engine.store.newest)
-        self.hub.turn(lambda: self.engine.failover.set_state(NodeState.JOINING))
+            self.coordinator.keyspace.clock.observe(self.coordinator.store.newest)
+        self.hub.turn(lambda: self.coordinator.failover.set_state(NodeState.JOINING))
         self.raw.ticker.begin()
         await self.alarm.run(task_status=task_status)
 
     async def _hand_off_hints(self, *, task_status: trio.TaskStatus[None]) -> None:
         """Let turns deliver hints, and look after their files, until cancelled."""
-        roster = self.engine.roster
+        roster = self.coordinator.roster
         try:
             task_status.started()
             if self.keeper is not None:
                 await HintTask(self.keeper, roster.hint_queues, self.hub.turn).run()
             await trio.sleep_forever()
         finally:
-            self.engine.cluster.delivery.is_on = False
+            self.coordinator.cluster.delivery.is_on = False
 
     async def _repair_reads(self, repair: ReadRepair, *, task_status: trio.TaskStatus[None]) -> None:
         """Let turns compare replicas after reads, until cancelled. That ends the comparisons under way."""
@@ -409,8 +412,10 @@ class NodeProcess:
 
         assert self.settings.cluster.seeds is not None
         source = source_of(self.settings.cluster.seeds)
-        asking = Asking(self.caller, self.engine.cluster.members, self.engine.cluster.handshake, source)
-        self.engine.cluster.members.discovery.seeds.silent = asking.silent
+        asking = Asking(
+            self.caller, self.coordinator.cluster.members, self.coordinator.cluster.handshake, source
+        )
+        self.coordinator.cluster.members.discovery.seeds.silent = asking.silent
         await asking.run(task_status=task_status)
 
     async def _drain(self) -> None:
@@ -423,20 +428,22 @@ class NodeProcess:
         stop_s = self.settings.timeouts.stop
         peers = None
         with trio.move_on_after(stop_s):  # the last snapshot follows anyway
-            peers = await drain(self.engine, self.hub.turn, repair_s=stop_s * 2 / 3, stopping=self.server)
+            peers = await drain(
+                self.coordinator, self.hub.turn, repair_s=stop_s * 2 / 3, stopping=self.server
+            )
             with trio.move_on_after(_LINGER_S):
                 while self.server.clients or any([one.is_sending for one in self.hub.lingering.leaving]):
                     await trio.sleep(_LOOK_S)
         await self.services.stop("unsent data")
         if peers is None:
             log.warning("stopped before it had finished")
-        self._left_behind = left_behind(self.engine) if peers is None else peers
+        self._left_behind = left_behind(self.coordinator) if peers is None else peers
         self.hub.turn(self.raw.gossip.leave)
 
     async def _watch_unsent(self) -> None:
         """Keep `_left_behind` up to date: if the stop is cancelled, the links are gone before it can look."""
         while True:
-            self._left_behind = left_behind(self.engine)
+            self._left_behind = left_behind(self.coordinator)
             await trio.sleep(_LOOK_S)
 
     def _statistics(self, pauses: collector.Pauses) -> Mapping[str, object]:

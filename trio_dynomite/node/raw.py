@@ -25,7 +25,7 @@ from trio_dynomite.membership.gossip import make_gossip
 from trio_dynomite.membership.member import Member
 from trio_dynomite.membership.messages import cluster_head
 from trio_dynomite.model import NodeState
-from trio_dynomite.node.engine_factory import build_engine, gossip_settings, in_memory
+from trio_dynomite.node.coordinator_factory import build_coordinator, gossip_settings, in_memory
 from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.server.answers.client import listing
 from trio_dynomite.server.answers.config import reload
@@ -39,7 +39,7 @@ from trio_dynomite.server.server import Server
 if TYPE_CHECKING:
     from trio_dynomite.cluster.hints.keeper import HintKeeper
     from trio_dynomite.config import Settings
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.storage.store import Store
     from trio_dynomite.topology.partitioner import Partitioner
 
@@ -48,7 +48,7 @@ if TYPE_CHECKING:
 class RawNode:
     """The parts of one node, and the order of their work in a turn. `assemble` makes one."""
 
-    engine: Engine
+    coordinator: Coordinator
     server: Server
     gossip: Endpoint
     gossip_view: GossipView
@@ -62,29 +62,29 @@ class RawNode:
     def __attrs_post_init__(self) -> None:
         self.sentinel_port = SentinelPort(self.server)
         self.ticker = Ticker(self._tick, lambda: self.server.due_s, self._beat, self._beat_due_s, _ignore)
-        self.ticker.on_late = self.engine.was_late
-        self.engine.failover.on_state = self._on_state
-        self.engine.roster.busy.on_busy = self.gossip.say_busy
-        self.engine.disk.on_unstored = self.server.withhold
+        self.ticker.on_late = self.coordinator.was_late
+        self.coordinator.failover.on_state = self._on_state
+        self.coordinator.roster.busy.on_busy = self.gossip.say_busy
+        self.coordinator.disk.on_unstored = self.server.withhold
 
     def begin(self, now_ms: int, mono_s: float) -> None:
         """Begin a turn at this wall-clock and monotonic time."""
-        self.engine.begin(now_ms, mono_s)
+        self.coordinator.begin(now_ms, mono_s)
 
     def end(self) -> None:
         """End a turn: do the periodic work that is due, and write everything to storage and connections."""
-        engine, server = self.engine, self.server
+        coordinator, server = self.coordinator, self.server
         if server.native is not None:
             server.native.end()
-        if engine.turn.mono_s >= self.ticker.may_s:
-            self.ticker.go_on(engine.turn.mono_s)
+        if coordinator.turn.mono_s >= self.ticker.may_s:
+            self.ticker.go_on(coordinator.turn.mono_s)
             if server.native is not None and server.native.core.is_congested:
                 server.native.end()  # if writers were released: the next commit may congest the disk again
-        engine.end()
+        coordinator.end()
         if server.touched or server.abandoned:
             # A reply may let commands run that waited for it, and those have effects to send.
             server.end()
-            engine.end()
+            coordinator.end()
         if server.native is not None:
             server.native.committed()
         if self.keeper is not None:
@@ -98,12 +98,12 @@ class RawNode:
     def has_more(self) -> bool:
         """Whether another turn must follow, even if no bytes arrive."""
         native = self.server.native
-        return self.engine.turn.has_more or (native is not None and bool(native.core.resumed))
+        return self.coordinator.turn.has_more or (native is not None and bool(native.core.resumed))
 
     def has_stored_all(self, *, has_opened: bool) -> bool:
         """Whether a stop may be noted as orderly. `has_opened`: this run has read its store."""
-        store = self.engine.store
-        is_whole = self.engine.roster.has_served or (has_opened and store.start.is_whole)
+        store = self.coordinator.store
+        is_whole = self.coordinator.roster.has_served or (has_opened and store.start.is_whole)
         return is_whole and not store.health.has_unstored
 
     def _tick(self) -> None:
@@ -111,17 +111,17 @@ class RawNode:
         self.gossip.tick()
 
     def _beat(self) -> None:
-        self.engine.cluster.tick()
+        self.coordinator.cluster.tick()
         self.gossip.tick()
 
     def _beat_due_s(self) -> float:
-        return min(self.engine.cluster.due_s, self.gossip.due_s)
+        return min(self.coordinator.cluster.due_s, self.gossip.due_s)
 
     def _on_state(self, state: NodeState) -> None:
         if state is NodeState.JOINING:  # the store is open
             recall_libraries(self.server)
         elif state is NodeState.NORMAL:
-            self.server.users.serve_from(self.engine.keyspace.clock.last)
+            self.server.users.serve_from(self.coordinator.keyspace.clock.last)
         self.gossip.gossip.announce(self.gossip.clock(), state=state)
         self.on_state(state)
 
@@ -141,11 +141,14 @@ def assemble(
     `run_id` has 40 hexadecimal digits, which are new at every start."""
     now_ms, mono_s = now
     durable_nodes, settings = settings.durable_nodes, settings.of_node(name)
-    engine = build_engine(settings, name, now_ms, log, rng, make_store)
-    roster, limits = engine.roster, settings.limits
-    engine.cluster.identity.run, engine.cluster.identity.durable_nodes = int(run_id[:16], 16), durable_nodes
+    coordinator = build_coordinator(settings, name, now_ms, log, rng, make_store)
+    roster, limits = coordinator.roster, settings.limits
+    coordinator.cluster.identity.run, coordinator.cluster.identity.durable_nodes = (
+        int(run_id[:16], 16),
+        durable_nodes,
+    )
     server = Server(
-        engine,
+        coordinator,
         settings,
         Limits(
             bulk=settings.string_max,
@@ -161,14 +164,14 @@ def assemble(
         info_for_script,
     )
     reload.start(server)
-    if not engine.store.capabilities.has_stamps:
+    if not coordinator.store.capabilities.has_stamps:
         from trio_dynomite.node.passthrough.session import PassthroughSession  # few nodes need it
 
         server.session_kind = PassthroughSession
     listing.listen(server)
     server.native = native_server(server)
     gossip = make_gossip(
-        Member.of(engine.node, now_ms, engine.own.state),
+        Member.of(coordinator.node, now_ms, coordinator.own.state),
         [Member.of(peer.node, 0) for peer in roster.peers.values()],
         gossip_settings(settings.gossip),
         (roster.settings.cluster, roster.settings.fingerprint),
@@ -176,10 +179,10 @@ def assemble(
         mono_s,
     )
     gossip.other_head = cluster_head(roster.settings.cluster, roster.settings.other_fingerprint)
-    engine.cluster.detector.gossip_view = view = GossipView(
-        roster, engine.cluster.identity, engine.cluster.members.table.known, gossip
+    coordinator.cluster.detector.gossip_view = view = GossipView(
+        roster, coordinator.cluster.identity, coordinator.cluster.members.table.known, gossip
     )
-    return RawNode(engine, server, Endpoint(gossip, lambda: engine.turn.mono_s, view.hear), view)
+    return RawNode(coordinator, server, Endpoint(gossip, lambda: coordinator.turn.mono_s, view.hear), view)
 
 
 def _ignore(when_s: float) -> None:

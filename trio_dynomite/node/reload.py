@@ -41,7 +41,8 @@ def apply(server: Server, before: Settings, now: Settings) -> list[tuple[Change,
     """Like `put_in_force`, and also take an edited `[[nodes]]`.
 
     Restarts in turn would do that, too. But beside a dead node, each would cost its keys their quorum."""
-    outcomes, members, nodes = put_in_force(server, before, now), server.engine.cluster.members, now.members
+    outcomes, members = put_in_force(server, before, now), server.coordinator.cluster.members
+    nodes = now.members
     listed = members.table.listed
     if (
         members.table.has_seeds
@@ -56,7 +57,7 @@ def apply(server: Server, before: Settings, now: Settings) -> list[tuple[Change,
     elif not (why := members.table.why_not_relist(nodes)):
         members.table.relist(nodes)
         members.stored.keep()
-        server.engine.cluster.keep()
+        server.coordinator.cluster.keep()
         server.settings = evolve(server.settings, nodes=now.nodes)
     names = [node.name for node in nodes]
     parts = {f"{_NODES}.{name}{key}" for name in (*listed, *names) for key in ("", ".tokens")}

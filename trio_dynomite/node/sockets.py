@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, cast
 
-from trio_dynomite.coordinator.engine import LAPSE_S
+from trio_dynomite.coordinator.coordinator import LAPSE_S
 from trio_dynomite.network.hub.clock import both_clocks
 from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.network.hub.tls import TlsPipe
@@ -23,20 +23,20 @@ def make_hub(
     read_clocks: Callable[[], tuple[int, float]] = both_clocks,
 ) -> Hub:
     """Make the hub that runs a node's turns, with the loop around its native core if it has one."""
-    engine, native = raw.engine, raw.server.native
+    coordinator, native = raw.coordinator, raw.server.native
     hub = Hub(lambda: raw.begin(*read_clocks()), raw.end, raw.has_more, on_error)
     hub.on_turn, hub.after, hub.on_wait = raw.server.statistics.durations.ended, raw.flushed, raw.ticker.look
 
     def look_at_clock() -> None:
-        if read_clocks()[1] - engine.turn.mono_s > LAPSE_S:
+        if read_clocks()[1] - coordinator.turn.mono_s > LAPSE_S:
             hub.begin()
 
-    engine.look_at_clock, hub.between = look_at_clock, engine.keep_time
+    coordinator.look_at_clock, hub.between = look_at_clock, coordinator.keep_time
     if native is not None:
         from trio_dynomite.native.poll import Loop  # compiled, or not
 
         native.on_error = on_error
-        hub.quick = Loop(native.core, lambda: engine.set_time(*read_clocks()), native.fail)
+        hub.quick = Loop(native.core, lambda: coordinator.set_time(*read_clocks()), native.fail)
     return hub
 
 

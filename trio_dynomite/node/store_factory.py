@@ -23,11 +23,11 @@ from trio_dynomite.cluster.hints.folder import DiskFolder
 from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.config import Settings, kinds
 from trio_dynomite.config.servers import NO_FILE
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.errors import ConfigError, ConfigProblem, DynomiteError
 from trio_dynomite.native import compiled
 from trio_dynomite.network.hub.clock import wall_ms
-from trio_dynomite.node.engine_factory import in_memory
+from trio_dynomite.node.coordinator_factory import in_memory
 from trio_dynomite.node.events import log_event
 from trio_dynomite.node.leftovers import (
     check_leftovers,
@@ -239,19 +239,19 @@ def _make(path: Path) -> None:
         raise ConfigError(str(path), (ConfigProblem("storage.path", str(why)),)) from why
 
 
-def make_keeper(settings: Settings, engine: Engine) -> HintKeeper | None:
+def make_keeper(settings: Settings, coordinator: Coordinator) -> HintKeeper | None:
     """Make the node's hint logs; None if hints are kept in memory only."""
     if not settings.hints_are_durable:
         return None
-    name, path = engine.node.name, settings.hints.path
+    name, path = coordinator.node.name, settings.hints.path
     folder = folder_of(settings, name) / "hints" if path is None else Path(path, name)
-    keeper = HintKeeper(engine.roster.hints, lambda target: DiskFolder(folder / target), log_event)
-    keeper.match(engine.roster.hint_queues())
+    keeper = HintKeeper(coordinator.roster.hints, lambda target: DiskFolder(folder / target), log_event)
+    keeper.match(coordinator.roster.hint_queues())
     return keeper
 
 
 def make_snapshotter(
-    settings: Settings, engine: Engine, turn: Callable[[Callable[[], None]], object]
+    settings: Settings, coordinator: Coordinator, turn: Callable[[Callable[[], None]], object]
 ) -> Snapshotter | None:
     """Make the task for snapshots; None if they are turned off."""
     if not settings.storage.snapshot_every:
@@ -259,24 +259,24 @@ def make_snapshotter(
     from trio_dynomite.storage.snapshotter import Snapshotter
 
     return Snapshotter(
-        store=engine.store,
-        folder=folder_of(settings, engine.node.name),
-        node=engine.node.name,
-        partitioner=engine.table.ring.partitioner.fingerprint,
+        store=coordinator.store,
+        folder=folder_of(settings, coordinator.node.name),
+        node=coordinator.node.name,
+        partitioner=coordinator.table.ring.partitioner.fingerprint,
         every_s=settings.storage.snapshot_every,
-        is_catching_up=engine.cluster.syncs.is_catching_up,
+        is_catching_up=coordinator.cluster.syncs.is_catching_up,
         turn=turn,
         log=log_event,
     )
 
 
-def make_reading(engine: Engine, on_error: Callable[[Exception], None]) -> Reading:
+def make_reading(coordinator: Coordinator, on_error: Callable[[Exception], None]) -> Reading:
     """Make the threads that read from the node's RocksDB."""
     from trio_dynomite.storage.rocksdb.reading import Reading
     from trio_dynomite.storage.rocksdb.store import RocksStore
 
-    assert isinstance(engine.store, RocksStore)
-    return Reading(engine.store.fetcher, on_error)
+    assert isinstance(coordinator.store, RocksStore)
+    return Reading(coordinator.store.fetcher, on_error)
 
 
 def syncs_later(settings: Settings) -> bool:
@@ -286,7 +286,7 @@ def syncs_later(settings: Settings) -> bool:
 
 
 def make_disk_tasks(
-    settings: Settings, engine: Engine, turn: Callable[[Callable[[], None]], object]
+    settings: Settings, coordinator: Coordinator, turn: Callable[[Callable[[], None]], object]
 ) -> tuple[Syncing, Tidying] | None:
     """Make the tasks for the node's RocksDB; None if it has none."""
     if settings.storage.engine != kinds.ROCKSDB:
@@ -295,45 +295,45 @@ def make_disk_tasks(
     from trio_dynomite.storage.rocksdb.syncing import Syncing
     from trio_dynomite.storage.rocksdb.tidying import Tidying
 
-    store = engine.store
+    store = coordinator.store
     assert isinstance(store, RocksStore)
     return Syncing(store, turn), Tidying(store.disk)
 
 
 def make_backups(
-    settings: Settings, engine: Engine, turn: Callable[[Callable[[], None]], object]
+    settings: Settings, coordinator: Coordinator, turn: Callable[[Callable[[], None]], object]
 ) -> Series | None:
     """Make the task for backups. A Redis has one only if they are scheduled, since they need rocksdict."""
     if settings.storage.engine == kinds.ROCKSDB:
         from trio_dynomite.storage.rocksdb.backups import Backups
         from trio_dynomite.storage.rocksdb.store import RocksStore
 
-        assert isinstance(engine.store, RocksStore)
-        return Backups(store=engine.store, **_series(settings, engine, turn))
+        assert isinstance(coordinator.store, RocksStore)
+        return Backups(store=coordinator.store, **_series(settings, coordinator, turn))
     if settings.storage.engine != kinds.REDIS or settings.is_passthrough or not settings.rocksdb.backup_every:
         return None
     from trio_dynomite.storage.rocksdb.copying import Copies
 
     return Copies(
-        store=engine.store,
-        partitioner=engine.table.ring.partitioner.fingerprint,
-        ring=lambda: engine.table.ring.digest,
+        store=coordinator.store,
+        partitioner=coordinator.table.ring.partitioner.fingerprint,
+        ring=lambda: coordinator.table.ring.digest,
         reserve=settings.storage.reserve,
-        **_series(settings, engine, turn),
+        **_series(settings, coordinator, turn),
     )
 
 
 def _series(
-    settings: Settings, engine: Engine, turn: Callable[[Callable[[], None]], object]
+    settings: Settings, coordinator: Coordinator, turn: Callable[[Callable[[], None]], object]
 ) -> dict[str, Any]:
     """Return the arguments that all backups have."""
     return {
-        "folder": backups_of(settings, engine.node.name),
+        "folder": backups_of(settings, coordinator.node.name),
         "kept": settings.rocksdb.backups,
         "every_s": settings.rocksdb.backup_every or math.inf,
         "max_age_s": settings.rocksdb.backup_max_age,
-        "is_complete": lambda: engine.roster.has_served and engine.own.has_all_data,
-        "ids": lambda: engine.cluster.identity.ids,
+        "is_complete": lambda: coordinator.roster.has_served and coordinator.own.has_all_data,
+        "ids": lambda: coordinator.cluster.identity.ids,
         "turn": turn,
         "log": log_event,
     }

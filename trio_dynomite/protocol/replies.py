@@ -100,7 +100,7 @@ def _bulk_strings(values: list[bytes]) -> bytes:
 
 
 bulk_strings: Callable[[list[bytes]], bytes] = _bulk_strings
-"""Encodes one or more bulk strings, one after the other. `build_engine` replaces it by a function of the
+"""Encodes one or more bulk strings, one after the other. `build_coordinator` replaces it by a function of the
 native core."""
 
 

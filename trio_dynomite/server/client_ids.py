@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from attrs import define
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
 
 _NUMBERS = 1 << 16
 
@@ -32,13 +32,13 @@ def node_numbers(node_ids: Iterable[int]) -> dict[int, int]:
 class ClientIds:
     """Makes the ids of one node's clients."""
 
-    engine: Engine
+    coordinator: Coordinator
     _ring: object = None
     _number: int = 0
 
     def of(self, count: int) -> int:
         """Return the id of this node's connection number `count`."""
-        ring, own = self.engine.table.ring, self.engine.node.id
+        ring, own = self.coordinator.table.ring, self.coordinator.node.id
         if ring is not self._ring:
             self._ring = ring
             self._number = node_numbers({own, *[node.id for node in ring.nodes.values()]})[own]

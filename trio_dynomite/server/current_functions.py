@@ -24,7 +24,7 @@ from trio_dynomite.model import Level
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.routing.routes import Route
 
 COMMANDS = frozenset([b"fcall", b"fcall_ro", b"function", b"exec"])
@@ -57,7 +57,7 @@ class Session(Protocol):
 class CurrentFunctions:
     """The clients of one node that wait for its functions."""
 
-    engine: Engine
+    coordinator: Coordinator
     late: Session | None = None
     """The session that runs now, if it has waited in vain."""
     _held: set[Session] = field(factory=set)
@@ -73,8 +73,8 @@ class CurrentFunctions:
         if not self.may_be_outdated(session, row, args):
             return False
         self._held.add(session)
-        level, now_s = _level_of(session, row, args), self.engine.turn.mono_s
-        self.engine.parking.call(partial(self._look, session, level, now_s))
+        level, now_s = _level_of(session, row, args), self.coordinator.turn.mono_s
+        self.coordinator.parking.call(partial(self._look, session, level, now_s))
         return True
 
     def has(self, session: Session) -> bool:
@@ -92,13 +92,15 @@ class CurrentFunctions:
 
     def _look(self, session: Session, level: Level, since_s: float) -> None:
         """Let a session go on if its level is reached, or its time is over."""
-        engine, roster = self.engine, self.engine.roster
-        until_s = max(since_s, roster.busy.busy_s, roster.busy.peers_busy_s()) + engine.deadlines.patience_s
-        if not self._is_current(level) and engine.turn.mono_s < until_s:
+        coordinator, roster = self.coordinator, self.coordinator.roster
+        until_s = (
+            max(since_s, roster.busy.busy_s, roster.busy.peers_busy_s()) + coordinator.deadlines.patience_s
+        )
+        if not self._is_current(level) and coordinator.turn.mono_s < until_s:
             route = self._route_for(level)
             for peer in () if route is None else route.everywhere():
                 peer.use()
-            engine.parking.call(partial(self._look, session, level, since_s))
+            coordinator.parking.call(partial(self._look, session, level, since_s))
             return
         self._held.discard(session)
         self.late = None if self._is_current(level) else session
@@ -109,7 +111,7 @@ class CurrentFunctions:
 
     def _routes(self) -> list[Route]:
         """Return all routes, first this node's own: their replicas never sleep."""
-        return sorted(self.engine.table.routes, key=lambda route: not route.is_replica)
+        return sorted(self.coordinator.table.routes, key=lambda route: not route.is_replica)
 
     def _route_for(self, level: Level) -> Route | None:
         """Return a route that seems to have enough replicas."""
@@ -119,7 +121,7 @@ class CurrentFunctions:
         return next(able, None)
 
     def _is_current(self, level: Level) -> bool:
-        now_s = self.engine.turn.mono_s
+        now_s = self.coordinator.turn.mono_s
         if now_s >= self._sure_until_s[level] and any(self._informs(one, level) for one in self._routes()):
             self._sure_until_s[level] = now_s + _SURE_S
         return now_s < self._sure_until_s[level]
@@ -134,7 +136,7 @@ class CurrentFunctions:
             return False
         # After a partition, the peer may have left a connection whose end has not arrived here.
         heard_s = max(peer.pinged_s, peer.common_s)
-        return self.engine.turn.mono_s - heard_s <= self.engine.roster.settings.lease_s
+        return self.coordinator.turn.mono_s - heard_s <= self.coordinator.roster.settings.lease_s
 
 
 def _level_of(session: Session, row: Row, args: list[bytes]) -> Level:

@@ -12,7 +12,7 @@ from trio_dynomite.data.databases import HIDDEN
 from trio_dynomite.errors import CommandError
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
 
 _NO_LIST = (
     "ERR this cluster's storage has only database 0, because it cannot list its keys"
@@ -24,7 +24,7 @@ _NO_LIST = (
 class Databases:
     """The numbered databases of a node."""
 
-    engine: Engine
+    coordinator: Coordinator
     count: int
 
     def number_of(self, word: bytes) -> int:
@@ -32,6 +32,6 @@ class Databases:
         number = integer_argument(word)
         if not 0 <= number < min(self.count, HIDDEN):
             raise CommandError(DB_OUT_OF_RANGE)
-        if number and not self.engine.store.capabilities.is_scannable:
+        if number and not self.coordinator.store.capabilities.is_scannable:
             raise CommandError(_NO_LIST)
         return number

@@ -58,7 +58,7 @@ def stands_in_the_way(session: Session, row: Row, args: list[bytes], modes: int)
     if (skipping := session.skipping) is not None:
         queued = session.transaction
         requests = queued.requests if queued is not None and row.name == "exec" else [(row, args)]
-        if depends(of_requests(session.server.engine.router, requests), skipping.kinds):
+        if depends(of_requests(session.server.coordinator.router, requests), skipping.kinds):
             # Some clients send a script only once.
             for skipped, its_args in requests:
                 if session.server.scripts.is_new(skipped.name, its_args):

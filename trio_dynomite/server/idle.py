@@ -38,7 +38,7 @@ class IdleClients:
         if not self.timeout_s:
             return
         self.server.catch_up()
-        before_s = self.server.engine.turn.mono_s - self.timeout_s
+        before_s = self.server.coordinator.turn.mono_s - self.timeout_s
         for session in list(self.server.clients.values()):
             in_core = session.client is not None and session.client.has_work()
             listens = session.modes & (SUBSCRIBED | MONITORING)

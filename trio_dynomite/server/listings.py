@@ -26,7 +26,7 @@ from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import NULL, array, bulk, integer, is_error
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.routing.routes import Route
 
 Request = tuple[Row, list[bytes]]
@@ -74,7 +74,7 @@ class Listing:
     def _keys(self) -> set[bytes]:
         return {bulk(key_of(name)) for name in self.names}
 
-    def corrected(self, engine: Engine, reply: bytes, resp: int) -> bytes:
+    def corrected(self, coordinator: Coordinator, reply: bytes, resp: int) -> bytes:
         """Return the reply that it would have had at its place."""
         if is_error(reply) or not self.names:
             return reply
@@ -89,14 +89,16 @@ class Listing:
                 return reply
             found = elements(elements(reply)[1]) if self._scans else []
             keys = self._replaced(found, [*kinds], None) or [NULL[resp]]
-            return keys[engine.keyspace.rng.randrange(len(keys))]
+            return keys[coordinator.keyspace.rng.randrange(len(keys))]
         (cursor, page), (pattern, _, wanted) = elements(reply), scan_options(args[2:])
         start, end = place_of(args[1]), place_of(cursor.split()[1]) or END
         present = [
             name
             for name, kind in kinds.items()
             if wanted in (None, kind.lower().encode())
-            and placed(engine.table.ring.partitioner, engine.store.slot_of(name), [name], start, end)
+            and placed(
+                coordinator.table.ring.partitioner, coordinator.store.slot_of(name), [name], start, end
+            )
         ]
         return array([cursor, array(self._replaced(elements(page), present, pattern))])
 
@@ -139,7 +141,7 @@ class Listings:
 
 
 def arrange(
-    engine: Engine,
+    coordinator: Coordinator,
     requests: list[Request],
     databases: list[int],
     number_of: NumberOf,
@@ -148,7 +150,7 @@ def arrange(
     """Choose an end for each listing. Return None if there is none, or the transaction must be divided."""
     places = [at for at, (row, _) in enumerate(requests) if row.spread is Spread.KEYSPACE]
     is_divided = any([row.is_module or (row.write and not is_on_keys(row)) for row, _ in requests])
-    if is_divided or not (places and engine.router.may_borrow):
+    if is_divided or not (places and coordinator.router.may_borrow):
         return None
     writes = dict(_written(requests, databases, number_of))
     first, last = min(writes, default=len(requests)), max(writes, default=-1)
@@ -156,7 +158,7 @@ def arrange(
     if any([at < last for at in behind[_CORRECTED_MAX:]]):
         return None
     moved = {at: Listing(requests[at], is_first=True, names=[]) for at in places if at < first}
-    undeclared = [at for at in writes if script_of(engine.keyspace, *requests[at])]
+    undeclared = [at for at in writes if script_of(coordinator.keyspace, *requests[at])]
     for at in behind[:_CORRECTED_MAX]:
         is_first = not undeclared or at < undeclared[0]
         if not is_first and at < undeclared[-1]:
@@ -164,7 +166,7 @@ def arrange(
         names = dict.fromkeys([name for one in writes if one < at or not is_first for name in writes[one]])
         listed = [name for name in names if split(name)[0] == databases[at]]
         share = share_for(requests[at][0])
-        listed = [name for name in listed if share is None or share(engine.table.of_key(name))]
+        listed = [name for name in listed if share is None or share(coordinator.table.of_key(name))]
         moved[at] = Listing(requests[at], is_first, listed)
     return Listings(moved)
 

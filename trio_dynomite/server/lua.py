@@ -48,7 +48,7 @@ from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.storage.undo import Undo
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session
 
@@ -60,7 +60,7 @@ _NAMELESS = "NOPERM a user with limited permissions needs a name to run scripts"
 
 def host_scripts(server: Server) -> ScriptHost:
     """Create the node's script host, and share its scripts with all nodes."""
-    engine = server.engine
+    coordinator = server.coordinator
 
     def may_run(args: list[bytes]) -> str | None:
         name = host.keyspace.user
@@ -72,15 +72,15 @@ def host_scripts(server: Server) -> ScriptHost:
 
     def touch(row: Row, args: list[bytes]) -> str | None:
         # On the copies of the borrower, a script may use any key.
-        if not server.script_is_on_loans and (refusal := _why_not_here(engine, row, args)) is not None:
-            raise (OutOfReachError if engine.keyspace.reach is None else ElsewhereError)(refusal)
+        if not server.script_is_on_loans and (refusal := _why_not_here(coordinator, row, args)) is not None:
+            raise (OutOfReachError if coordinator.keyspace.reach is None else ElsewhereError)(refusal)
         # As in Redis, a script that has begun to write may finish.
         if (
-            engine.eviction.is_full
+            coordinator.eviction.is_full
             and "denyoom" in row.flags
             and not (host.allows_oom or host.undo.has_written)
         ):
-            _count_no_room(engine)
+            _count_no_room(coordinator)
             return OOM
         return None
 
@@ -92,67 +92,69 @@ def host_scripts(server: Server) -> ScriptHost:
             partial(_about_the_node, server),
             server.script_runs,
             server.databases.number_of,
-            checks_only_keys=lambda: not (host.keyspace.user or engine.eviction.is_full),
+            checks_only_keys=lambda: not (host.keyspace.user or coordinator.eviction.is_full),
         ),
-        clock=ScriptClock(engine.roster).read,
+        clock=ScriptClock(coordinator.roster).read,
         quick_clock=monotonic,
         begin_undo=Undo,
         make_bridge=lua_bridge(LUA_LIBRARY),
         sources_max=server.settings.limits.scripts,
         time_max_s=server.settings.timeouts.script,
-        seed=engine.keyspace.rng.randrange(1 << 31),
-        is_full=lambda: engine.eviction.is_full,
-        on_no_room=partial(_count_no_room, engine),
-        log=lambda level, text: engine.log("script.log", level=level, text=text.decode("utf-8", "replace")),
-        on_new_script=lambda change: engine.common.send_ahead(SCRIPTS, _learn(server, change)),
+        seed=coordinator.keyspace.rng.randrange(1 << 31),
+        is_full=lambda: coordinator.eviction.is_full,
+        on_no_room=partial(_count_no_room, coordinator),
+        log=lambda level, text: coordinator.log(
+            "script.log", level=level, text=text.decode("utf-8", "replace")
+        ),
+        on_new_script=lambda change: coordinator.common.send_ahead(SCRIPTS, _learn(server, change)),
         on_libraries=lambda: _keep_libraries(server),
     )
-    engine.keyspace.scripts = host
+    coordinator.keyspace.scripts = host
     everything = lambda: _packed(host.everything())  # noqa: E731 - half of a topic
-    engine.common.topics[SCRIPTS] = Topic(everything, partial(_merge, server))
+    coordinator.common.topics[SCRIPTS] = Topic(everything, partial(_merge, server))
     return host
 
 
 def recall_libraries(server: Server) -> None:
     """Load the libraries that the open store has."""
-    if stored := server.engine.store.metadata.libraries:
-        server.engine.keyspace.clock.observe(_merge(server, msgspec.msgpack.decode(stored)))
+    if stored := server.coordinator.store.metadata.libraries:
+        server.coordinator.keyspace.clock.observe(_merge(server, msgspec.msgpack.decode(stored)))
 
 
-def _count_no_room(engine: Engine) -> None:
-    engine.counters.out_of_memory += 1
+def _count_no_room(coordinator: Coordinator) -> None:
+    coordinator.counters.out_of_memory += 1
 
 
 def _keep_libraries(server: Server) -> None:
     libraries = msgspec.msgpack.encode(_packed(server.scripts.shared.of_libraries()))
-    if libraries != server.engine.store.metadata.libraries:
-        server.engine.store.metadata.keep_libraries(libraries)
+    if libraries != server.coordinator.store.metadata.libraries:
+        server.coordinator.store.metadata.keep_libraries(libraries)
 
 
-def _why_not_here(engine: Engine, row: Row, args: list[bytes]) -> str | None:
+def _why_not_here(coordinator: Coordinator, row: Row, args: list[bytes]) -> str | None:
     """Return why a script on this node's own copy must stop at a command."""
     if row.name not in LISTING:
-        return may_touch(engine.router, row, args)
-    key = tagged_key(engine.table.ring.partitioner, row, args)
+        return may_touch(coordinator.router, row, args)
+    key = tagged_key(coordinator.table.ring.partitioner, row, args)
     if (
         key is not None
-        and (refusal := may_touch(engine.router, PROBE, [PROBE.name.encode(), key])) is not None
+        and (refusal := may_touch(coordinator.router, PROBE, [PROBE.name.encode(), key])) is not None
     ):
-        if (reach := engine.keyspace.reach) is not None and not reach.keys:
+        if (reach := coordinator.keyspace.reach) is not None and not reach.keys:
             reach.failure = LISTS + key
         return refusal
-    return why_incomplete(engine.walker.surveyor, key)
+    return why_incomplete(coordinator.walker.surveyor, key)
 
 
 def share(server: Server, change: Change, then: Callable[[], None]) -> None:
     """Apply a change of scripts or libraries, send it to all nodes, and call `then` when they have it."""
     is_data = any([is_of_libraries(name) for name, _ in change])
-    server.engine.common.send(SCRIPTS, _learn(server, change), then, is_data=is_data)
+    server.coordinator.common.send(SCRIPTS, _learn(server, change), then, is_data=is_data)
 
 
 def _learn(server: Server, change: Change) -> Entries:
     """Apply a change of this node, and return it for the others."""
-    stamp = server.engine.keyspace.clock.next()
+    stamp = server.coordinator.keyspace.clock.next()
     server.scripts.learn(change, stamp)
     return [[name, pack(stamp), value] for name, value in change]
 
@@ -163,7 +165,7 @@ def why_outdated(session: Session) -> str | None:
     All nodes get libraries, so the replicas of any range are enough."""
     if session.read_level is Level.DC_ONE:
         return None
-    reasons = [route.read_shortfall[session.read_level] for route in session.server.engine.table.routes]
+    reasons = [route.read_shortfall[session.read_level] for route in session.server.coordinator.table.routes]
     return f"NOREPLICAS {reasons[0]}" if all(reasons) else None
 
 
@@ -202,7 +204,7 @@ def _merge(server: Server, received: Entries) -> int:
     entries = {name: (unpack(stamp), value) for name, stamp, value in received}
     # Scripts are not passed on: a client that gets NOSCRIPT sends its script again.
     if news := {name: entries[name] for name in server.scripts.merge(entries) if is_of_libraries(name)}:
-        server.engine.common.pass_on(SCRIPTS, _packed(news), is_data=True)
+        server.coordinator.common.pass_on(SCRIPTS, _packed(news), is_data=True)
     return max([stamp for stamp, _ in entries.values()], default=0)
 
 
@@ -220,9 +222,11 @@ def _about_the_node(server: Server, row: Row, args: list[bytes], resp: int) -> b
             return server.info_for_script(server, args, resp)
         case name if name in LISTING and server.script_is_on_loans:
             copies, database = server.scripts.keyspace, server.scripts.calls.database
-            return list_borrowed(server.engine.walker.surveyor, copies, row, args, database, resp)
+            return list_borrowed(server.coordinator.walker.surveyor, copies, row, args, database, resp)
         case name if name in LISTING:
-            return list_keys(server.engine.walker.surveyor, row, args, server.scripts.calls.database, resp)
+            return list_keys(
+                server.coordinator.walker.surveyor, row, args, server.scripts.calls.database, resp
+            )
         case "select":
             server.scripts.calls.database = server.databases.number_of(args[1])
             return OK
@@ -241,12 +245,12 @@ def _about_the_node(server: Server, row: Row, args: list[bytes], resp: int) -> b
 
 def _publish_later(server: Server, call: Publish, deliver: Callable[[bytes, bytes], int]) -> None:
     """Publish a script's message on all nodes, when the script has ended and its writes can be read."""
-    engine = server.engine
+    coordinator = server.coordinator
 
     def publish() -> None:
         server.audience.send(call)
         deliver(call.channel, call.message)
 
     # The borrower holds it until its commit.
-    route = None if server.script_is_on_loans else engine.executor.route
-    server.scripts.undo.hold(partial(engine.messages.add, route, publish))
+    route = None if server.script_is_on_loans else coordinator.executor.route
+    server.scripts.undo.hold(partial(coordinator.messages.add, route, publish))

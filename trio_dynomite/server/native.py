@@ -115,7 +115,7 @@ class NativeServer:
                 return
         # Python delays the requests of a client that does not read its replies.
         if session.is_plain and session.pipe.unsent < TURN_BYTES and self._learn_modes():
-            turn = self.server.engine.turn
+            turn = self.server.coordinator.turn
             session.describe(client)
             self._learn_ring()
             is_served = self.core.serve(client, data, turn.now_ms, turn.mono_s)
@@ -153,12 +153,12 @@ class NativeServer:
     def when_here(self, keys: list[bytes], go_on: Callable[[], None], requests: list[list[bytes]]) -> bool:
         """As `Store.when_here`, with the elements of these requests. `go_on` is called early if a storage
         server is late."""
-        engine, wait = self.server.engine, object()
-        if not engine.store.capabilities.is_remote:
-            return engine.store.when_here(keys, go_on, uses_of(requests) if requests else ())
-        if engine.store.when_here(keys, partial(self._end_wait, wait)):
+        coordinator, wait = self.server.coordinator, object()
+        if not coordinator.store.capabilities.is_remote:
+            return coordinator.store.when_here(keys, go_on, uses_of(requests) if requests else ())
+        if coordinator.store.when_here(keys, partial(self._end_wait, wait)):
             return True
-        self._fetches[wait] = engine.turn.mono_s, go_on
+        self._fetches[wait] = coordinator.turn.mono_s, go_on
         return False
 
     def _end_wait(self, wait: object) -> None:
@@ -167,8 +167,8 @@ class NativeServer:
 
     def _end_late_waits(self) -> bool:
         """Let the clients go on whose records are late. Return whether there are any."""
-        fetches, engine = self._fetches, self.server.engine
-        late_s = engine.turn.mono_s - _LATE * engine.deadlines.request_timeout_s
+        fetches, coordinator = self._fetches, self.server.coordinator
+        late_s = coordinator.turn.mono_s - _LATE * coordinator.deadlines.request_timeout_s
         late = list(takewhile(lambda wait: fetches[wait][0] < late_s, fetches))
         for wait in late:
             self._end_wait(wait)
@@ -197,7 +197,7 @@ class NativeServer:
         core, modes, pause = self.core, self.server.modes, self.server.pause
         core.show = self._show if modes & MONITORED else None
         core.pauses_writes, core.placer.input_max = pause.is_on, self.server.limits.unfinished
-        core.is_congested = self.server.engine.store.is_congested
+        core.is_congested = self.server.coordinator.store.is_congested
         core.tallies.times_each = bool(modes & TIMED)
         core.tallies.slow_ns = int(min(self.server.statistics.tallies.slow_s, _NEVER_S) * 1e9)
         core.is_on = not ((pause.is_on and pause.is_for_all) or self._is_late or self._has_trouble())
@@ -209,7 +209,7 @@ class NativeServer:
 
     def _has_trouble(self) -> bool:
         """Whether storage may refuse writes, or has lost keys."""
-        eviction, store = self.server.engine.eviction, self.server.engine.store
+        eviction, store = self.server.coordinator.eviction, self.server.coordinator.store
         may_refuse = eviction.is_limited and bool(not eviction.limit or store.health.refusal)
         return may_refuse or store.may_forget
 
@@ -221,7 +221,7 @@ class NativeServer:
         if resumed := self.core.resumed:
             clients = resumed[:]
             resumed.clear()
-            if not self.server.engine.store.capabilities.is_in_memory and self._learn_modes():
+            if not self.server.coordinator.store.capabilities.is_in_memory and self._learn_modes():
                 self._learn_ring()
                 clients = self.core.resume(clients, self.fail)
             for client in clients:
@@ -237,16 +237,16 @@ class NativeServer:
 
     def committed(self) -> None:
         """Let the core's replies wait with all others, if storage has not confirmed the turn's writes."""
-        gate = self.server.engine.store.gate
+        gate = self.server.coordinator.store.gate
         self.core.is_gated = gate is not None and gate.is_shut
 
     def _repair_reads(self) -> None:
-        engine = self.server.engine
-        assert engine.router.read_repair is not None
+        coordinator = self.server.coordinator
+        assert coordinator.router.read_repair is not None
         for keys in self.core.sampled:
-            for route in engine.table.of_keys(keys):
-                engine.router.read_repair.compare(
-                    route, [key for key in keys if engine.table.of_key(key) is route]
+            for route in coordinator.table.of_keys(keys):
+                coordinator.router.read_repair.compare(
+                    route, [key for key in keys if coordinator.table.of_key(key) is route]
                 )
         self.core.sampled.clear()
 
@@ -262,18 +262,18 @@ class NativeServer:
             self._served.clear()
 
     def _learn_ring(self) -> None:
-        table = self.server.engine.table
+        table = self.server.coordinator.table
         if table.ring is not self._ring:
             self._ring = table.ring
-            _set_ring(self.core, table, self.server.engine.sender)
-            loans = self.server.engine.router.loans
+            _set_ring(self.core, table, self.server.coordinator.sender)
+            loans = self.server.coordinator.router.loans
             self.core.is_wide = loans is not None and loans.spanning.is_wide
 
     def catch_up(self) -> None:
         """Count what the core has run since the last time."""
         server, ran, strings = self.server, self.core.tallies, self.core.keyspace
         if strings.hits or strings.misses:
-            keyspace = server.engine.keyspace
+            keyspace = server.coordinator.keyspace
             keyspace.hits, keyspace.misses = keyspace.hits + strings.hits, keyspace.misses + strings.misses
             strings.hits = strings.misses = 0
         if not ran.has_any():  # each PING of a pipeline comes here
@@ -285,7 +285,7 @@ class NativeServer:
         statistics.durations.learn(*ran.take_waits())
         for session, count, name in ran.take_clients():
             session.commands += count
-            session.last_command, session.last_active_s = shown_as(name), server.engine.turn.mono_s
+            session.last_command, session.last_active_s = shown_as(name), server.coordinator.turn.mono_s
             if name not in NAMES:  # memcached's requests are counted by command only
                 statistics.commands += count
                 statistics.native_commands += count
@@ -312,16 +312,16 @@ def _prepare(
             return None
         if row.more_keys is not None:
             return None  # the core fetches, recalls and compares only the keys that a request names
-        if server.engine.router.backend.may_hold_for_more(row, args):
+        if server.coordinator.router.backend.may_hold_for_more(row, args):
             return None
         may_compare = not row.write and (session is None or session.read_level)
-        if may_compare and (row is TRY_READING or script_of(server.engine.keyspace, row, args)):
+        if may_compare and (row is TRY_READING or script_of(server.coordinator.keyspace, row, args)):
             return None  # likewise
         if session is not None:
             if server.modes & MONITORED and row.name in RUNS_SCRIPTS:
                 return None  # it must be shown before its commands are
-            loans = server.engine.router.loans
-            if loans and script_of(server.engine.keyspace, row, args) and loans.spanning.may_stray():
+            loans = server.coordinator.router.loans
+            if loans and script_of(server.coordinator.keyspace, row, args) and loans.spanning.may_stray():
                 return None  # it may have to go on to the borrower
             if server.scripts.is_new(row.name, args):
                 return None  # all nodes get it when it is submitted
@@ -332,7 +332,7 @@ def _prepare(
                 return None
             if not is_free or session.database or row.name in NAME_DATABASES or max(args) >= MARK:
                 row, args = for_nodes(session, row, args, session.database)
-                if compares_first(server.engine.router, row, args, session):
+                if compares_first(server.coordinator.router, row, args, session):
                     return None
     except CommandError:
         return None
@@ -370,8 +370,8 @@ def _set_ring(core: Core, table: RouteTable, sender: Sender) -> None:
 
 def native_server(server: Server) -> NativeServer | None:
     """Make the core for a server, where it can be of use."""
-    engine = server.engine
-    store = engine.store
+    coordinator = server.coordinator
+    store = coordinator.store
     if not isinstance(store, InCore):
         return None
     from trio_dynomite.native.core import Core  # compiled, or not
@@ -379,18 +379,25 @@ def native_server(server: Server) -> NativeServer | None:
     from trio_dynomite.native.running import Runner
     from trio_dynomite.native.tallies import Tallies
 
-    store.count_as(engine.keyspace.origin)
+    store.count_as(coordinator.keyspace.origin)
     placer = Placer(store.strings, core_commands(), partial(_prepare, server), server.limits, ARGUMENT_BYTES)
     runner = Runner(
-        placer, engine.executor, engine.sender, engine.eviction, engine.written_keys.notice, NOT_READ
+        placer,
+        coordinator.executor,
+        coordinator.sender,
+        coordinator.eviction,
+        coordinator.written_keys.notice,
+        NOT_READ,
     )
-    core = Core(runner, Tallies(perf_counter_ns), engine.turn, partial(_log_slow, server), failure_of)
-    core.script_announces = partial(of_script, engine.router)
-    core.read_chance = 0.0 if engine.router.read_repair is None else engine.router.read_repair.chance
-    native = NativeServer(core, server, Bundles(core, engine.forwarder, engine.quorums))
+    core = Core(runner, Tallies(perf_counter_ns), coordinator.turn, partial(_log_slow, server), failure_of)
+    core.script_announces = partial(of_script, coordinator.router)
+    core.read_chance = (
+        0.0 if coordinator.router.read_repair is None else coordinator.router.read_repair.chance
+    )
+    native = NativeServer(core, server, Bundles(core, coordinator.forwarder, coordinator.quorums))
     core.when_here, core.when_writable, core.is_wary = native.when_here, store.when_writable, store.is_wary
-    engine.serving.bundles = native.for_groups
-    engine.own.flags |= int(Ability.ANY_GROUPS)
+    coordinator.serving.bundles = native.for_groups
+    coordinator.own.flags |= int(Ability.ANY_GROUPS)
     return native
 
 

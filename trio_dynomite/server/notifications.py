@@ -23,7 +23,7 @@ from trio_dynomite.protocol.calls import KeyEvents
 from trio_dynomite.server.modes import GATED
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.server.audience import Audience
     from trio_dynomite.server.pubsub import PubSub
     from trio_dynomite.server.session import Session
@@ -73,7 +73,7 @@ def format_classes(letters: frozenset[str]) -> bytes:
 class Notifications:
     """The notifications of one node."""
 
-    engine: Engine
+    coordinator: Coordinator
     pubsub: PubSub
     audience: Audience
     shares: Shares
@@ -88,13 +88,13 @@ class Notifications:
 
     def listen(self) -> None:
         """Receive the events of peers from now on."""
-        self.engine.broadcasts.listen(KeyEvents, self._heard)
-        self.engine.common.topics[NOTIFY] = Topic(self._entries, self._merge)
+        self.coordinator.broadcasts.listen(KeyEvents, self._heard)
+        self.coordinator.common.topics[NOTIFY] = Topic(self._entries, self._merge)
 
     def want(self, letters: frozenset[str], since: int = 0) -> None:
         """From now on these are wanted of this node: since the stamp `since`, or since now."""
-        self.letters, self.since = letters, since or self.engine.keyspace.clock.next()
-        keyspace = self.engine.keyspace
+        self.letters, self.since = letters, since or self.coordinator.keyspace.clock.next()
+        keyspace = self.coordinator.keyspace
         keyspace.wants_events = bool(letters & {"K", "E"} and letters - {"K", "E"})
         keyspace.event_classes = letters if keyspace.wants_events else frozenset()
         keyspace.on_event = self._happened if keyspace.wants_events else None
@@ -106,7 +106,7 @@ class Notifications:
 
         Call `then` when the connected nodes have them. The others follow when they are back.
         """
-        self.engine.common.send(NOTIFY, self._entries(), then)
+        self.coordinator.common.send(NOTIFY, self._entries(), then)
 
     @property
     def _word(self) -> bytes:
@@ -120,14 +120,14 @@ class Notifications:
         since = unpack(entries[1])
         if since > self.since:
             self.want(parse_classes(entries[0]), since)
-            self.engine.common.pass_on(NOTIFY, entries)
+            self.coordinator.common.pass_on(NOTIFY, entries)
         return since
 
     def _happened(self, name: str, key: bytes, *, is_local: bool = False) -> None:
         if class_of(name) not in self.letters:
             return
         if not self._unsent:
-            self.engine.turn.soon(self._send_events)
+            self.coordinator.turn.soon(self._send_events)
         word = name.encode()
         self._unsent += (word, key)
         if not is_local:
@@ -136,7 +136,7 @@ class Notifications:
 
     def _is_new(self, key: bytes) -> None:
         """Publish the event of a new key, which its primary creates."""
-        if self.engine.table.of_key(key).is_primary and not is_hidden(key):
+        if self.coordinator.table.of_key(key).is_primary and not is_hidden(key):
             self._happened("new", key)
 
     def _publish(self, event: bytes, name: bytes, letters: frozenset[str]) -> None:
@@ -153,13 +153,13 @@ class Notifications:
             return False
         if not session.is_at_shard_port or not self.shares.has_slots:
             return True
-        route = self.engine.table.of_key(name)
+        route = self.coordinator.table.of_key(name)
         return self.shares.has_events(route, session.created_s, self.audience.listening)
 
     def _send_events(self) -> None:
         local, remote, self._unsent, self._unsent_remote = self._unsent, self._unsent_remote, [], []
         ways = b"".join([letter.encode() for letter in "KE" if letter in self.letters])
-        others = {*self.engine.roster.own.ring.owning_datacenters} - {self.engine.node.datacenter}
+        others = {*self.coordinator.roster.own.ring.owning_datacenters} - {self.coordinator.node.datacenter}
         self.audience.send(KeyEvents(ways, local), only=lambda peer: peer.node.datacenter not in others)
         if remote and others:
             self.audience.send(KeyEvents(ways, remote), only=lambda peer: peer.node.datacenter in others)

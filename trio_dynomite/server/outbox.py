@@ -120,7 +120,7 @@ class Outbox:
     def is_fetched_for(self) -> bool:
         """Whether its requests may wait for records to be fetched. Then a command on all keys waits for all
         of them."""
-        return self.server.engine.store.capabilities.is_remote
+        return self.server.coordinator.store.capabilities.is_remote
 
     @property
     def is_waiting(self) -> bool:
@@ -136,7 +136,7 @@ class Outbox:
     def drain(self) -> None:
         """Send the replies at the head of the queue that have come."""
         self._is_touched = False
-        queue, now_s = self._queue, self.server.engine.turn.mono_s
+        queue, now_s = self._queue, self.server.coordinator.turn.mono_s
         late = self.server.statistics.durations.late
         out: list[bytes] = []
         failure = b""
@@ -234,7 +234,7 @@ class Place:
 
     @asked_s.default
     def _now(self) -> float:
-        return self.session.server.engine.turn.mono_s
+        return self.session.server.coordinator.turn.mono_s
 
     @property
     def blocks(self) -> bool:

@@ -169,7 +169,7 @@ class Paced(Outbox):
     def _run_fetched(self, commands: list[Any]) -> None:
         """Run commands, some at a time, when the disk has delivered their records, and storage keeps up."""
         self.unanswered.route = None  # these do not travel with the earlier ones
-        store = self.server.engine.store
+        store = self.server.coordinator.store
         if not (store.capabilities.is_on_disk or store.is_congested):
             self._run(commands)
             return
@@ -198,7 +198,7 @@ class Paced(Outbox):
             self.pipe.close("internal error")  # later replies would be taken for the missing ones
             if not isinstance(error, UnreadableError):
                 raise
-            self.server.engine.store.health.on_unreadable(error)
+            self.server.coordinator.store.health.on_unreadable(error)
 
     def _forget(self) -> None:
         """Clean up after the end of the connection."""
@@ -229,7 +229,7 @@ class Paced(Outbox):
     def _may_wait_long(self) -> bool:
         """Whether it waits without a deadline, so that the node must notice if the client leaves."""
         is_endless = self._endless is not None and self._endless.reply is None
-        return is_endless or self.server.pause.is_on or self.server.engine.blocking.has(self)
+        return is_endless or self.server.pause.is_on or self.server.coordinator.blocking.has(self)
 
     def _put_off(self, commands: list[Any], waits_for: Callable[[], object] | None = None) -> None:
         """Delay these commands. Until they run, read nothing more, or little if that may take long."""
@@ -241,12 +241,12 @@ class Paced(Outbox):
         self._waits_for = waits_for
         if (stall is None or commands) and not self._may_wait_long:
             self.pipe.hold(True)
-        self.server.engine.turn.soon(self.go_on)
+        self.server.coordinator.turn.soon(self.go_on)
 
     def go_on(self) -> None:
         """Run the delayed commands if nothing prevents it any more."""
         is_full = len(self._queue) > QUEUE_MAX or self.pipe.unsent > self.server.settings.limits.client_output
-        is_full |= bool(self._queue) and self.server.engine.load.is_high
+        is_full |= bool(self._queue) and self.server.coordinator.load.is_high
         waits = self._waits_for is not None and self._waits_for()
         if not self._is_put_off or self.is_closing or is_full or waits:
             return
@@ -343,7 +343,7 @@ class Paced(Outbox):
         if isinstance(reason, Lost) and self.has_commands:
             self.pipe = _Nowhere(self.closed)
             self.server.abandoned[self] = None
-            self.server.engine.turn.soon(self.go_on)  # unread replies may have delayed them
+            self.server.coordinator.turn.soon(self.go_on)  # unread replies may have delayed them
             return
         self.server.abandoned.pop(self, None)
         self.is_closing = True

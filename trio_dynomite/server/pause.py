@@ -36,7 +36,7 @@ class Pause:
     def begin(self, seconds: float, *, is_for_all: bool) -> None:
         """Start or extend a pause. It never gets shorter or less strict."""
         is_on = self.is_on
-        self.until_s = max(self.until_s, self.server.engine.turn.after(seconds))
+        self.until_s = max(self.until_s, self.server.coordinator.turn.after(seconds))
         self.is_for_all = is_for_all or (is_on and self.is_for_all)
         self.server.modes |= PAUSED
 
@@ -51,11 +51,11 @@ class Pause:
         self.server.modes &= ~PAUSED
         held, self.held = self.held, {}
         for session in held:
-            self.server.engine.turn.soon(session.go_on)
+            self.server.coordinator.turn.soon(session.go_on)
 
     def tick(self) -> None:
         """End the pause when its time has come."""
-        if self.is_on and self.server.engine.turn.mono_s >= self.until_s:
+        if self.is_on and self.server.coordinator.turn.mono_s >= self.until_s:
             self.end()
 
     def holds(self, session: Session, row: Row, args: list[bytes]) -> bool:

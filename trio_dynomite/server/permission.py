@@ -81,7 +81,7 @@ def note(session: Session, denial: Denial, context: str) -> None:
     """Write into the log that a session was refused something."""
     if denial.reason is Reason.PATTERN:
         return
-    now_ms = session.server.engine.turn.now_ms
+    now_ms = session.server.coordinator.turn.now_ms
     session.server.users.log.note(
         denial.reason, context, denial.object, denial.user, client_line(session), now_ms
     )
@@ -116,7 +116,7 @@ def after_change(server: Server, changed: Iterable[User], asking: Session | None
 
 def _check_blocked(session: Session) -> None:
     server, request = session.server, session.last_blocking
-    if request is None or (blocked := server.engine.blocking.blocked.get(session)) is None:
+    if request is None or (blocked := server.coordinator.blocking.blocked.get(session)) is None:
         return
     denial = gate.denial(server.users, session.user, *request, session.database)
     if denial is not None:
@@ -126,7 +126,7 @@ def _check_blocked(session: Session) -> None:
 
 def change_default(server: Server, rules: list[bytes]) -> None:
     """Apply valid rules to the default user."""
-    after_change(server, [server.users.change(DEFAULT, rules, server.engine.keyspace.clock.next())])
+    after_change(server, [server.users.change(DEFAULT, rules, server.coordinator.keyspace.clock.next())])
 
 
 def default_password(server: Server) -> bytes:
@@ -161,6 +161,6 @@ def share(server: Server) -> None:
             common.pass_on(USERS, news)
         return server.users.newest
 
-    common = server.engine.common
+    common = server.coordinator.common
     common.topics[USERS] = Topic(server.users.changes, merge_users)
     server.share_users = lambda then: common.send(USERS, server.users.changes(), then)

@@ -21,7 +21,7 @@ from trio_dynomite.server.names import weight
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.cluster.links.broadcast import Reply
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.server.session import Session
 
 Listeners = dict["Session", None]
@@ -63,20 +63,20 @@ class PubSub:
     _globs: dict[bytes, Glob] = field(factory=dict)
     """The compiled patterns."""
 
-    def listen(self, engine: Engine) -> None:
+    def listen(self, coordinator: Coordinator) -> None:
         """Handle messages and questions of peers."""
 
         def heard(acceptor: Acceptor, call: Publish, answer: Reply) -> None:
             deliver = self.publish_to_shard if isinstance(call, PublishToShard) else self.publish
             receivers = deliver(call.channel, call.message)
-            for route in engine.table.routes if receivers else ():
+            for route in coordinator.table.routes if receivers else ():
                 if route.primary is acceptor.peer and not route.is_replica:  # they may read what it wrote
-                    engine.read_your_writes.read_at_primary(route, engine.turn.mono_s)
+                    coordinator.read_your_writes.read_at_primary(route, coordinator.turn.mono_s)
             answer(receivers)
 
-        engine.broadcasts.listen_late(Publish, heard)
-        engine.broadcasts.listen_late(PublishToShard, heard)
-        engine.broadcasts.listen(AskPubSub, lambda call: self.ask(call.subcommand, *call.names))
+        coordinator.broadcasts.listen_late(Publish, heard)
+        coordinator.broadcasts.listen_late(PublishToShard, heard)
+        coordinator.broadcasts.listen(AskPubSub, lambda call: self.ask(call.subcommand, *call.names))
 
     @property
     def has_subscribers(self) -> bool:

@@ -14,7 +14,7 @@ from trio_dynomite.commands.memcached.rows import shown_as
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.scripting.host import ScriptHost
 from trio_dynomite.config import Settings
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.pipe import Pipe
@@ -68,7 +68,7 @@ Gate = Callable[[Session, Row, list[bytes]], str | None]
 class Server:
     """All clients of one node."""
 
-    engine: Engine
+    coordinator: Coordinator
     settings: Settings
     limits: Limits
     run_id: str
@@ -143,34 +143,36 @@ class Server:
 
     def __attrs_post_init__(self) -> None:
         self.statistics = Statistics(
-            self.engine.turn, self._was_slow_together, resident_bytes(), self.engine.counters
+            self.coordinator.turn, self._was_slow_together, resident_bytes(), self.coordinator.counters
         )
         self.users.most = self.settings.limits.users
         self.users.configure(self.settings.access.definitions)
-        self.databases = Databases(self.engine, self.settings.cluster.databases)
-        self.census = Census(self.engine)
+        self.databases = Databases(self.coordinator, self.settings.cluster.databases)
+        self.census = Census(self.coordinator)
         share(self)
-        self.peer_users = PeerUsers(self.engine.roster, lambda: self.users)
-        self.scripts, self.functions = host_scripts(self), CurrentFunctions(self.engine)
-        self.pubsub.listen(self.engine)
-        self.audience = Audience(self.engine.roster, self.engine.cluster.identity, self.engine.common)
-        self.sentinel = Sentinel(self.engine, lambda: self.write_level, self.settings.sentinel.names)
+        self.peer_users = PeerUsers(self.coordinator.roster, lambda: self.users)
+        self.scripts, self.functions = host_scripts(self), CurrentFunctions(self.coordinator)
+        self.pubsub.listen(self.coordinator)
+        self.audience = Audience(
+            self.coordinator.roster, self.coordinator.cluster.identity, self.coordinator.common
+        )
+        self.sentinel = Sentinel(self.coordinator, lambda: self.write_level, self.settings.sentinel.names)
         self.sentinel.audiences.append(self.pubsub.tell)
-        self.shares = Shares(self.engine, is_cluster(self))
-        self.notifications = Notifications(self.engine, self.pubsub, self.audience, self.shares)
+        self.shares = Shares(self.coordinator, is_cluster(self))
+        self.notifications = Notifications(self.coordinator, self.pubsub, self.audience, self.shares)
         self.notifications.listen()
         self.tracking = TrackingTable(self)
-        self.work, self.troubles = Work(self.engine), Troubles(self)
+        self.work, self.troubles = Work(self.coordinator), Troubles(self)
         report.listen(self)
-        self._ids = ClientIds(self.engine)
+        self._ids = ClientIds(self.coordinator)
         self.pause = Pause(self)
         self.idle = IdleClients(self)
         self.idle.set_timeout(ceil(self.settings.timeouts.idle))
         self.keepalive_s = ceil(self.settings.timeouts.keepalive)
         self.monitors = Monitors(self)
         tallies = self.statistics.tallies
-        self.engine.executor.on_failed = lambda row, text: tallies.failed(shown_as(row.name), text)
-        self.engine.acknowledgements.on_primary_failed = self._doubt_writes
+        self.coordinator.executor.on_failed = lambda row, text: tallies.failed(shown_as(row.name), text)
+        self.coordinator.acknowledgements.on_primary_failed = self._doubt_writes
         self.set_slow()
 
     def _doubt_writes(self) -> None:
@@ -190,9 +192,9 @@ class Server:
         self.modes = self.modes | TIMED if is_timed else self.modes & ~TIMED
 
     def _was_slow_together(self) -> None:
-        if not self.modes & LOOKING and self.engine.turn.mono_s >= self._rests_until_s:
+        if not self.modes & LOOKING and self.coordinator.turn.mono_s >= self._rests_until_s:
             self.modes |= LOOKING
-            self._rests_until_s = self.engine.turn.mono_s + _LOOK_S + _REST_S
+            self._rests_until_s = self.coordinator.turn.mono_s + _LOOK_S + _REST_S
             self.after(_LOOK_S, self._stop_looking)
 
     def _stop_looking(self) -> None:
@@ -222,7 +224,7 @@ class Server:
 
     def admit(self, session: Paced) -> None:
         """Add a new session of any protocol."""
-        session.created_s = session.last_active_s = self.engine.turn.mono_s
+        session.created_s = session.last_active_s = self.coordinator.turn.mono_s
         self.clients[session.id] = session
         if self.native is not None:
             self.native.admit(session)
@@ -239,15 +241,15 @@ class Server:
     @property
     def due_s(self) -> float:
         """When a tick has something to do, as far as is known now; what has passed: at the next chance."""
-        due_s = self.engine.due_s
+        due_s = self.coordinator.due_s
         if self._alarms:
             due_s = min(due_s, self._alarms[0][0])
         return min(due_s, self.pause.until_s) if self.pause.is_on else due_s
 
     def tick(self) -> None:
         """Called a few times a second, inside a turn."""
-        self.engine.tick()
-        now = self.engine.turn.mono_s
+        self.coordinator.tick()
+        now = self.coordinator.turn.mono_s
         while self._alarms and self._alarms[0][0] <= now:
             heappop(self._alarms)[2]()
         self.pause.tick()
@@ -256,9 +258,9 @@ class Server:
         self.audience.tick(has_subscribers=self.pubsub.has_subscribers)
         self.statistics.tallies.count_single()
         self.catch_up()
-        self.statistics.rates.tick(self.engine.turn.mono_s)
+        self.statistics.rates.tick(self.coordinator.turn.mono_s)
         self.work.tick()
-        if self.statistics.history.tick(self.engine.turn.mono_s):
+        if self.statistics.history.tick(self.coordinator.turn.mono_s):
             self.statistics.durations.forget_longest()
             self.troubles.look()
 
@@ -271,7 +273,7 @@ class Server:
     def after(self, seconds: float, act: Callable[[], None]) -> None:
         """Run a function in a turn after a delay in seconds, up to a tick late."""
         self._alarms_set += 1
-        heappush(self._alarms, (self.engine.turn.after(seconds), self._alarms_set, act))
+        heappush(self._alarms, (self.coordinator.turn.after(seconds), self._alarms_set, act))
 
     def end(self) -> None:
         """The turn is over: send the replies that have come, and end the sessions that have nothing to do."""
@@ -285,7 +287,7 @@ class Server:
 
     def has_replies(self, session: Paced) -> bool:
         """Whether a connection has replies to send, now or soon."""
-        return session.has_replies(is_blocked=self.engine.blocking.only_waits(session))
+        return session.has_replies(is_blocked=self.coordinator.blocking.only_waits(session))
 
     def withhold(self) -> None:
         """Close the connections that have replies to send, now or later: writes could not be stored."""
@@ -297,27 +299,27 @@ class Server:
     def forget(self, session: Session) -> None:
         """A session of Redis's protocol has ended."""
         self.sessions.pop(session.id, None)
-        self.engine.blocking.gone(session)
-        self.engine.acknowledgements.waiting.pop(session, None)
+        self.coordinator.blocking.gone(session)
+        self.coordinator.acknowledgements.waiting.pop(session, None)
         self.pubsub.forget(session)
         self.tracking.disable(session)
         self.monitors.remove(session)
 
     def refused_foreign(self, address: str, mistake: ProtocolError) -> None:
         """A client that spoke HTTP or TLS is disconnected: log that, once a minute at most."""
-        if self.engine.turn.mono_s >= self._logs_foreign_s:
-            self._logs_foreign_s = self.engine.turn.mono_s + _FOREIGN_LOG_S
-            self.engine.log("client.foreign_protocol", address=address, reason=str(mistake))
+        if self.coordinator.turn.mono_s >= self._logs_foreign_s:
+            self._logs_foreign_s = self.coordinator.turn.mono_s + _FOREIGN_LOG_S
+            self.coordinator.log("client.foreign_protocol", address=address, reason=str(mistake))
 
     def tls_failed(self, address: str, reason: str) -> None:
         """A client could not agree on TLS."""
-        refusals = self.engine.cluster.strangers.refusals
+        refusals = self.coordinator.cluster.strangers.refusals
         refusals.log("client.tls_failed", address=address, reason=reason)
 
     @property
     def script_is_on_loans(self) -> bool:
         """Whether the running script works on the borrower's copies, and not on this node's own."""
-        return self.scripts.keyspace is not self.engine.keyspace
+        return self.scripts.keyspace is not self.coordinator.keyspace
 
     def script_runs(self, row: Row, args: list[bytes]) -> None:
         """A script runs a command on this node: it is counted, seen, and what it reads is tracked."""
@@ -331,7 +333,7 @@ class Server:
         limit = self.pushes_limits[class_of(session)]
         if unread <= limit.calm:
             session.too_slow_since_s = 0.0
-        elif limit.is_passed(session, unread, self.engine.turn.mono_s):
+        elif limit.is_passed(session, unread, self.coordinator.turn.mono_s):
             self.statistics.cut_off += 1
             session.pipe.close("it does not read what it is sent (client-output-buffer-limit)")
 

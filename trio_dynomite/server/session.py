@@ -220,24 +220,24 @@ class Session(Paced):
     @property
     def _is_late(self) -> bool:
         """Whether the deadline that the client has set for its writes has passed."""
-        return self.lanes.until_ms <= self.server.engine.turn.steady_ms
+        return self.lanes.until_ms <= self.server.coordinator.turn.steady_ms
 
     def _run_all(self, commands: list[list[bytes]], size: int) -> None:
-        self.last_active_s = self.server.engine.turn.mono_s
+        self.last_active_s = self.server.coordinator.turn.mono_s
         self.commands += len(commands)
         self.server.statistics.commands += len(commands)
         self._run_or_wait(commands, size)
 
     def _needs_of(self, commands: list[list[bytes]]) -> tuple[list[bytes], Uses, bool]:
-        engine, rows = self.server.engine, filter(None, map(find, commands))
+        coordinator, rows = self.server.coordinator, filter(None, map(find, commands))
         if self.user is self.server.users.stranger:
             return [], (), False
-        names = [name for args in commands for name in keys_here(engine.router, args, self.database)]
-        writes = engine.store.is_congested and any([guards.writes(self, row) for row in rows])
+        names = [name for args in commands for name in keys_here(coordinator.router, args, self.database)]
+        writes = coordinator.store.is_congested and any([guards.writes(self, row) for row in rows])
         return names, uses_of(commands, self.database), writes
 
     def _run(self, commands: list[list[bytes]]) -> None:
-        self.last_active_s = self.server.engine.turn.mono_s  # they may have been delayed
+        self.last_active_s = self.server.coordinator.turn.mono_s  # they may have been delayed
         goes_together = len(commands) > 1
         while commands and (commands := self._run_each(commands, goes_together)):
             rest = commands[self._run_together(commands) :]
@@ -247,14 +247,14 @@ class Session(Paced):
     def _run_each(self, commands: list[list[bytes]], goes_together: bool) -> list[list[bytes]]:
         """Run commands; those from the first on that might go to another node together, if that is wanted."""
         out: list[bytes] = []
-        server, engine, queue, joints = self.server, self.server.engine, self._queue, self.lanes.joints
-        row_of, locate, submit_to = QUICK.get, engine.table.locate, engine.router.submit_to
+        server, queue, joints = self.server, self._queue, self.lanes.joints
+        coordinator, timed_s, started = server.coordinator, server.statistics.tallies.timed_s, perf_counter()
+        row_of, locate, submit_to = QUICK.get, coordinator.table.locate, coordinator.router.submit_to
         is_special, first_renamed = self.modes or server.modes or self._is_late, self._first_renamed
         counts: dict[str, int] = {}
         last: Row | None = None
         since = size_out = number = 0
         rest: list[list[bytes]] = []
-        timed_s, started = server.statistics.tallies.timed_s, perf_counter()
         for number, args in enumerate(commands):
             row = row_of(args[0])
             if (
@@ -287,7 +287,7 @@ class Session(Paced):
                 if last is not None and last.write:
                     self.unanswered.add(last.write_kind, route)
                     self._follow_write(last.write_kind, None)
-                if self._stall is not None or len(queue) > QUEUE_MAX or engine.load.is_high:
+                if self._stall is not None or len(queue) > QUEUE_MAX or coordinator.load.is_high:
                     self._put_off(commands[number + 1 :])
                     break
                 continue
@@ -346,13 +346,13 @@ class Session(Paced):
     def _run_together(self, commands: list[list[bytes]]) -> int:
         """Run or send the first few commands in groups; how many."""
         started = perf_counter()
-        rows = divide(self.server.engine.forwarder, self, commands)
+        rows = divide(self.server.coordinator.forwarder, self, commands)
         if rows:
             self.last_command = rows[-1].name
             counts = Counter([row.name for row in rows])
             self._queue[-1].requests, self._queue[-1].rows = len(rows), rows
             self.server.statistics.tallies.ran_together(counts, perf_counter() - started)
-        if rows and (len(self._queue) > QUEUE_MAX or self.server.engine.load.is_high):
+        if rows and (len(self._queue) > QUEUE_MAX or self.server.coordinator.load.is_high):
             self._put_off(commands[len(rows) :])
             return len(commands)
         return len(rows)
@@ -413,12 +413,12 @@ class Session(Paced):
             if self.database or row.name in _CHANGED or max(args) >= MARK:
                 reply = self._submit_changed(row, args)
             else:
-                reply = self.server.engine.router.submit(row, args, self)
+                reply = self.server.coordinator.router.submit(row, args, self)
             self._is_apart = was_apart
             if reply is None and row.blocking is not None:
                 self.last_blocking = row, args
             if reply is None and row.write:
-                self.unanswered.add_requests(self.server.engine.router, [(row, args)])
+                self.unanswered.add_requests(self.server.coordinator.router, [(row, args)])
         self.server.statistics.tallies.ran(self, row.name, args, perf_counter() - started)
         return reply
 
@@ -436,7 +436,7 @@ class Session(Paced):
         except CommandError as refusal:
             self.server.statistics.tallies.failed(row.name, str(refusal))
             return replies.error(str(refusal))
-        return self.server.engine.router.submit(*request, self)
+        return self.server.coordinator.router.submit(*request, self)
 
     def _execute_tracked(self, row: Row, args: list[bytes]) -> bytes | None:
         table = self.server.tracking
@@ -447,7 +447,7 @@ class Session(Paced):
 
     def _answer(self, row: Row, args: list[bytes]) -> bytes | None:
         if row.handler is not None:
-            return self.server.engine.executor.execute(row, args, self.resp)
+            return self.server.coordinator.executor.execute(row, args, self.resp)
         self.server.catch_up()
         try:
             return self.server.answers[row.name](self, args)
@@ -455,7 +455,7 @@ class Session(Paced):
             self.server.statistics.tallies.failed(row.name, str(error))
             return replies.error(str(error))
         except UnreadableError as error:
-            return self.server.engine.executor.report_bug(row.name, error)
+            return self.server.coordinator.executor.report_bug(row.name, error)
 
     def _unless_muted(self, reply: bytes | None) -> bytes | None:
         """CLIENT REPLY OFF and SKIP: the command runs, its reply is an empty one."""
@@ -480,7 +480,7 @@ class Session(Paced):
             if row is not None and row.takes(len(args)) and pause.holds(self, row, args):
                 held = row
                 return lambda: pause.holds(self, held, args)
-        loans = self.server.engine.router.loans if self.lanes.joints else None
+        loans = self.server.coordinator.router.loans if self.lanes.joints else None
         if loans and not loans.spanning.may_follow(self.lanes, find(args)):
             return lambda: self.lanes.joints
         if self.unanswered.kinds and self._queue and self._announces_too_early(args):
@@ -511,13 +511,13 @@ class Session(Paced):
         row = find(args)
         if row is None or not row.takes(len(args)):
             return False
-        loans = self.server.engine.router.loans
+        loans = self.server.coordinator.router.loans
         if loans and loans.spanning.are_at_borrower(self.lanes, len(self._queue)):
             return False
         if self.transaction is None:
-            return self.unanswered.hold_requests(self.server.engine.router, [(row, args)])
+            return self.unanswered.hold_requests(self.server.coordinator.router, [(row, args)])
         return row.name == "exec" and self.unanswered.hold_requests(
-            self.server.engine.router, self.transaction.requests
+            self.server.coordinator.router, self.transaction.requests
         )
 
     @property
@@ -530,9 +530,9 @@ class Session(Paced):
 
         A blocking command finishes its first attempts, which Redis makes at once. When reading resumes, the
         end of the input is seen again."""
-        engine = self.server.engine
-        is_prompt = engine.turn.mono_s - self.last_active_s < _HALF_CLOSE_S
-        if is_prompt and engine.blocking.is_new(self, lambda: self.pipe.hold(False)):
+        coordinator = self.server.coordinator
+        is_prompt = coordinator.turn.mono_s - self.last_active_s < _HALF_CLOSE_S
+        if is_prompt and coordinator.blocking.is_new(self, lambda: self.pipe.hold(False)):
             self.pipe.hold(True)
             return True
         return super().answers_first()

@@ -17,7 +17,7 @@ from trio_dynomite.server.answers.cluster.shards import alive, primaries_of_repl
 from trio_dynomite.topology.spans import Spans, common, union
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.routing.routes import Route
 
 _PAST_MAX = 100
@@ -35,7 +35,7 @@ class Layout:
 class Shares:
     """The present and the former shares of one node."""
 
-    engine: Engine
+    coordinator: Coordinator
     has_slots: bool
     """Whether it serves cluster clients."""
     _view: tuple[int, int] = (0, 0)
@@ -47,22 +47,22 @@ class Shares:
         """Whether the present share has a route. Dyno, for other partitioners, asks all nodes of a rack."""
         if not self.has_slots:
             return route.is_replica
-        return self._primary(route) == self.engine.node.name
+        return self._primary(route) == self.coordinator.node.name
 
     def _primary(self, route: Route) -> str:
-        roster = self.engine.roster
+        roster = self.coordinator.roster
         return next((node.name for node in alive(replicas_of(route, roster), roster)), "")
 
     def look(self) -> None:
         """Note if the primaries have changed."""
-        engine = self.engine
-        view = engine.own.ring.digest, engine.own.view_number
-        if view == self._view or not (engine.own.flags & Ability.SHARDS and self.has_slots):
+        coordinator = self.coordinator
+        view = coordinator.own.ring.digest, coordinator.own.view_number
+        if view == self._view or not (coordinator.own.flags & Ability.SHARDS and self.has_slots):
             return
-        self._view, routes = view, engine.table.routes
+        self._view, routes = view, coordinator.table.routes
         if self._layout.own:
             self._past.pop(self._layout, None)
-            self._past[self._layout] = engine.turn.mono_s
+            self._past[self._layout] = coordinator.turn.mono_s
             self._past = dict(list(self._past.items())[-_PAST_MAX:])
         own = union([span for route in routes if self.has(route) for span in route.spans])
         self._layout = Layout(own, frozenset(map(self._primary, routes)))
@@ -84,10 +84,10 @@ class Shares:
         """Return the share of the primary that CLUSTER NODES names for this node; None: all keys.
 
         Nodes of other datacenters name other primaries, and keys had better come twice than never."""
-        table, roster = self.engine.table, self.engine.roster
+        table, roster = self.coordinator.table, self.coordinator.roster
         if not self.has_slots or len({node.datacenter for node in table.ring.nodes.values()}) > 1:
             return None
-        followed = primaries_of_replicas(shards(table, roster), roster).get(self.engine.node.name)
+        followed = primaries_of_replicas(shards(table, roster), roster).get(self.coordinator.node.name)
         return None if followed is None else lambda route: self._primary(route) == followed.node.name
 
     def has_events(self, route: Route, connected_s: float, listening: Container[str]) -> bool:
@@ -95,7 +95,7 @@ class Shares:
 
         While a new primary has none, the client has not learned of it, and gets the events here as before."""
         primary = self._primary(route)
-        if primary == self.engine.node.name:
+        if primary == self.coordinator.node.name:
             return True
         self.look()
         former = (layout for layout, ended_s in self._past.items() if ended_s > connected_s)

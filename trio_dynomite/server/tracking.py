@@ -115,10 +115,15 @@ class TrackingTable:
     following: Invalidation = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        engine = self.server.engine
-        engine.store.watched.tracked, engine.store.watched.prefixes = self.readers, self.prefixes
+        coordinator = self.server.coordinator
+        coordinator.store.watched.tracked, coordinator.store.watched.prefixes = self.readers, self.prefixes
         self.following = Invalidation(
-            engine.node, engine.table, engine.broadcasts, engine.written_keys, engine.parking, self.written
+            coordinator.node,
+            coordinator.table,
+            coordinator.broadcasts,
+            coordinator.written_keys,
+            coordinator.parking,
+            self.written,
         )
 
     def tick(self) -> None:
@@ -141,7 +146,7 @@ class TrackingTable:
         for prefix in tracking.prefixes or ():
             self.prefixes.setdefault(prefix, set()).add(session.id)
             self._broadcast.add(session.id)
-        written = self.server.engine.written_keys
+        written = self.server.coordinator.written_keys
         written.listeners.add(self.written)
         written.on_own = self._wrote
         written.listen()
@@ -159,8 +164,8 @@ class TrackingTable:
         if not self.sessions:
             self.readers.clear()
             self._notified.clear()
-            self.server.engine.written_keys.listeners.discard(self.written)
-            self.server.engine.written_keys.on_own = None
+            self.server.coordinator.written_keys.listeners.discard(self.written)
+            self.server.coordinator.written_keys.on_own = None
             self.following.look(is_wanted=False)
 
     def _leave_prefixes(self, session: Session, tracking: Tracking) -> None:
@@ -181,7 +186,7 @@ class TrackingTable:
                 self._script_of, self._saw_script = session, False
             else:
                 self.remember(session, row, args)
-        return self.server.engine.written_keys.mark()
+        return self.server.coordinator.written_keys.mark()
 
     def submit_transaction(
         self, session: Session, requests: list[tuple[Row, list[bytes]]], submit: Callable[[], bytes | None]
@@ -251,7 +256,7 @@ class TrackingTable:
         if tracking is None:
             return
         tracking.last = None if is_answered else (row, args)
-        if tracking.no_loop and (own := self.server.engine.written_keys.own_since(mark)):
+        if tracking.no_loop and (own := self.server.coordinator.written_keys.own_since(mark)):
             self._notify_others(session, own, may_have_read=row.name in _COMPOUND or not row.write)
         if not row.name.startswith("client|"):
             end_caching(session)

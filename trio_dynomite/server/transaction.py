@@ -160,13 +160,13 @@ def _submit(
         _for_nodes(session, *one, shares=not watched) for one in zip(requests, databases, strict=True)
     ]
     submit = partial(
-        atomic.submit_transaction, session.server.engine.router, extended(commands), watched, session
+        atomic.submit_transaction, session.server.coordinator.router, extended(commands), watched, session
     )
     if watched and (new := [args for row, args in requests if session.server.scripts.is_new(row.name, args)]):
         submit = partial(reply_of, session, partial(_share_after, session, submit, new), stalls=True)
     reply = session.server.tracking.submit_transaction(session, requests, submit) if is_tracked else submit()
     if reply is None:
-        session.unanswered.add_requests(session.server.engine.router, requests)
+        session.unanswered.add_requests(session.server.coordinator.router, requests)
     _count(session, requests, perf_counter() - started)
     return reply
 
@@ -256,7 +256,9 @@ class Execution:
     def _plan(self) -> None:
         server, requests, steps = self.session.server, self.requests, self._steps
         number_of = server.databases.number_of
-        if listings := arrange(server.engine, requests, self._databases, number_of, self.session.share_for):
+        if listings := arrange(
+            server.coordinator, requests, self._databases, number_of, self.session.share_for
+        ):
             self._listings = listings
             steps += _steps_around(requests, listings)
             return
@@ -291,7 +293,7 @@ class Execution:
         end_caching(self.session)
         for at, listing in self._listings.moved.items():
             self._replies[at] = listing.corrected(
-                self.session.server.engine, self._replies[at], self.session.resp
+                self.session.server.coordinator, self._replies[at], self.session.resp
             )
         return array([self._replies[at] for at in range(len(self.requests))])
 
@@ -343,7 +345,9 @@ class Execution:
     def _needs_earlier_writes(self, step: list[int]) -> bool:
         requests = [self.requests[at] for at in step]
         calls = any([row.name in _CALLS for row, _ in requests])
-        return calls or self._writes(step) or bool(of_requests(self.session.server.engine.router, requests))
+        return (
+            calls or self._writes(step) or bool(of_requests(self.session.server.coordinator.router, requests))
+        )
 
     def _tracks(self, step: list[int]) -> bool:
         """Whether the reads of a step are remembered: all of them, if the client may cache one."""

@@ -18,7 +18,7 @@ from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.testing.server import looked_up
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
 
 READS: Mapping[str, Callable[[bytes], list[bytes]]] = MappingProxyType(
     {
@@ -37,9 +37,9 @@ Look = Callable[[bytes], Record]
 """Returns the record of a key."""
 
 
-def record_on(engine: Engine) -> Look:
+def record_on(coordinator: Coordinator) -> Look:
     """Read records from one node's store, valid or not."""
-    store = engine.store
+    store = coordinator.store
     if isinstance(store, RemoteStore):
         return lambda key: looked_up(store, key)
     return lambda key: store.get(store.slot_of(key), key)

@@ -14,7 +14,7 @@ from functools import partial
 from attrs import define, evolve, field
 
 from trio_dynomite.cluster.hints.keeper import HintKeeper
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.data.record import newest
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.metadata import Item
@@ -113,7 +113,7 @@ class SimDisk:
     """The time of the next background jobs."""
 
     def open_store(self, make: Callable[[Partitioner], Store], partitioner: Partitioner) -> Store:
-        """The store of the previous run, detached from its engine."""
+        """The store of the previous run, detached from its coordinator."""
         store = self._store
         if store is None:
             self._store = store = make(partitioner)
@@ -155,10 +155,10 @@ class SimDisk:
         self._store, self._backup = None, backup
         self.folders.clear()
 
-    def attach(self, engine: Engine, log: Callable[..., None]) -> HintKeeper:
+    def attach(self, coordinator: Coordinator, log: Callable[..., None]) -> HintKeeper:
         """Attach the disk to a new run. Its hints continue those of the previous run."""
-        self._keeper = HintKeeper(engine.roster.hints, self._folder, log)
-        self._keeper.match(engine.roster.hint_queues())
+        self._keeper = HintKeeper(coordinator.roster.hints, self._folder, log)
+        self._keeper.match(coordinator.roster.hint_queues())
         return self._keeper
 
     def _folder(self, target: str) -> SimFolder:

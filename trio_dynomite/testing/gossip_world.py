@@ -1,7 +1,7 @@
 """Simulate the gossip of many nodes in virtual time, over a network with losses and partitions.
 
-Only the code of `membership/` runs here, without engines. All random choices come from one seed, so that a
-run can be repeated exactly. Datagrams are delayed, may be lost, and arrive in any order. After a pause, a
+Only the code of `membership/` runs here, without coordinators. All random choices come from one seed, so that
+a run can be repeated exactly. Datagrams are delayed, may be lost, and arrive in any order. After a pause, a
 node receives the datagrams that its socket buffered.
 """
 

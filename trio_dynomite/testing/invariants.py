@@ -10,7 +10,7 @@ import msgspec
 from attrs import define, field
 
 from trio_dynomite.cluster.replica_state import RangeState, ReplicaState
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.routing.levels import UNREACHABLE
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.model import Level, NodeState
@@ -22,7 +22,7 @@ from trio_dynomite.topology.ring import Ring
 class Invariants:
     """Watches one run of a node. Costly checks run only when their values have changed."""
 
-    engine: Engine
+    coordinator: Coordinator
     _data: ReplicaState = field(factory=ReplicaState)
     _ring: Ring | None = None
     _cluster_map: ClusterMap | None = None
@@ -30,7 +30,7 @@ class Invariants:
 
     def check(self) -> None:
         """Raise AssertionError if a rule is broken."""
-        own, cluster = self.engine.own, self.engine.cluster
+        own, cluster = self.coordinator.own, self.coordinator.cluster
         if not cluster.stored.is_read:
             return
         cluster_map = cluster.members.table.known_map.cluster_map
@@ -39,19 +39,20 @@ class Invariants:
             if cluster_map is not None:
                 self._check_map(cluster_map)
             self._data, self._ring, self._cluster_map = own.data, own.ring, cluster_map
-        if self.engine.store.disputed_until:
+        if self.coordinator.store.disputed_until:
             self._check_latecomers()
         self._require(own.is_copying or not own.data.is_lagging, "replica_state.py: a lagging node says so")
-        for route in self.engine.table.routes:
+        for route in self.coordinator.table.routes:
             if route.is_ready:
                 self._check_primary(route)
 
     def _require(self, holds: object, rule: str) -> None:
         if not holds:
-            raise AssertionError(f"{self.engine.node.name} has broken a rule of {rule}")
+            raise AssertionError(f"{self.coordinator.node.name} has broken a rule of {rule}")
 
     def _check_replica_state(self) -> None:
-        own, data, data_ring = self.engine.own, self.engine.own.data, self.engine.cluster.data_ring
+        own, data = self.coordinator.own, self.coordinator.own.data
+        data_ring = self.coordinator.cluster.data_ring
         if data_ring.ring is not None or own.state is NodeState.NORMAL:
             self._require(
                 data.missing == data_ring.missing_slots(own.ring),
@@ -60,11 +61,11 @@ class Invariants:
         self._require(
             data.recovery.value >= self._data.recovery.value, "replica_state.py: a run recovers once"
         )
-        if data.is_recovering and self.engine.roster.has_served:
+        if data.is_recovering and self.coordinator.roster.has_served:
             self._require(data.no_quorum, "replica_state.py: a recovering node counts for no quorum")
 
     def _check_map(self, cluster_map: ClusterMap) -> None:
-        before, nodes = self._cluster_map, self.engine.own.ring.nodes
+        before, nodes = self._cluster_map, self.coordinator.own.ring.nodes
         self._require(
             before in (None, cluster_map) or (before and cluster_map.supersedes(before)),
             "moves/: no plan follows a later one",
@@ -76,17 +77,17 @@ class Invariants:
             self._require(ring == owners, "moves/: only the plan says who owns what")
 
     def _check_latecomers(self) -> None:
-        latecomers, store = self.engine.cluster.horizon.latecomers(), self.engine.store
+        latecomers, store = self.coordinator.cluster.horizon.latecomers(), self.coordinator.store
         if latecomers != self._latecomers and store.capabilities.is_scannable:
             self._latecomers, stored = latecomers, msgspec.msgpack.decode(store.metadata.identity)
             self._require(stored["unknown_until"] == dict(latecomers), "horizon.py: latecomers are stored")
 
     def _check_primary(self, route: Route) -> None:
-        own = self.engine.own
+        own = self.coordinator.own
         self._require(
             route.is_replica and own.state is NodeState.NORMAL, "failover.py: a primary is a serving replica"
         )
-        if own.data.missing and self.engine.store.capabilities.is_scannable:
+        if own.data.missing and self.coordinator.store.capabilities.is_scannable:
             self._require(
                 own.state_of(route.spans) is not RangeState.MISSING,
                 "replica_state.py: no write runs on a missing range",

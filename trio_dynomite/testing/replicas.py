@@ -17,23 +17,23 @@ Nodes = Mapping[str, SimNode]
 
 def stored_keys(node: SimNode) -> set[bytes]:
     """The keys of which a node has records, also tombstones."""
-    keys = {key for slot in node.engine.store.records for key, _ in slot.items()}
+    keys = {key for slot in node.coordinator.store.records for key, _ in slot.items()}
     return keys.union(() if node.server is None else node.server.held)
 
 
 def differences(nodes: Nodes) -> Iterator[str]:
     """The keys of which these nodes are replicas, and have different records."""
-    table = next(iter(nodes.values())).engine.table
+    table = next(iter(nodes.values())).coordinator.table
     for key in sorted(set[bytes]().union(*map(stored_keys, nodes.values()))):
         names = [name for name in table.of_key(key).placement.all if name in nodes]
-        known = {name: plain(record_on(nodes[name].engine)(key)) for name in names}
+        known = {name: plain(record_on(nodes[name].coordinator)(key)) for name in names}
         if any([record != known[names[0]] for record in known.values()]):
             yield f"replicas differ at {key!r}: {known}"
 
 
 def remember(node: SimNode, keys: list[bytes]) -> Callable[[], None]:
     """Return what takes a node's records of these keys back to their present state."""
-    store, replica, effects = node.engine.store, node.engine.replica, Flat()
+    store, replica, effects = node.coordinator.store, node.coordinator.replica, Flat()
 
     def stored() -> list[bytes]:
         return [key for key in keys if key in store.records[store.slot_of(key)]]
@@ -53,19 +53,19 @@ def remember(node: SimNode, keys: list[bytes]) -> Callable[[], None]:
 
 def why_unsettled(nodes: Nodes) -> str:
     """What one of these nodes still has to do with the others; "" if all serve with one ring."""
-    if len({node.engine.table.ring.digest for node in nodes.values()}) > 1:
+    if len({node.coordinator.table.ring.digest for node in nodes.values()}) > 1:
         return "the nodes have different rings"
     for name, node in nodes.items():
-        engine = node.engine
-        if engine.own.state is not NodeState.NORMAL or not engine.own.has_all_data:
-            return f"{name} lacks data, or is {engine.own.state.name}"
-        if engine.moves.from_file.is_waiting or engine.moves.is_busy:
+        coordinator = node.coordinator
+        if coordinator.own.state is not NodeState.NORMAL or not coordinator.own.has_all_data:
+            return f"{name} lacks data, or is {coordinator.own.state.name}"
+        if coordinator.moves.from_file.is_waiting or coordinator.moves.is_busy:
             return f"{name} takes part in a move"
-        for peer in engine.roster.awake:
+        for peer in coordinator.roster.awake:
             if peer.name in nodes and not (peer.is_serving and peer.has_all_data and peer.has_same_ring):
                 return f"{name} waits for {peer.name}"
             if peer.name in nodes and (peer.needs_sync or peer.hints):
                 return f"{name} and {peer.name} have writes to exchange"
-        if any([route.formers or route.unsynced for route in engine.table.routes]):
+        if any([route.formers or route.unsynced for route in coordinator.table.routes]):
             return f"{name} waits for former replicas"
     return ""

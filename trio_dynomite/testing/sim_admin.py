@@ -34,7 +34,7 @@ def post(node: SimNode, path: str, fields: Mapping[str, object], within_s: float
     endpoints = {one.path: one for part in ENDPOINTS.values() for one in part if one.changes}
     assert path in endpoints, f"the paths that take a POST are: {' '.join(endpoints)}"
     observer = observer_of(node)
-    site = Site(AdminTask(observer, partial(drain, node.engine, observer.turn)))
+    site = Site(AdminTask(observer, partial(drain, node.coordinator, observer.turn)))
 
     async def receive() -> dict[str, Any]:
         return {"type": "http.request", "body": msgspec.json.encode(fields)}

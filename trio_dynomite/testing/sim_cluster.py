@@ -356,7 +356,7 @@ class SimCluster:
 
     def why_not_ready(self, node: str) -> str:
         """The reason that `/readyz` gives; "" if the node is ready."""
-        return why_not_ready(self._node(node).engine) if self._node(node).is_up else "it does not run"
+        return why_not_ready(self._node(node).coordinator) if self._node(node).is_up else "it does not run"
 
     def why_unsettled(self, nodes: str = "") -> str:
         """What these nodes, or all that run, still have to do with each other; "" if nothing."""
@@ -383,7 +383,9 @@ class SimCluster:
 
     def replicas(self, node: str, key: str) -> list[str]:
         """A key's replicas in the node's datacenter, in the order in which they become primary."""
-        return list(self._node(node).engine.table.of_key(key.encode(errors="surrogateescape")).local_names)
+        return list(
+            self._node(node).coordinator.table.of_key(key.encode(errors="surrogateescape")).local_names
+        )
 
     def key_of(self, node: str, prefix: str = "k") -> str:
         """A key of which this node is the primary while all nodes serve."""

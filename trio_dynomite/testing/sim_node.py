@@ -15,11 +15,11 @@ from trio_dynomite.cluster.connections.question import Question
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.map.seeds import Address
 from trio_dynomite.config.settings import Settings
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.ticker import TICK_S
 from trio_dynomite.model import NodeState
-from trio_dynomite.node.engine_factory import in_memory
+from trio_dynomite.node.coordinator_factory import in_memory
 from trio_dynomite.node.raw import RawNode, assemble
 from trio_dynomite.node.reload import apply
 from trio_dynomite.server.script_clock import ScriptClock
@@ -110,7 +110,7 @@ class ReplyGate:
 
 @define(eq=False, repr=False)
 class SimNode:
-    """A node: an engine, its clock, and its state."""
+    """A node: a coordinator, its clock, and its state."""
 
     simulation: Simulation
     name: str
@@ -137,7 +137,7 @@ class SimNode:
     raw: RawNode = field(init=False)
     _read: Settings = field(init=False)
     """The settings as it has read them last."""
-    engine: Engine = field(init=False)
+    coordinator: Coordinator = field(init=False)
     front: Server = field(init=False)
     """Serves clients with a connection."""
     connections: dict[Connection, None] = field(factory=dict)
@@ -164,9 +164,14 @@ class SimNode:
     _waiting: list[Callable[[], None]] = field(factory=list)
 
     @property
+    def engine(self) -> Coordinator:
+        """The coordinator, for scripts that were written for the simulator of 0.3.0."""
+        return self.coordinator
+
+    @property
     def is_serving(self) -> bool:
         """Whether it accepts clients, as a real node does when it is ready."""
-        return self.is_open and self.engine.roster.has_served and not self.engine.moves.awaits_rack
+        return self.is_open and self.coordinator.roster.has_served and not self.coordinator.moves.awaits_rack
 
     def start(self) -> None:
         """Start the node. Only its disk and its server keep data from earlier runs."""
@@ -184,34 +189,41 @@ class SimNode:
             log=simulation.note(self.name),
             make_store=self._store_maker(),
         )
-        self.engine, self.front, self._read = raw.engine, raw.server, self.settings
+        self.coordinator, self.front, self._read = raw.coordinator, raw.server, self.settings
         # The settings name no engine here, so they cannot tell whose data outlives a crash.
-        self.engine.cluster.identity.durable_nodes = self.settings.durable_nodes | self._listed_with_storage()
-        self.engine.read_mono_s = lambda: self._now()[1]
+        self.coordinator.cluster.identity.durable_nodes = (
+            self.settings.durable_nodes | self._listed_with_storage()
+        )
+        self.coordinator.read_mono_s = lambda: self._now()[1]
         self.front.scripts.clock = count(step=_SCRIPT_LOOK_S).__next__
         self.front.scripts.quick_clock = lambda: 0.0  # commands take no time here
         # The speed of this machine must change no story.
         self.front.statistics.tallies.on_slow_pipeline = lambda: None
-        self.connections, self._invariants = {}, Invariants(self.engine)
+        self.connections, self._invariants = {}, Invariants(self.coordinator)
         alarm = SimAlarm(simulation.timeline, self.run_turn())
         raw.ticker.set_alarm = lambda when_s: alarm.set(
             when_s + self.behind_s + _ROUNDED_S * (self.behind_s > 0)
         )
-        self.reply_gate = ReplyGate(self.engine.store.gate, not isinstance(self.engine.store, MemoryStore))
-        self.engine.disk.on_unstored = self._withhold
+        self.reply_gate = ReplyGate(
+            self.coordinator.store.gate, not isinstance(self.coordinator.store, MemoryStore)
+        )
+        self.coordinator.disk.on_unstored = self._withhold
         if self.server is not None:
             self.server.turn, self.server.now_ms = self.run_turn(), self.wall_ms
             self.server.on_closed = self._begin_next_run
         if self.disk is not None:
-            raw.keeper = self.disk.attach(self.engine, simulation.note(self.name))
-        self.engine.cluster.detector.on_down, self.engine.roster.on_called = self._on_down, self._on_called
+            raw.keeper = self.disk.attach(self.coordinator, simulation.note(self.name))
+        self.coordinator.cluster.detector.on_down, self.coordinator.roster.on_called = (
+            self._on_down,
+            self._on_called,
+        )
         log = simulation.note(self.name)
-        self.engine.cluster.recognition.on_taken = lambda reason: log("node.name_taken", reason=reason)
+        self.coordinator.cluster.recognition.on_taken = lambda reason: log("node.name_taken", reason=reason)
         self._sleeping = set()
-        members = self.engine.cluster.members
+        members = self.coordinator.cluster.members
         members.discovery.seeds.silent = self.silent = set()
         members.on_joined = lambda peer: self._connect_later(peer, 0.001)
-        store = self.engine.store
+        store = self.coordinator.store
         if isinstance(store, RemoteStore):
             self.turn(lambda: store.begin(self._open))
         else:
@@ -228,17 +240,17 @@ class SimNode:
 
     def _open(self) -> None:
         """Join the cluster, after the storage was read."""
-        simulation, members = self.simulation, self.engine.cluster.members
+        simulation, members = self.simulation, self.coordinator.cluster.members
         self.is_open = True
         self._note_run()
-        self.engine.keyspace.clock.observe(self.engine.store.newest)
-        self.engine.failover.set_state(NodeState.JOINING)
+        self.coordinator.keyspace.clock.observe(self.coordinator.store.newest)
+        self.coordinator.failover.set_state(NodeState.JOINING)
         self.raw.gossip.send = self._send_datagram
-        self.engine.cluster.tick()  # as in a process, before the first call
+        self.coordinator.cluster.tick()  # as in a process, before the first call
         run_number = self.run_number
         begin_ticks = partial(self.run_turn(), self.raw.ticker.begin)
         simulation.timeline.after(simulation.rng.uniform(0, TICK_S), begin_ticks)
-        for peer in self.engine.roster.peers.values():
+        for peer in self.coordinator.roster.peers.values():
             self._connect_later(peer, simulation.rng.uniform(0, 0.02))
         if members.table.has_seeds:
             simulation.timeline.after(simulation.rng.uniform(0, 0.02), lambda: self._ask_seeds(run_number))
@@ -260,7 +272,7 @@ class SimNode:
 
     @property
     def _witness(self) -> int:
-        return 0 if self.server is None else self.engine.store.witness
+        return 0 if self.server is None else self.coordinator.store.witness
 
     def _note_run(self) -> None:
         """Note the run in the directory, and keep its witness recent."""
@@ -284,10 +296,10 @@ class SimNode:
 
     def _begin_next_run(self) -> None:
         """Begin a new run in the same process, since the connection to the server has ended."""
-        old, has_caught_up = self.engine.store, self.engine.own.data.has_recovered
+        old, has_caught_up = self.coordinator.store, self.coordinator.own.data.has_recovered
         self.crash()
         self.start()
-        self.engine.store.start = old.start.next_run(
+        self.coordinator.store.start = old.start.next_run(
             old.witness, old.metadata.members, has_caught_up=has_caught_up
         )
 
@@ -335,7 +347,7 @@ class SimNode:
             self.simulation.run_for(look_s)
             return timeline.now_s
 
-        clock = ScriptClock(self.engine.roster, look, lambda: self._now()[1])
+        clock = ScriptClock(self.coordinator.roster, look, lambda: self._now()[1])
         self.front.scripts.clock = clock.read if look_s else lambda: 0.0
 
     def reload(self) -> None:
@@ -372,7 +384,7 @@ class SimNode:
         is_awake = self.is_up and not (self.is_paused or self._busy)
         if is_awake and native is not None and client is not None and native.core.may_serve(client):
             while not native.core.serve(client, data, *self._now()):
-                self.engine.set_time(*self._now())
+                self.coordinator.set_time(*self._now())
             self.turn(lambda: None)
         else:
             self.turn(lambda: None if session.is_closing else session.received(data))
@@ -404,7 +416,7 @@ class SimNode:
         if self.front.native is not None:
             self.front.native.core.deliver()
         if self.disk is not None:
-            self.disk.work(self.engine.turn.mono_s)
+            self.disk.work(self.coordinator.turn.mono_s)
         has_requests = self.server is not None and self.server.flush()
         return self.simulation.network.flush() or has_requests
 
@@ -413,9 +425,12 @@ class SimNode:
         self.turn(lambda: None)
 
     def _send_datagram(self, host: str, port: int, data: bytes) -> None:
-        source = self.engine.node.host, self.engine.node.peer_port
+        source = self.coordinator.node.host, self.coordinator.node.peer_port
         for other in self.simulation.nodes.values():
-            if other.is_open and (other.engine.node.host, other.engine.node.peer_port) == (host, port):
+            if other.is_open and (other.coordinator.node.host, other.coordinator.node.peer_port) == (
+                host,
+                port,
+            ):
                 receive = partial(other.run_turn(), partial(other.raw.gossip.receive, data, source))
                 self.simulation.network.send_datagram(self.name, other.name, receive)
 
@@ -438,7 +453,7 @@ class SimNode:
         if (
             not self.is_up
             or self.run_number != run_number
-            or self.engine.roster.peers.get(peer.name) is not peer
+            or self.coordinator.roster.peers.get(peer.name) is not peer
         ):
             return
         simulation = self.simulation
@@ -447,7 +462,9 @@ class SimNode:
             self._sleeping.add(peer)
         elif peer.link is not None:
             self._connect_later(peer, _RETRY_S)
-        elif peer.node.host in simulation.hosts and self.engine.cluster.members.admission.is_displaced(peer):
+        elif peer.node.host in simulation.hosts and self.coordinator.cluster.members.admission.is_displaced(
+            peer
+        ):
             self._failed(peer, run_number, refused=True)
         elif simulation.network.is_apart(self.name, callee):
             simulation.timeline.after(
@@ -466,7 +483,7 @@ class SimNode:
     def _failed(self, peer: Peer, run_number: int, *, refused: bool) -> None:
         if self.is_up and self.run_number == run_number:
             self.turn(
-                lambda: self.engine.cluster.detector.connect_failed(peer, "not reached", refused=refused)
+                lambda: self.coordinator.cluster.detector.connect_failed(peer, "not reached", refused=refused)
             )
             self._connect_later(peer, _RETRY_S)
 
@@ -478,11 +495,11 @@ class SimNode:
         near, far = self.simulation.network.pair(self.name, other.name, self.run_turn(), other.run_turn())
 
         def accept() -> None:
-            far.gate = other.engine.store.peer_gate
-            far.handler = other.engine.cluster.callers.accept(far)
+            far.gate = other.coordinator.store.peer_gate
+            far.handler = other.coordinator.cluster.callers.accept(far)
 
         def open_link() -> None:
-            link = self.engine.cluster.dialer.open_link(peer, near)
+            link = self.coordinator.cluster.dialer.open_link(peer, near)
             near.handler = link
 
         other.turn(accept)
@@ -507,7 +524,7 @@ def _without_core(partitioner: Partitioner) -> Store:
 def ask_seeds(node: SimNode, turn: Turn) -> None:
     """Ask every seed that is reachable, in a turn of `node`."""
     simulation, network = node.simulation, node.simulation.network
-    members = node.engine.cluster.members
+    members = node.coordinator.cluster.members
     listed = [] if node.is_list_empty else [(host, PEER_PORT) for host in node.seeds]
     to_ask = members.discovery.to_ask(
         None if node.is_list_empty and not members.discovery.needs_no_seeds else listed
@@ -529,14 +546,14 @@ def ask_seeds(node: SimNode, turn: Turn) -> None:
 
 def _ask(node: SimNode, turn: Turn, address: tuple[str, int], other: SimNode) -> None:
     near, far = node.simulation.network.pair(node.name, other.name, turn, other.run_turn())
-    near.handler = question = Question(node.engine.cluster.handshake, address, near)
+    near.handler = question = Question(node.coordinator.cluster.handshake, address, near)
     silent = node.silent
     question.on_closed = lambda: silent.discard(address) if question.is_answered else None
     if other.is_paused:
         silent.add(address)
 
     def accept() -> None:
-        far.handler = other.engine.cluster.callers.accept(far)
+        far.handler = other.coordinator.cluster.callers.accept(far)
 
     other.turn(accept)
     question.start()

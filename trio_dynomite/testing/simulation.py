@@ -1,7 +1,7 @@
-"""Simulate a whole cluster in one process and in virtual time, with the engines of real nodes.
+"""Simulate a whole cluster in one process and in virtual time, with the coordinators of real nodes.
 
-Only the surroundings of an engine are simulated: the wall clock (with skew and jumps), the network, and the
-task that connects to peers. All random choices come from one seed.
+Only the surroundings of a coordinator are simulated: the wall clock (with skew and jumps), the network, and
+the task that connects to peers. All random choices come from one seed.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Settings
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.multi_key.atomic import submit_transaction, versions
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.errors import CommandError
@@ -88,7 +88,7 @@ class Simulation:
         for node in self.nodes.values():
             node.start()
         self.run_for(1.0)
-        assert all(node.engine.own.state is NodeState.NORMAL for node in self.nodes.values())
+        assert all(node.coordinator.own.state is NodeState.NORMAL for node in self.nodes.values())
 
     def note(self, name: str) -> Callable[..., None]:
         """A log for node `name`."""
@@ -112,7 +112,7 @@ class Simulation:
             name,
             level,
             on_reply,
-            lambda engine, client: engine.router.submit(lookup(args), args, client),
+            lambda coordinator, client: coordinator.router.submit(lookup(args), args, client),
             lanes,
         )
 
@@ -131,7 +131,9 @@ class Simulation:
             name,
             level,
             on_reply,
-            lambda engine, client: submit_transaction(engine.router, commands, watched or [], client),
+            lambda coordinator, client: submit_transaction(
+                coordinator.router, commands, watched or [], client
+            ),
             lanes,
         )
 
@@ -140,7 +142,11 @@ class Simulation:
     ) -> Client:
         """As `call`, for the versions of keys, as WATCH reads them."""
         return self._submit(
-            name, level, on_reply, lambda engine, client: versions(engine.router, keys, client), lanes
+            name,
+            level,
+            on_reply,
+            lambda coordinator, client: versions(coordinator.router, keys, client),
+            lanes,
         )
 
     def _submit(
@@ -148,7 +154,7 @@ class Simulation:
         name: str,
         level: Level,
         on_reply: OnReply,
-        act: Callable[[Engine, Client], bytes | None],
+        act: Callable[[Coordinator, Client], bytes | None],
         lanes: Lanes | None = None,
     ) -> Client:
         node = self.nodes[name]
@@ -158,7 +164,7 @@ class Simulation:
 
         def submit() -> None:
             try:
-                reply = act(node.engine, client)
+                reply = act(node.coordinator, client)
             except CommandError as refusal:
                 reply = error(str(refusal))
             if reply is not None:

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.sim.planted.planting import find
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.native import why_missing
@@ -20,11 +20,11 @@ Plant = Callable[[pytest.MonkeyPatch], None]
 
 
 def around_serve(patch: pytest.MonkeyPatch, faulty: Callable[..., bool]) -> None:
-    """Call `faulty` with the engine, a client's bytes and the honest call, whenever the core serves bytes."""
+    """Call `faulty` with the coordinator, a client's bytes and the honest call, whenever the core serves."""
 
     class FaultyCore:
         def __init__(self, native: NativeServer) -> None:
-            vars(self).update(core=native.core, engine=native.server.engine)
+            vars(self).update(core=native.core, coordinator=native.server.coordinator)
 
         def __getattr__(self, name: str) -> Any:
             return getattr(self.core, name)
@@ -33,7 +33,7 @@ def around_serve(patch: pytest.MonkeyPatch, faulty: Callable[..., bool]) -> None
             setattr(self.core, name, value)
 
         def serve(self, client: Any, data: bytes, *time: Any) -> bool:
-            return faulty(self.engine, data, lambda: self.core.serve(client, data, *time))
+            return faulty(self.coordinator, data, lambda: self.core.serve(client, data, *time))
 
     def make(server: Any) -> NativeServer | None:
         native = native_server(server)
@@ -60,12 +60,12 @@ def overtake_the_core(patch: pytest.MonkeyPatch) -> None:
 def delete_a_key_before_the_command_is_repeated(patch: pytest.MonkeyPatch) -> None:
     """The first key of a DEL is gone already when the command runs for all."""
 
-    def faulty(engine: Engine, data: bytes, serve: Callable[[], bool]) -> bool:
+    def faulty(coordinator: Coordinator, data: bytes, serve: Callable[[], bool]) -> bool:
         name, key, *_ = RequestReader(Limits()).feed(data)[0]
-        if name == b"DEL" and (route := engine.table.locate(key)).is_ready:
-            engine.keyspace.effects = route.batch.effects
-            engine.keyspace.delete(key)
-            engine.sender.dirty.append(route)
+        if name == b"DEL" and (route := coordinator.table.locate(key)).is_ready:
+            coordinator.keyspace.effects = route.batch.effects
+            coordinator.keyspace.delete(key)
+            coordinator.sender.dirty.append(route)
         return serve()
 
     around_serve(patch, faulty)
@@ -74,10 +74,10 @@ def delete_a_key_before_the_command_is_repeated(patch: pytest.MonkeyPatch) -> No
 def append_without_a_limit(patch: pytest.MonkeyPatch) -> None:
     """The core does not know `limits.bulk`."""
 
-    def faulty(engine: Engine, data: bytes, serve: Callable[[], bool]) -> bool:
-        limit, engine.keyspace.string_max = engine.keyspace.string_max, 1 << 26
+    def faulty(coordinator: Coordinator, data: bytes, serve: Callable[[], bool]) -> bool:
+        limit, coordinator.keyspace.string_max = coordinator.keyspace.string_max, 1 << 26
         is_served = serve()
-        engine.keyspace.string_max = limit
+        coordinator.keyspace.string_max = limit
         return is_served
 
     around_serve(patch, faulty)
@@ -85,13 +85,13 @@ def append_without_a_limit(patch: pytest.MonkeyPatch) -> None:
 
 def add_a_pause_twice(patch: pytest.MonkeyPatch) -> None:
     """The core moves the clock to the present, and Python then adds the time that has passed."""
-    honest = Engine.set_time
+    honest = Coordinator.set_time
 
-    def set_time(self: Engine, now_ms: int, mono_s: float) -> None:
+    def set_time(self: Coordinator, now_ms: int, mono_s: float) -> None:
         self.keyspace.clock.observe(cutoff_at(now_ms + 1))
         honest(self, now_ms, mono_s)
 
-    patch.setattr(Engine, "set_time", set_time)
+    patch.setattr(Coordinator, "set_time", set_time)
 
 
 def miss_the_batch(patch: pytest.MonkeyPatch) -> None:

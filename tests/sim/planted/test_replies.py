@@ -21,8 +21,8 @@ def read_any_copy_under_watch(patch: pytest.MonkeyPatch) -> None:
     """What is read while keys are watched may be older than their versions."""
     honest = atomic.versions
 
-    def versions(engine: Any, keys: list[bytes], caller: Any) -> bytes | None:
-        reply = honest(engine, keys, caller)
+    def versions(coordinator: Any, keys: list[bytes], caller: Any) -> bytes | None:
+        reply = honest(coordinator, keys, caller)
         caller.lanes.is_watching = False
         return reply
 

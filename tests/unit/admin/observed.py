@@ -13,9 +13,9 @@ def make() -> Subject:
 
 def agree(subject: Subject) -> None:
     """The peers that can be reached let this node lead."""
-    for peer in subject.engine.roster.peers.values():
-        peer.leased_s, peer.grants_lease, peer.synced = subject.engine.turn.mono_s, True, peer.is_open
-    subject.engine.failover.synced()
+    for peer in subject.coordinator.roster.peers.values():
+        peer.leased_s, peer.grants_lease, peer.synced = subject.coordinator.turn.mono_s, True, peer.is_open
+    subject.coordinator.failover.synced()
 
 
 def observer_of(subject: Subject) -> Observer:

@@ -16,7 +16,7 @@ SAMPLE = json.loads(Path(__file__).with_name("sample.json").read_text(encoding="
 def document_of(subject: Subject) -> dict[str, Any]:
     """Made between two rounds of questions, which the peers here would not answer."""
     observer = observer_of(subject)
-    observer.reports._asked_s = subject.engine.turn.mono_s
+    observer.reports._asked_s = subject.coordinator.turn.mono_s
     return trio.run(observer.document)
 
 

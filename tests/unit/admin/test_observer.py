@@ -51,7 +51,7 @@ def send_item(simulation: Simulation, name: str, row: Row, *args: bytes) -> None
         name,
         Level.DC_ONE,
         lambda _: None,
-        lambda engine, client: engine.router.submit(row, request, client),
+        lambda coordinator, client: coordinator.router.submit(row, request, client),
         None,
     )
 
@@ -118,7 +118,13 @@ def test_snapshots_that_fail_are_late_or_were_damaged_are_problems(tmp_path: Pat
     node = simulation.nodes[B]
     (tmp_path / DAMAGED).touch()
     node.front.snapshots = saver = Snapshotter(
-        store=node.engine.store, folder=tmp_path, node=B, partitioner="", every_s=1, turn=node.turn, log=print
+        store=node.coordinator.store,
+        folder=tmp_path,
+        node=B,
+        partitioner="",
+        every_s=1,
+        turn=node.turn,
+        log=print,
     )
     assert problems(simulation).keys() == {"snapshot_damaged"}
     (tmp_path / DAMAGED).unlink()
@@ -133,7 +139,7 @@ def test_snapshots_that_fail_are_late_or_were_damaged_are_problems(tmp_path: Pat
 
 def test_lag_shows_during_a_slow_sync_without_hints(monkeypatch: pytest.MonkeyPatch) -> None:
     simulation = two_datacenters()
-    simulation.nodes[A].engine.roster.hints.window_ms = 1000
+    simulation.nodes[A].coordinator.roster.hints.window_ms = 1000
     simulation.isolate([FAR])
     simulation.run_for(2.0)
     simulation.ask(A, Level.DC_ONE, b"MSET", *[b"%d" % number for number in range(1000)])
@@ -168,7 +174,7 @@ def test_appends_to_a_memcached_item_with_flags_are_a_conflict(flags: int, is_cu
     simulation.network.heal()
     simulation.run_for(2.0)
 
-    items = {node.engine.keyspace.item(b"k") for node in simulation.nodes.values()}
+    items = {node.coordinator.keyspace.item(b"k") for node in simulation.nodes.values()}
     assert [item and item[:2] for item in items] == [(b"vx", 7)]
     assert problems(simulation).keys() == {"writes_discarded"}
 
@@ -237,7 +243,7 @@ def test_the_repair_command_waits_only_for_replicas_that_serve(racks: list[int])
 
 def test_a_peer_that_acknowledges_nothing_is_behind() -> None:
     simulation = two_datacenters()
-    simulation.nodes[FAR].engine.store.health.has_unstored = True
+    simulation.nodes[FAR].coordinator.store.health.has_unstored = True
     simulation.ask(A, Level.DC_ONE, b"SET", b"k", b"v")
     simulation.run_for(8.0)
     assert problems(simulation, FAR) == {"peers_behind": f"{FAR} is 8 s behind {A}"}
@@ -246,7 +252,7 @@ def test_a_peer_that_acknowledges_nothing_is_behind() -> None:
 def test_the_drain_command_knows_that_the_last_replica_that_can_write_is_needed() -> None:
     simulation = started()
     for name in (B, C):
-        simulation.nodes[name].engine.store.health.failure = "fewer than storage.reserve"
+        simulation.nodes[name].coordinator.store.health.failure = "fewer than storage.reserve"
     simulation.run_for(2.5)
     told = document(simulation)
     assert [node["name"] for node in told["nodes"] if needed_for(told, node)] == [A]

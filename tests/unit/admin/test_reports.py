@@ -34,7 +34,7 @@ def answer(subject: Subject, name: str, value: Any) -> None:
 def look(subject: Subject, *acts: Callable[[], None]) -> list[dict[str, Any]]:
     """Documents that are asked for one after the other; while each is made, one of `acts` happens."""
     observer = observer_of(subject)
-    observer.turn = observer.reports.turn = lambda act: (act(), subject.engine.end())[1]
+    observer.turn = observer.reports.turn = lambda act: (act(), subject.coordinator.end())[1]
     documents = []
 
     async def ask() -> None:
@@ -92,7 +92,9 @@ def test_status_waits_only_once_for_the_report_of_a_silent_node() -> None:
             began_s = trio.current_time()
             await observer.document()
             times.append(trio.current_time() - began_s)
-            subject.engine.begin(subject.engine.turn.now_ms + 2000, subject.engine.turn.mono_s + 2)
+            subject.coordinator.begin(
+                subject.coordinator.turn.now_ms + 2000, subject.coordinator.turn.mono_s + 2
+            )
 
     trio.run(ask, clock=trio.testing.MockClock(autojump_threshold=0))
     first_s, second_s = times

@@ -22,7 +22,7 @@ def test_client_leaves_its_nearest_node_when_that_is_cut_off(
 ) -> None:
     monkeypatch.setenv("EC2_REGION", region)
     with FakeCluster() as cluster:
-        rack = cluster._cluster.simulation.nodes["node1"].engine.node.rack
+        rack = cluster._cluster.simulation.nodes["node1"].coordinator.node.rack
         with Dynomite.from_url(cluster.url, level="DC_QUORUM", rack=rack, refresh=0.1, timeout=60) as db:
             assert not is_connected or db.set("k", "v")
             cut_off(cluster, "node1")
@@ -41,8 +41,10 @@ def test_client_writes_only_to_the_primaries_of_its_datacenter(datacenter: str, 
     monkeypatch.setattr(simulated, "layout", lambda racks, **more: layout([1, 1, 1], [1, 1, 1], **more))
     with FakeCluster(6) as cluster:
         nodes = cluster._cluster.simulation.nodes
-        first, *others = [name for name, node in nodes.items() if node.engine.node.datacenter == datacenter]
-        options = {"datacenter": datacenter, "rack": nodes[first].engine.node.rack, "refresh": 0.1}
+        first, *others = [
+            name for name, node in nodes.items() if node.coordinator.node.datacenter == datacenter
+        ]
+        options = {"datacenter": datacenter, "rack": nodes[first].coordinator.node.rack, "refresh": 0.1}
         with Dynomite.from_url(cluster.url, timeout=60, **options) as db:
 
             def primaries() -> set[str]:

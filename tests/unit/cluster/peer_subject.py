@@ -1,4 +1,4 @@
-"""What the tests of peers share: two real engines and the connections between them, delivered when told."""
+"""What the tests of peers share: two real coordinators and their connections, delivered when told."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.config.settings import Settings
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.model import Level
-from trio_dynomite.node.engine_factory import build_engine
+from trio_dynomite.node.coordinator_factory import build_coordinator
 from trio_dynomite.protocol.frames import FrameReader
 from trio_dynomite.testing.client import Client
 from trio_dynomite.testing.layouts import layout
@@ -87,25 +87,25 @@ class Wire:
 class Pair:
     """Nodes A and B of a cluster of racks, and their connections."""
 
-    engines: dict[str, Engine]
+    coordinators: dict[str, Coordinator]
     notes: list[tuple[str, dict[str, object]]] = field(factory=list)
     wires: list[Wire] = field(factory=list)
     now_s: float = 100.0
 
     def turn(self, name: str, act: Callable[[], None] = lambda: None) -> None:
         """A turn of one node."""
-        engine = self.engines[name]
-        engine.begin(EPOCH_MS + int(self.now_s * 1000), self.now_s)
+        coordinator = self.coordinators[name]
+        coordinator.begin(EPOCH_MS + int(self.now_s * 1000), self.now_s)
         act()
-        engine.end()
+        coordinator.end()
 
     def connect(self, opener: str, other: str, settle: bool = True) -> Wire:
         """One node opens a connection to the other."""
         near, far = Pipe(), Pipe()
         near.far, far.far = far, near
-        incoming = far.handler = self.engines[other].cluster.callers.accept(far)
-        engine = self.engines[opener]
-        link = near.handler = engine.cluster.dialer.open_link(engine.roster.peers[other], near)
+        incoming = far.handler = self.coordinators[other].cluster.callers.accept(far)
+        coordinator = self.coordinators[opener]
+        link = near.handler = coordinator.cluster.dialer.open_link(coordinator.roster.peers[other], near)
         wire = Wire(near, far, link, incoming)
         self.wires.append(wire)
         if settle:
@@ -115,10 +115,12 @@ class Pair:
     def settle(self) -> None:
         """Turns and deliveries until nothing more is said."""
         for _ in range(200):
-            for name in self.engines:
+            for name in self.coordinators:
                 self.turn(name)
             said = [end.deliver() for wire in self.wires for end in (wire.near, wire.far)]
-            if not any(said) and not any(engine.turn.has_more for engine in self.engines.values()):
+            if not any(said) and not any(
+                coordinator.turn.has_more for coordinator in self.coordinators.values()
+            ):
                 return
         raise AssertionError("they never stop talking")
 
@@ -128,7 +130,7 @@ class Pair:
         client = Client(level, level, found.append)
 
         def submit() -> None:
-            reply = self.engines[name].router.submit(lookup(list(args)), list(args), client)
+            reply = self.coordinators[name].router.submit(lookup(list(args)), list(args), client)
             if reply is not None:
                 found.append(reply)
 
@@ -137,13 +139,15 @@ class Pair:
 
     def key_led_by(self, name: str) -> bytes:
         """A key whose primary is this node."""
-        engine = self.engines[name]
+        coordinator = self.coordinators[name]
         keys = [b"key:%d" % at for at in range(100)]
-        return next(key for key in keys if engine.own.primaries[engine.table.of_key(key).number] == name)
+        return next(
+            key for key in keys if coordinator.own.primaries[coordinator.table.of_key(key).number] == name
+        )
 
     def record(self, name: str, key: bytes) -> tuple[object, ...]:
         """What a node knows of a key."""
-        store = self.engines[name].keyspace.store
+        store = self.coordinators[name].keyspace.store
         return store.get(store.slot_of(key), key)
 
 
@@ -157,13 +161,13 @@ def make_pair(settings: Settings | None = None, other: Settings | None = None) -
 
     pair = Pair(
         {
-            A: build_engine(settings, A, EPOCH_MS, log, Random(1)),
-            B: build_engine(other or settings, B, EPOCH_MS, log, Random(2)),
+            A: build_coordinator(settings, A, EPOCH_MS, log, Random(1)),
+            B: build_coordinator(other or settings, B, EPOCH_MS, log, Random(2)),
         },
         notes,
     )
-    for name, engine in pair.engines.items():
-        pair.turn(name, lambda engine=engine: serve_at_once(engine))  # type: ignore[misc]
+    for name, coordinator in pair.coordinators.items():
+        pair.turn(name, lambda coordinator=coordinator: serve_at_once(coordinator))  # type: ignore[misc]
     return pair
 
 
@@ -172,13 +176,13 @@ def acquainted() -> tuple[Pair, Wire, Wire]:
     pair = make_pair()
     there, back = pair.connect(A, B), pair.connect(B, A)
     for _ in range(3):
-        for name, engine in pair.engines.items():
-            pair.turn(name, engine.tick)
+        for name, coordinator in pair.coordinators.items():
+            pair.turn(name, coordinator.tick)
         pair.settle()
     assert all(
         route.is_ready
-        for engine in pair.engines.values()
-        for route in engine.table.routes
+        for coordinator in pair.coordinators.values()
+        for route in coordinator.table.routes
         if route.is_primary
     )
     return pair, there, back
@@ -192,10 +196,10 @@ def said_to(data: bytes) -> tuple[Pair, list[tuple[int, list[object]]], str | No
     return pair, FrameReader().feed(wire.far.said), wire.far.closed_for
 
 
-def open_link(engine: Engine, peer: Peer, pipe: Any) -> Link:
+def open_link(coordinator: Coordinator, peer: Peer, pipe: Any) -> Link:
     """A link that is open without a handshake."""
-    roster = engine.roster
-    owner = Outgoing(engine.cluster.dialer, roster, peer)
+    roster = coordinator.roster
+    owner = Outgoing(coordinator.cluster.dialer, roster, peer)
     here = roster.turn, roster.store, roster.replica.digest_of, roster.unflushed_links
     owner.link = Link(owner, peer.node, pipe, *here, peer.clock, is_open=True, heard_s=roster.turn.mono_s)
     return owner.link

@@ -1,4 +1,4 @@
-"""A node alone: an engine without peers, and a way to ask it."""
+"""A node alone: a coordinator without peers, and a way to ask it."""
 
 from random import Random
 from typing import Any
@@ -9,9 +9,9 @@ from attrs import define
 from tests.engines import MakeStore
 from tests.serving import serve_at_once
 from trio_dynomite.commands.table import lookup
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.model import Level
-from trio_dynomite.node.engine_factory import build_engine
+from trio_dynomite.node.coordinator_factory import build_coordinator
 from trio_dynomite.storage.memory import memory_store
 from trio_dynomite.testing.client import Client
 from trio_dynomite.testing.layouts import layout
@@ -20,9 +20,9 @@ from trio_dynomite.testing.sim_node import EPOCH_MS
 
 @define(eq=False)
 class Lone:
-    """The engine of a cluster of one, and its clock."""
+    """The coordinator of a cluster of one, and its clock."""
 
-    engine: Engine
+    coordinator: Coordinator
     now_s: float = 0.0
     turns: int = 0
 
@@ -30,14 +30,14 @@ class Lone:
         """A millisecond passes."""
         self.now_s += 0.001
         self.turns += 1
-        self.engine.end()
-        self.engine.begin(EPOCH_MS + int(self.now_s * 1000), self.now_s)
+        self.coordinator.end()
+        self.coordinator.begin(EPOCH_MS + int(self.now_s * 1000), self.now_s)
 
     def ask(self, *args: bytes, resp: int = 2) -> Any:
         """The decoded reply to a command."""
         found: list[bytes] = []
         client = Client(Level.DC_ONE, Level.DC_ONE, found.append, resp=resp)
-        reply = self.engine.router.submit(lookup(list(args)), list(args), client)
+        reply = self.coordinator.router.submit(lookup(list(args)), list(args), client)
         for _ in range(1000):
             if reply is not None or found:
                 break
@@ -56,7 +56,7 @@ def decoded(reply: bytes) -> Any:
 
 def lone_node(partitioner: str = "slots", make_store: MakeStore = memory_store) -> Lone:
     """A node that serves."""
-    engine = build_engine(
+    coordinator = build_coordinator(
         layout([1], partitioner=partitioner),
         "d1r1n1",
         EPOCH_MS,
@@ -64,8 +64,8 @@ def lone_node(partitioner: str = "slots", make_store: MakeStore = memory_store) 
         Random(1),
         lambda ring: make_store(ring.slot),
     )
-    engine.begin(EPOCH_MS, 0.0)
-    serve_at_once(engine)
-    lone = Lone(engine)
+    coordinator.begin(EPOCH_MS, 0.0)
+    serve_at_once(coordinator)
+    lone = Lone(coordinator)
     lone.turn()
     return lone

@@ -28,10 +28,10 @@ def cluster() -> Iterator[Simulation]:
     simulation.run_for(3)
     for node in simulation.nodes.values():
         if node.is_up:
-            assert not node.engine.blocking.room.queues
-            assert not node.engine.blocking.blocked
-            assert not node.engine.blocking._of_peers
-            assert not node.engine.blocking._reserved
+            assert not node.coordinator.blocking.room.queues
+            assert not node.coordinator.blocking.blocked
+            assert not node.coordinator.blocking._of_peers
+            assert not node.coordinator.blocking._reserved
 
 
 def wait(cluster: Simulation, name: str, *args: bytes, resp: int = 2) -> list[bytes]:
@@ -43,7 +43,7 @@ def wait(cluster: Simulation, name: str, *args: bytes, resp: int = 2) -> list[by
 
 
 def primary_of(cluster: Simulation, key: bytes) -> str:
-    return next(name for name in NODES if cluster.nodes[name].engine.table.of_key(key).is_primary)
+    return next(name for name in NODES if cluster.nodes[name].coordinator.table.of_key(key).is_primary)
 
 
 @pytest.mark.slow
@@ -97,8 +97,8 @@ def test_disconnected_blocked_client_takes_no_element(cluster: Simulation, name:
     node = cluster.nodes[name]
     wait(cluster, name, b"BLPOP", b"k", b"0")
     second = wait(cluster, NODES[0], b"BLPOP", b"k", b"0")
-    owner = next(iter(node.engine.blocking.blocked))
-    node.turn(lambda: node.engine.blocking.gone(owner))
+    owner = next(iter(node.coordinator.blocking.blocked))
+    node.turn(lambda: node.coordinator.blocking.gone(owner))
     cluster.ask(NODES[1], QUORUM, b"RPUSH", b"k", b"x")
     cluster.run_for(0.3)
     assert second == [b"*2\r\n$1\r\nk\r\n$1\r\nx\r\n"]
@@ -107,10 +107,10 @@ def test_disconnected_blocked_client_takes_no_element(cluster: Simulation, name:
 @pytest.mark.parametrize("as_error", [False, True])
 def test_a_client_can_be_unblocked(cluster: Simulation, as_error: bool) -> None:
     replies = wait(cluster, NODES[0], b"BRPOP", b"k", b"0")
-    engine = cluster.nodes[NODES[0]].engine
-    owner = next(iter(engine.blocking.blocked))
-    assert engine.blocking.unblock(owner, as_error=as_error)
-    assert not engine.blocking.unblock(owner, as_error=as_error)
+    coordinator = cluster.nodes[NODES[0]].coordinator
+    owner = next(iter(coordinator.blocking.blocked))
+    assert coordinator.blocking.unblock(owner, as_error=as_error)
+    assert not coordinator.blocking.unblock(owner, as_error=as_error)
     assert replies[0].startswith(b"-UNBLOCKED" if as_error else b"*-1")
 
 
@@ -242,9 +242,9 @@ def test_bzpopmin_blmpop_and_xread_block_until_a_write(cluster: Simulation) -> N
     assert b"$1\r\n1\r\n$1\r\n2\r\n" in several[0]
     assert b"5-1" in read[0]
     for name in NODES:
-        engine = cluster.nodes[name].engine
-        for owner in list(engine.blocking.blocked):
-            engine.blocking.unblock(owner, as_error=False)
+        coordinator = cluster.nodes[name].coordinator
+        for owner in list(coordinator.blocking.blocked):
+            coordinator.blocking.unblock(owner, as_error=False)
 
 
 @pytest.mark.parametrize("end", [[b"DEL", b"s"], [b"FLUSHALL"], [b"XGROUP", b"DESTROY", b"s", b"g"]])
@@ -395,7 +395,7 @@ def test_transaction_never_blocks_and_wakes_blocked_clients_only_at_its_end(clus
 
     def submit() -> None:
         reply = submit_transaction(
-            node.engine.router, [(lookup(args), args) for args in requests], [], client
+            node.coordinator.router, [(lookup(args), args) for args in requests], [], client
         )
         if reply is not None:
             client.done(reply)

@@ -84,7 +84,7 @@ def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() ->
     client.send(CLEAN)
     cluster.run_until(lambda: cluster.count("borrowed") > 2 * JOBS - WINDOW)
     (acceptor,) = [
-        one for one in node.engine.roster.acceptors if one.peer.name == client.connection.node.name
+        one for one in node.coordinator.roster.acceptors if one.peer.name == client.connection.node.name
     ]
     node.turn(lambda: acceptor.pipe.close("for the test"))
 
@@ -95,7 +95,7 @@ def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() ->
 def holding_loans(cluster: Cluster, name: str) -> Callable[[], None]:
     """Keep a borrower busy, and waiting for its own keys. Return what lends them."""
     node = cluster.simulation.nodes[name]
-    post = node.engine.router.loans.borrower.post
+    post = node.coordinator.router.loans.borrower.post
     lend, held = post._listeners[Borrow], list[tuple[Borrow, Reply]]()
     post._listeners[Borrow] = lambda *call: held.append(call)
     post._busy_s = inf  # as while another request collects keys
@@ -132,7 +132,7 @@ def test_forwarded_request_never_starts_after_its_error() -> None:
     cluster = started()
     first, second, third = cluster.simulation.nodes[
         cluster.borrower
-    ].engine.router.loans.borrower._route.local_names
+    ].coordinator.router.loans.borrower._route.local_names
     (key,) = [key for key in cluster.keys if cluster.primary(cluster.keys[key]) == second]
     cut(cluster, first, third)
     cluster.simulation.run_for(3)
@@ -146,18 +146,20 @@ def test_forwarded_request_never_starts_after_its_error() -> None:
 def test_former_transaction_coordinator_returns_a_request_with_an_extended_deadline() -> None:
     cluster = started()
     simulation = cluster.simulation
-    first, second, third = simulation.nodes[cluster.borrower].engine.router.loans.borrower._route.local_names
+    first, second, third = simulation.nodes[
+        cluster.borrower
+    ].coordinator.router.loans.borrower._route.local_names
     simulation.crash(first)
     simulation.run_for(0.5)
     holding_loans(cluster, second)
     replies = cluster.client(third, QUORUM).send("MSETNX $a 1 $b 1 $c 1")
     simulation.run_for(2.5)
-    (job,) = simulation.nodes[second].engine.router.loans.borrower._queue
+    (job,) = simulation.nodes[second].coordinator.router.loans.borrower._queue
     assert isinstance(job, borrower.Job)
     job.lanes = Lanes(is_remote=True)  # as at a second attempt, which may be passed on
 
     simulation.restart(first)
-    queue = simulation.nodes[first].engine.router.loans.borrower
+    queue = simulation.nodes[first].coordinator.router.loans.borrower
     cluster.run_until(lambda: queue._queue or replies)
     assert job.name not in [one.name for one in queue._queue if isinstance(one, borrower.Job)]
 
@@ -197,7 +199,7 @@ def test_script_whose_locks_take_too_long_fails_and_writes_nothing(monkeypatch: 
 
 def test_undoing_many_writes_reads_the_clock_that_sends_heartbeats(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(undo, "_KEYS_A_LOOK", 10)
-    keyspace, looks = started([1]).simulation.nodes["d1r1n1"].engine.keyspace, list[None]()
+    keyspace, looks = started([1]).simulation.nodes["d1r1n1"].coordinator.keyspace, list[None]()
     keyspace.scripts.clock = lambda: looks.append(None)
     writes = undo.Undo(keyspace)
     writes.keep([b"%d" % at for at in range(50)])
@@ -224,10 +226,12 @@ def test_long_script_whose_keys_cannot_be_locked_in_time_gets_noreplicas(
 
     send_call = Post.call
     monkeypatch.setattr(Post, "call", call)
-    node.front.scripts.clock = ScriptClock(node.engine.roster, look, lambda: simulation.timeline.now_s).read
+    node.front.scripts.clock = ScriptClock(
+        node.coordinator.roster, look, lambda: simulation.timeline.now_s
+    ).read
     client = cluster.client(next(name for name in cluster.names if name != node.name))
     # A node on a busy machine waits longer, and so gets the borrower's error.
-    client.connection.node.engine.router.loans.spanning.borrower.post.deadlines.request_timeout_s += 0.5
+    client.connection.node.coordinator.router.loans.spanning.borrower.post.deadlines.request_timeout_s += 0.5
     script = "for i = 1, 30000 do end return redis.call('INCR', ARGV[1])"
 
     replies = client.send(["EVAL", script, "2", "$a", "$b", "$c"])

@@ -18,7 +18,7 @@ KEYS = 500
 def filled(partitioner: str) -> tuple[Lone, RocksStore]:
     """A node with as many keys in database 1 as in 0."""
     lone = lone_node(partitioner, rocks_store)
-    store = lone.engine.store
+    store = lone.coordinator.store
     assert isinstance(store, RocksStore)
     for name in [name_of(database, b"key:%d" % number) for database in (0, 1) for number in range(KEYS)]:
         store.put(store.slot_of(name), name, TICK, b"v", 0)

@@ -34,7 +34,7 @@ def test_unknown_write_is_resolved_although_the_cache_soon_drops_its_records(
 
     cluster.simulation.network.heal()
     for _ in range(250):
-        cluster.simulation.nodes[first].engine.store._book.cache.clear()
+        cluster.simulation.nodes[first].coordinator.store._book.cache.clear()
         cluster.simulation.run_for(0.01)
 
     assert cluster.logged("doubt.withdrawn" if is_overruled else "doubt.kept") == 1
@@ -50,7 +50,9 @@ def test_unacknowledged_batch_is_stored_only_once(monkeypatch: pytest.MonkeyPatc
     node, stored = cluster.simulation.nodes[first], []
     cluster.simulation.isolate([first])
     cluster.send(first, TRANSFER)
-    monkeypatch.setattr(type(node.engine.store.metadata), "keep_unsettled", lambda metadata: stored.append(1))
+    monkeypatch.setattr(
+        type(node.coordinator.store.metadata), "keep_unsettled", lambda metadata: stored.append(1)
+    )
 
     cluster.send(first, "SET {t}a 1", ONE)
     for _ in range(3):
@@ -63,7 +65,7 @@ def test_vote_on_an_unknown_write_is_ignored_if_its_replica_has_restarted_since(
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
     cluster.lose(first, TRANSFER)
-    judged, doubts = [], simulation.nodes[first].engine.unsettled.doubts
+    judged, doubts = [], simulation.nodes[first].coordinator.unsettled.doubts
     monkeypatch.setattr(Doubts, "_settle_or_judge", lambda _, doubt, verdicts: judged.append([*verdicts]))
     cluster.heal()
     simulation.network.distances[third, first] = 0.2
@@ -86,7 +88,7 @@ def test_unknown_write_is_still_rolled_back_after_a_crash_during_its_rollback(
     cluster = started(prepare=Simulation.give_servers)
     simulation, first = cluster.simulation, cluster.names[0]
     overruled(cluster)
-    store = simulation.nodes[first].engine.store
+    store = simulation.nodes[first].coordinator.store
     must_wait = property(lambda one: one is store and cluster.logged("doubt.withdrawn") == 1)
 
     with monkeypatch.context() as patch:
@@ -106,19 +108,24 @@ def test_unknown_write_is_still_rolled_back_after_a_crash_during_its_rollback(
 def test_unknown_write_is_rolled_back_if_too_few_replicas_can_store_it(overruling: int, full: int) -> None:
     cluster = started([1] * 5)
     simulation, (first, *others) = cluster.simulation, cluster.names
-    engines = [simulation.nodes[name].engine for name in others]
-    for engine in engines[4 - full :]:
-        engine.store.health.failure, engine.store.health.has_unstored = "No space left on device", True
+    coordinators = [simulation.nodes[name].coordinator for name in others]
+    for coordinator in coordinators[4 - full :]:
+        coordinator.store.health.failure, coordinator.store.health.has_unstored = (
+            "No space left on device",
+            True,
+        )
     simulation.run_for(1.0)
-    rival, clock = engines[0].node.id, simulation.nodes[first].wall_ms() - 1 << COUNTER_BITS
-    for engine in engines[:overruling]:  # they have accepted a frame of another primary
-        engine.unsettled.doubts.terms._raise(
-            engine.unsettled.doubts.terms._written, engine.table.of_key(b"{t}").spans, rival, clock
+    rival, clock = coordinators[0].node.id, simulation.nodes[first].wall_ms() - 1 << COUNTER_BITS
+    for coordinator in coordinators[:overruling]:  # they have accepted a frame of another primary
+        coordinator.unsettled.doubts.terms._raise(
+            coordinator.unsettled.doubts.terms._written, coordinator.table.of_key(b"{t}").spans, rival, clock
         )
 
     replies = cluster.send(first, "MSET {t}a 90 {t}b 110")
-    for name, engine in zip(others, engines, strict=True):
-        simulation.nodes[name].turn(partial(engine.unsettled.doubts.fence, [engine.table.of_key(b"{t}")]))
+    for name, coordinator in zip(others, coordinators, strict=True):
+        simulation.nodes[name].turn(
+            partial(coordinator.unsettled.doubts.fence, [coordinator.table.of_key(b"{t}")])
+        )
     simulation.run_for(6.0)
 
     assert replies[0].startswith(b"-UNKNOWN")
@@ -129,25 +136,28 @@ def test_unknown_write_is_rolled_back_if_too_few_replicas_can_store_it(overrulin
 def test_unknown_writes_of_two_primaries_are_resolved_although_two_replicas_are_full() -> None:
     cluster = started([1] * 5)
     simulation, doubting = cluster.simulation, cluster.names[:2]
-    engines = [simulation.nodes[name].engine for name in cluster.names]
-    for engine in engines[3:]:
-        engine.store.health.failure, engine.store.health.has_unstored = "No space left on device", True
+    coordinators = [simulation.nodes[name].coordinator for name in cluster.names]
+    for coordinator in coordinators[3:]:
+        coordinator.store.health.failure, coordinator.store.health.has_unstored = (
+            "No space left on device",
+            True,
+        )
     simulation.run_for(1.0)
     clock = simulation.nodes[doubting[0]].wall_ms() << COUNTER_BITS
-    for engine in engines[1:3]:
-        engine.unsettled.doubts.terms._raise(
-            engine.unsettled.doubts.terms._written,
-            engine.table.of_key(b"{t}").spans,
-            engines[1].node.id,
+    for coordinator in coordinators[1:3]:
+        coordinator.unsettled.doubts.terms._raise(
+            coordinator.unsettled.doubts.terms._written,
+            coordinator.table.of_key(b"{t}").spans,
+            coordinators[1].node.id,
             clock - 2,
         )
 
-    for name, engine, since in zip(doubting, engines, (clock - 5, clock - 3), strict=False):
-        doubt = Doubt.on(engine.table.of_key(b"{t}"), [b"{t}a"], since, since + 1)
-        simulation.nodes[name].turn(partial(engine.unsettled.doubts.add, doubt))
+    for name, coordinator, since in zip(doubting, coordinators, (clock - 5, clock - 3), strict=False):
+        doubt = Doubt.on(coordinator.table.of_key(b"{t}"), [b"{t}a"], since, since + 1)
+        simulation.nodes[name].turn(partial(coordinator.unsettled.doubts.add, doubt))
     simulation.run_for(6.0)
 
-    assert [len(engine.unsettled.doubts.open) for engine in engines] == [0] * 5
+    assert [len(coordinator.unsettled.doubts.open) for coordinator in coordinators] == [0] * 5
     cluster.write(doubting[0], "SET {t}c 105")
     assert cluster.held() == [b"100", b"100", b"105"]
 
@@ -162,7 +172,7 @@ def test_a_dropped_write_does_not_wait_for_full_replicas(racks: int) -> None:
     simulation.run_for(1.0)
 
     replies, node = cluster.send(first, "SET {t}a 95"), simulation.nodes[second]
-    node.turn(partial(node.engine.unsettled.doubts.fence, [node.engine.table.of_key(b"{t}")]))
+    node.turn(partial(node.coordinator.unsettled.doubts.fence, [node.coordinator.table.of_key(b"{t}")]))
     simulation.run_for(0.5)
 
     assert [reply[:8] for reply in replies] == [b"-UNKNOWN"]
@@ -173,8 +183,8 @@ def test_a_dropped_write_does_not_wait_for_full_replicas(racks: int) -> None:
 def test_a_replica_that_agrees_late_counts_for_the_earlier_writes() -> None:
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
-    engine = simulation.nodes[first].engine
-    peer, route = engine.roster.peers[third], engine.table.of_key(b"{t}")
+    coordinator = simulation.nodes[first].coordinator
+    peer, route = coordinator.roster.peers[third], coordinator.table.of_key(b"{t}")
     simulation.nodes[second].pause()
     peer.agreed -= {route.number}
     earlier = cluster.send(first, "SET {t}a 1")
@@ -228,7 +238,7 @@ def test_the_first_write_of_a_run_is_not_taken_for_one_of_an_earlier_run() -> No
 
     assert cluster.ask(first, "INCR {t}a").startswith(b"-UNKNOWN")
 
-    author, replica = (simulation.nodes[name].engine for name in cluster.names[:2])
+    author, replica = (simulation.nodes[name].coordinator for name in cluster.names[:2])
     (doubt,) = author.unsettled.doubts.open
     # Otherwise, all replicas that accept its offer would doubt it, and wait for each other.
     assert not replica.unsettled.doubts.terms.has_restarted(doubt.spans, author.node.id, doubt.since)
@@ -248,7 +258,7 @@ def test_write_that_only_a_minority_has_accepted_late_is_rolled_back(monkeypatch
     monkeypatch.setattr(Doubts, "_send", offer_only_to_third)
     simulation.network.heal()
     for _ in range(5000):
-        if not simulation.nodes[third].engine.unsettled.doubts.open:
+        if not simulation.nodes[third].coordinator.unsettled.doubts.open:
             simulation.run_for(0.001)
     simulation.isolate([first, third])
     simulation.crash(first)

@@ -13,8 +13,8 @@ def test_primary_that_stops_right_after_a_write_restarts_without_unknown_writes(
     node = cluster._node(cluster.replicas("a1", "key")[0])
     assert cluster.ask("a1", "RPUSH key x") == 1
 
-    node.turn(lambda: node.engine.failover.set_state(NodeState.STANDBY))
+    node.turn(lambda: node.coordinator.failover.set_state(NodeState.STANDBY))
     cluster.stop(node.name)
     cluster.start(node.name)
 
-    assert not node.engine.unsettled.doubts.open
+    assert not node.coordinator.unsettled.doubts.open

@@ -51,7 +51,7 @@ def test_early_tombstone_collection_keeps_increments_of_a_key_that_is_locked_mea
 ) -> None:
     cluster = Cluster(made := cache(3, "allkeys-lru"))
     client, key = cluster.client(level=QUORUM), cluster.keys["$a"]
-    engine, held = made.nodes[cluster.primary(key)].engine, list[object]()
+    coordinator, held = made.nodes[cluster.primary(key)].coordinator, list[object]()
     made.crash(cluster.primary(cluster.keys["$b"]))
     made.run_for(3.0)
     fields = [f"{number:020}" for number in range(count)]
@@ -63,8 +63,8 @@ def test_early_tombstone_collection_keeps_increments_of_a_key_that_is_locked_mea
         patch.setattr(owner, step, lambda self: held.append(self))
         cluster.run_until(lambda: held)
     replies = client.send("MULTI", f"HINCRBY $a {fields[0]} 1", "SET $b 1", "SET $c 1", "EXEC")
-    cluster.run_until(lambda: key in engine.store.hidden.loans)
-    engine.turn.soon(getattr(held[0], step))
+    cluster.run_until(lambda: key in coordinator.store.hidden.loans)
+    coordinator.turn.soon(getattr(held[0], step))
     made.run_for(1.0)
     assert replies[-1][0] == 1
     assert client(f"HMGET $a kept {fields[0]}") == [b"1", b"1"]
@@ -77,8 +77,8 @@ def test_replica_that_collects_tombstones_first_keeps_new_increments(
     monkeypatch.setattr(Store, "is_huge", lambda self, slot: True)
     monkeypatch.setattr(NativeStore, "collect_plain", Store.collect_plain)
     cluster = Cluster(made := cache(3, "allkeys-lru", has_core=has_core))
-    first, second, third = made.nodes[A].engine.table.of_key(b"{t}").local_names
-    client, replica = cluster.client(first, QUORUM), made.nodes[second].engine
+    first, second, third = made.nodes[A].coordinator.table.of_key(b"{t}").local_names
+    client, replica = cluster.client(first, QUORUM), made.nodes[second].coordinator
     made.crash(third)
     made.run_for(3.0)
     names = [f"{{t}}{number:020}" for number in range(1100)]
@@ -87,7 +87,7 @@ def test_replica_that_collects_tombstones_first_keeps_new_increments(
         client("MULTI", ["HSET", "{t}", "kept", "1", *sorted(2 * names)], ["HDEL", "{t}", *names], "EXEC")
         client("SET {t}gone 1", "DEL {t}gone")
         made.run_for(0.5)  # so that the cutoff is after these tombstones
-    work, slow = Collector.work, made.nodes[first].engine.cluster.horizon.collector
+    work, slow = Collector.work, made.nodes[first].coordinator.cluster.horizon.collector
     monkeypatch.setattr(Collector, "work", lambda self: self is slow or work(self))
     monkeypatch.setattr(Collector, "_hurry", lambda self: None)
     cluster.run_until(lambda: replica.repair.horizon.collector.collected >= len(names))
@@ -107,7 +107,7 @@ def test_early_tombstone_collection_in_another_datacenter_deletes_no_new_increme
         node.has_core = has_core
     made.start()
     cluster = Cluster(made)
-    first, _, third = made.nodes[A].engine.table.of_key(b"{t}").local_names
+    first, _, third = made.nodes[A].coordinator.table.of_key(b"{t}").local_names
     near, far, held = cluster.client(first, QUORUM), cluster.client("d2r1n1"), list[EarlyCollection]()
     made.crash(third)
     made.run_for(3.0)
@@ -117,13 +117,13 @@ def test_early_tombstone_collection_in_another_datacenter_deletes_no_new_increme
         near("HSET {t} kept 1", *[f"{verb} {name} 1" for name in names for verb in ("SADD", "SREM")])
         made.run_for(0.5)  # so that the cutoff is after these tombstones
         patch.setattr(EarlyCollection, "_step", lambda self: held.append(self))
-        made.nodes["d2r1n1"].engine.eviction.garbage._begin(may_leave_out=True)
+        made.nodes["d2r1n1"].coordinator.eviction.garbage._begin(may_leave_out=True)
         cluster.run_until(lambda: held)
     monkeypatch.setattr(EarlyCollection, "tick", lambda self: None)
     replies = near.send("HINCRBY {t} new 1", "INCR {t}new")
-    made.nodes["d2r1n1"].engine.turn.soon(held[0]._step)
+    made.nodes["d2r1n1"].coordinator.turn.soon(held[0]._step)
     made.run_for(0.5)
-    store = made.nodes[first].engine.store
+    store = made.nodes[first].coordinator.store
     assert is_partial(store.cutoffs[store.slot_of(b"{t}")])
     assert replies == [1, 1]
     assert far.all("HINCRBY {t} new 1", "INCR {t}new") == [2, 2]
@@ -141,7 +141,7 @@ def test_changes_kept_for_large_values_after_transactions_take_bounded_memory(
     client("MULTI", *writes, "SET $b 1", "EXEC")
     cluster.run_until(lambda: not cluster.has_loans)
     client.all(*3 * writes)
-    kept = made.nodes[cluster.primary(key)].engine.router.loans.lender.trails.of_key.values()
+    kept = made.nodes[cluster.primary(key)].coordinator.router.loans.lender.trails.of_key.values()
     assert 50_000 < sum([len(body) for trail in kept for body in trail.bodies]) <= 100_000
 
 
@@ -150,10 +150,10 @@ def test_tombstone_collection_by_an_isolated_primary_deletes_no_new_counter(
     successor: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     made = cache(3, "volatile-lru", has_core=successor != "python")
-    first, second, third = made.nodes[A].engine.table.of_key(b"{t}").local_names
+    first, second, third = made.nodes[A].coordinator.table.of_key(b"{t}").local_names
     if successor == "on a server":
         made = cache(3, "volatile-lru", on_server=second)
-    store, adopt_all = made.nodes[first].engine.store, Collector.collect
+    store, adopt_all = made.nodes[first].coordinator.store, Collector.collect
 
     def cut_off(self: Collector, slots: list[int], cutoff: int) -> None:
         made.isolate([first])
@@ -171,7 +171,7 @@ def test_tombstone_collection_by_an_isolated_primary_deletes_no_new_counter(
     monkeypatch.setattr(Collector, "collect", adopt_all)
     slot = store.slot_of(b"{t}")
     assert is_partial(store.cutoffs[slot])
-    assert not made.nodes[second].engine.store.cutoffs[slot]
+    assert not made.nodes[second].coordinator.store.cutoffs[slot]
 
     monkeypatch.setattr(EarlyCollection, "tick", lambda self: None)  # as with slightly fewer tombstones
     made.restart(third)
@@ -194,7 +194,7 @@ def test_tombstone_collection_by_an_isolated_primary_deletes_no_new_counter(
     assert are_alike(made)
     count()
     assert replies == [reply for total in (1, 2, 3) for reply in (*[total] * 4, b"%d" % total)]
-    assert not any([node.engine.store.may_lack_cutoffs for node in made.nodes.values()])
+    assert not any([node.coordinator.store.may_lack_cutoffs for node in made.nodes.values()])
 
 
 def test_evictions_leave_no_expiry_times_behind_and_keep_the_core_on() -> None:
@@ -207,5 +207,5 @@ def test_evictions_leave_no_expiry_times_behind_and_keep_the_core_on() -> None:
     made.run_for(0.5)
 
     for node in made.nodes.values():
-        assert 100 < len(node.engine.store.expiry_index) < 350
+        assert 100 < len(node.coordinator.store.expiry_index) < 350
         assert node.front.native is None or node.front.native.core.is_on

@@ -23,17 +23,17 @@ def cluster(policy: str, seed: int = 1) -> Simulation:
     made = Simulation(layout([1, 1, 1]), seed)
     made.start()
     for node in made.nodes.values():
-        node.engine.eviction.configure(limit=LIMIT, policy=policy)
+        node.coordinator.eviction.configure(limit=LIMIT, policy=policy)
     return made
 
 
 def live(made: Simulation, name: str) -> dict[bytes, Any]:
-    records = made.nodes[name].engine.keyspace.store.records
+    records = made.nodes[name].coordinator.keyspace.store.records
     return {key: record for slot in records for key, record in slot.items() if record[1] is not None}
 
 
 def all_records(made: Simulation) -> list[list[tuple[bytes, Any]]]:
-    stores = [node.engine.keyspace.store for node in made.nodes.values()]
+    stores = [node.coordinator.keyspace.store for node in made.nodes.values()]
     return [sorted([pair for slot in store.records for pair in slot.items()]) for store in stores]
 
 
@@ -58,8 +58,8 @@ def test_eviction_keeps_replicas_equal_and_within_maxmemory(policy: str) -> None
     first, *others = all_records(made)
     assert all(other == first for other in others)
     for name, node in made.nodes.items():
-        assert LIMIT * 0.9 < node.engine.eviction.used <= LIMIT
-        assert node.engine.eviction.evicted > 20
+        assert LIMIT * 0.9 < node.coordinator.eviction.used <= LIMIT
+        assert node.coordinator.eviction.evicted > 20
         assert len(live(made, name)) < 250
 
 
@@ -68,11 +68,11 @@ def test_a_node_without_the_core_keeps_its_share_of_the_keys() -> None:
     made.nodes["d1r1n1"].has_core = False
     made.start()
     for node in made.nodes.values():
-        node.engine.eviction.configure(limit=60_000, policy="allkeys-lru")
+        node.coordinator.eviction.configure(limit=60_000, policy="allkeys-lru")
     assert len(fill(made, 800)) == 800
-    table = made.nodes["d1r1n1"].engine.table
+    table = made.nodes["d1r1n1"].coordinator.table
     assert sum([table.of_key(key).is_primary for key in live(made, "d1r1n1")]) > 20
-    assert all(node.engine.eviction.used < 63_000 for node in made.nodes.values())
+    assert all(node.coordinator.eviction.used < 63_000 for node in made.nodes.values())
 
 
 @pytest.mark.parametrize("form", ["HSET k{} a 1 b 2 c 3", "RPUSH k{} a b c", "XADD k{} * a 1"])
@@ -80,21 +80,21 @@ def test_collections_count_as_much_as_on_a_replica_without_the_core(form: str) -
     made = Simulation(layout([1, 1]), 1)
     made.start()
     first, second = made.nodes.values()
-    first.engine.eviction.configure(limit=1 << 20)
+    first.coordinator.eviction.configure(limit=1 << 20)
     for number in range(20):
         made.ask("d1r1n1", Level.DC_ONE, *form.format(number).encode().split())
     second.crash()
     second.has_core = False
     second.start()
-    second.engine.eviction.configure(limit=1 << 20)
+    second.coordinator.eviction.configure(limit=1 << 20)
     made.run_for(2.0)
-    assert 1 <= first.engine.eviction.used / second.engine.eviction.used < 1.7
+    assert 1 <= first.coordinator.eviction.used / second.coordinator.eviction.used < 1.7
 
 
 def test_lru_keeps_new_and_recently_read_keys() -> None:
     made = cluster("allkeys-lru")
     names = list(made.nodes)
-    leader = next(name for name in names if made.nodes[name].engine.table.of_key(b"k0").is_primary)
+    leader = next(name for name in names if made.nodes[name].coordinator.table.of_key(b"k0").is_primary)
     written = []
     for part in range(25):
         written += fill(made, 20, prefix=b"k" if not part else b"p%d-" % part)
@@ -110,14 +110,16 @@ def test_lru_keeps_new_and_recently_read_keys() -> None:
 @pytest.mark.parametrize("policy", ["allkeys-lru", "allkeys-lfu"])
 def test_lru_counts_reads_at_other_replicas(policy: str) -> None:
     made = cluster(policy)
-    other = next(node.name for node in made.nodes.values() if not node.engine.table.of_key(b"k0").is_primary)
+    other = next(
+        node.name for node in made.nodes.values() if not node.coordinator.table.of_key(b"k0").is_primary
+    )
     for part in range(25):
         fill(made, 20, prefix=b"k" if not part else b"p%d-" % part)
         for _ in range(8):
             made.run_for(0.5)
             assert made.ask(other, Level.DC_ONE, b"GET", b"k0") != b"$-1\r\n"
     assert all(b"k0" in live(made, name) for name in made.nodes)
-    assert all(node.engine.eviction.evicted > 20 for node in made.nodes.values())
+    assert all(node.coordinator.eviction.evicted > 20 for node in made.nodes.values())
 
 
 def test_only_keys_that_expire_are_evicted_by_the_volatile_policies() -> None:
@@ -162,28 +164,28 @@ def test_writes_that_need_memory_are_refused_if_no_key_can_be_evicted() -> None:
 def test_background_eviction_reaches_a_lowered_maxmemory_without_overshoot() -> None:
     made = cluster("allkeys-random")
     for node in made.nodes.values():
-        node.engine.eviction.configure(limit=10 * LIMIT)
+        node.coordinator.eviction.configure(limit=10 * LIMIT)
     fill(made, 400)
     for node in made.nodes.values():
-        node.engine.eviction.configure(limit=LIMIT)
+        node.coordinator.eviction.configure(limit=LIMIT)
     made.run_for(3.0)
     for node in made.nodes.values():
-        assert LIMIT * 0.9 < node.engine.eviction.used <= LIMIT
-        assert node.engine.eviction.evicted > 30
+        assert LIMIT * 0.9 < node.coordinator.eviction.used <= LIMIT
+        assert node.coordinator.eviction.evicted > 30
 
 
 def test_used_memory_includes_keys_written_before_maxmemory_was_set() -> None:
     lone = lone_node()
     for number in range(300):
         lone.ask(b"SET", b"%d" % number, VALUE)
-    eviction = lone.engine.eviction
+    eviction = lone.coordinator.eviction
     eviction.configure(limit=1 << 30)
     counted = eviction.used
     assert 1.9 * LIMIT < counted < 2.1 * LIMIT
     lone.ask(b"SET", b"0", VALUE + VALUE)
     assert eviction.used == pytest.approx(counted + len(VALUE), abs=16)
     eviction.configure(limit=0)
-    assert (eviction.used, lone.engine.eviction.is_limited, lone.engine.keyspace.store.usage) == (
+    assert (eviction.used, lone.coordinator.eviction.is_limited, lone.coordinator.keyspace.store.usage) == (
         0,
         False,
         None,
@@ -194,7 +196,9 @@ def test_transactions_and_scripts_that_need_memory_are_refused() -> None:
     made = cluster("noeviction")
     fill(made, 300)
     replies: list[bytes] = []
-    leader = next(node.name for node in made.nodes.values() if node.engine.table.of_key(b"k0").is_primary)
+    leader = next(
+        node.name for node in made.nodes.values() if node.coordinator.table.of_key(b"k0").is_primary
+    )
     made.transact(leader, QUORUM, [[b"SET", b"k0", b"x"], [b"GET", b"k0"]], replies.append)
     made.run_for(0.1)
     assert replies == [f"-EXECABORT Transaction discarded because of: {OOM}\r\n".encode()]
@@ -205,28 +209,28 @@ def test_transactions_and_scripts_that_need_memory_are_refused() -> None:
 
 def test_volatile_policy_does_not_evict_a_key_whose_expiry_was_removed() -> None:
     lone = lone_node()
-    lone.engine.eviction.configure(limit=LIMIT, policy="volatile-ttl")
+    lone.coordinator.eviction.configure(limit=LIMIT, policy="volatile-ttl")
     for number in range(30):
         lone.ask(b"SET", b"%d" % number, VALUE, b"EX", b"%d" % (100 + number))
-    lone.engine.eviction.configure(limit=lone.engine.eviction.used - 1)
+    lone.coordinator.eviction.configure(limit=lone.coordinator.eviction.used - 1)
     lone.ask(b"SET", b"more", VALUE)
-    assert lone.engine.eviction.evicted == 1
+    assert lone.coordinator.eviction.evicted == 1
     for number in range(30):
         lone.ask(b"PERSIST", b"%d" % number)
-    evicted = lone.engine.eviction.evicted
+    evicted = lone.coordinator.eviction.evicted
     lone.ask(b"SET", b"a", VALUE)
     lone.ask(b"SET", b"b", VALUE)
     assert lone.ask(b"SET", b"c", VALUE).args[0] == OOM
-    assert lone.engine.eviction.evicted == evicted
+    assert lone.coordinator.eviction.evicted == evicted
 
 
 def test_evictions_are_published_to_subscribers() -> None:
     lone = lone_node()
     events: list[tuple[str, bytes]] = []
-    keyspace = lone.engine.keyspace
+    keyspace = lone.coordinator.keyspace
     keyspace.wants_events, keyspace.on_event = True, lambda event, key: events.append((event, key))
     lone.ask(b"SET", b"first", VALUE)
-    lone.engine.eviction.configure(limit=100, policy="allkeys-lru")
+    lone.coordinator.eviction.configure(limit=100, policy="allkeys-lru")
     lone.ask(b"SET", b"second", VALUE)
     assert events == [("set", b"first"), ("evicted", b"first"), ("set", b"second")]
 
@@ -234,7 +238,7 @@ def test_evictions_are_published_to_subscribers() -> None:
 def test_expired_keys_make_room_before_anything_is_refused() -> None:
     lone = lone_node()
     lone.ask(b"SET", b"first", VALUE, b"PX", b"1")
-    lone.engine.eviction.configure(limit=100, policy="volatile-lru")
+    lone.coordinator.eviction.configure(limit=100, policy="volatile-lru")
     lone.now_s += 0.5
     lone.turn()
     assert lone.ask(b"SET", b"second", VALUE) == b"OK"
@@ -247,7 +251,7 @@ def test_object_freq_works_only_under_an_lfu_policy() -> None:
     assert (
         lone.ask(b"OBJECT", b"FREQ", b"key").args[0].startswith("ERR An LFU maxmemory policy is not selected")
     )
-    lone.engine.eviction.configure(policy="allkeys-lfu")
+    lone.coordinator.eviction.configure(policy="allkeys-lfu")
     assert lone.ask(b"OBJECT", b"FREQ", b"key") == 5
     for _ in range(50):
         lone.ask(b"GET", b"key")
@@ -255,5 +259,5 @@ def test_object_freq_works_only_under_an_lfu_policy() -> None:
     assert (
         lone.ask(b"OBJECT", b"IDLETIME", b"key").args[0].startswith("ERR An LFU maxmemory policy is selected")
     )
-    lone.engine.eviction.configure(policy="noeviction")
+    lone.coordinator.eviction.configure(policy="noeviction")
     assert lone.ask(b"OBJECT", b"IDLETIME", b"key") == 0

@@ -35,7 +35,7 @@ def wait(lone: Lone) -> None:
 
 
 def stored(lone: Lone, *keys: str) -> int:
-    store = lone.engine.store
+    store = lone.coordinator.store
     return sum([store.get(store.slot_of(key.encode()), key.encode())[COUNTS].live for key in keys])
 
 
@@ -46,7 +46,7 @@ def test_one_loop_iteration_removes_only_some_expired_fields(make: MakeStore, co
     for key in keys:
         fill(lone, key, MANY // count)
     wait(lone)
-    lone.engine.expiry.tick()
+    lone.coordinator.expiry.tick()
     assert MANY // 2 <= stored(lone, *keys) < MANY
     for _ in range(3):
         lone.turn()
@@ -59,7 +59,7 @@ def test_hash_stays_scheduled_until_all_its_expired_fields_are_removed(make: Mak
     fill(lone, "h", MANY)
     for _ in range(3):
         wait(lone)
-        expiry.expire(lone.engine.store, lone.engine.keyspace.now_ms, 10)
+        expiry.expire(lone.coordinator.store, lone.coordinator.keyspace.now_ms, 10)
     assert stored(lone, "h") == 0
 
 
@@ -68,27 +68,27 @@ def test_removal_of_expired_fields_keeps_up_with_a_writer() -> None:
     for turn in range(8):
         fill(lone, "h", MANY, first=turn * MANY)
         wait(lone)
-        lone.engine.expiry.tick()
+        lone.coordinator.expiry.tick()
     assert stored(lone, "h") <= MANY
 
 
 def test_expiry_keeps_up_with_new_keys_during_fetches(monkeypatch: pytest.MonkeyPatch) -> None:
     lone, fetches = lone_node(make_store=MemoryStore), list[Any]()
-    store, each = lone.engine.store, 500
+    store, each = lone.coordinator.store, 500
 
     def write(turn: int) -> None:
         for key in [b"%d.%d" % (turn, number) for number in range(each)]:
-            store.put(store.slot_of(key), key, 1, b"v", lone.engine.keyspace.now_ms + 1)
+            store.put(store.slot_of(key), key, 1, b"v", lone.coordinator.keyspace.now_ms + 1)
 
     monkeypatch.setattr(MemoryStore, "when_here", lambda store, keys, then: fetches.append(then))
     write(0)
     wait(lone)
-    lone.engine.expiry.tick()
+    lone.coordinator.expiry.tick()
     for turn in range(1, 10):
         write(turn)
         fetches.pop()()
         wait(lone)
-        lone.engine.expiry.tick()
+        lone.coordinator.expiry.tick()
     assert len(store.expiry_index) < each
 
 

@@ -34,7 +34,7 @@ def started(seed: int = 1) -> Simulation:
 
 def become(simulation: Simulation, state: str, names: Iterable[str], then_s: float = 2.5) -> None:
     for name in names:
-        store = simulation.nodes[name].engine.store
+        store = simulation.nodes[name].coordinator.store
         store.health.failure, store.health.shortage, store.health.has_unstored = STATES[state]
     simulation.run_for(then_s)
 
@@ -47,7 +47,7 @@ def outcomes(simulation: Simulation, level: Level = Level.DC_QUORUM) -> set[byte
 
 def keys_by_primary(simulation: Simulation, name: str) -> tuple[bytes, bytes]:
     """A key of which a node is primary, and one of another node."""
-    table = simulation.nodes[name].engine.table
+    table = simulation.nodes[name].coordinator.table
     keys = {table.of_key(key).is_primary: key for key in [b"k%d" % at for at in range(20)]}
     return keys[True], keys[False]
 
@@ -85,7 +85,10 @@ def test_a_refused_blocking_pop_is_not_acknowledged_after_its_comparison() -> No
     simulation.run_for(0.5)
 
     simulation.call(A, Level.DC_ONE, [b"RPUSH", b"k", b"job"], lambda reply: None)
-    node.engine.store.health.failure, node.engine.store.health.has_unstored = "No space left on device", True
+    node.coordinator.store.health.failure, node.coordinator.store.health.has_unstored = (
+        "No space left on device",
+        True,
+    )
     simulation.run_for(1.0)
 
     assert [str(reply).split()[0] for reply in replies] == ["UNKNOWN"]
@@ -96,7 +99,7 @@ def test_a_full_replica_is_not_compared_while_another_can_take_a_repair(full: st
     simulation = started()
     become(simulation, "failing", [full])
     for name in set(NAMES) - {full}:
-        for route in simulation.nodes[name].engine.table.routes:
+        for route in simulation.nodes[name].coordinator.table.routes:
             assert full not in [peer.name for peer in route.compared(Level.DC_QUORUM)]
 
 
@@ -109,9 +112,9 @@ def test_no_part_of_a_transaction_is_sent_while_its_only_transaction_log_is_not_
     journal = journal_of("d1")
     borrower, lender = sorted(
         [simulation.nodes[A], simulation.nodes[other]],
-        key=lambda node: not node.engine.table.of_key(journal).is_primary,
+        key=lambda node: not node.coordinator.table.of_key(journal).is_primary,
     )
-    store, commit = borrower.engine.store, Journal.commit
+    store, commit = borrower.coordinator.store, Journal.commit
 
     def writing(*args: Any) -> None:
         commit(*args)
@@ -126,8 +129,8 @@ def test_no_part_of_a_transaction_is_sent_while_its_only_transaction_log_is_not_
     simulation.run_for(5.0)
 
     assert store.health.has_unstored
-    (key,) = [key for key in keys if lender.engine.table.of_key(key).is_primary]
-    assert record_on(lender.engine)(key)[VALUE] is None
+    (key,) = [key for key in keys if lender.coordinator.table.of_key(key).is_primary]
+    assert record_on(lender.coordinator)(key)[VALUE] is None
 
 
 def test_only_transaction_log_keeps_the_part_that_its_own_storage_server_refuses(
@@ -135,7 +138,7 @@ def test_only_transaction_log_keeps_the_part_that_its_own_storage_server_refuses
 ) -> None:
     """A server that is nearly full refuses a large write, and takes the next small one."""
     simulation, other, *keys = rack_of_two(has_servers=True)
-    is_first = simulation.nodes[A].engine.table.of_key(journal_of("d1")).is_primary
+    is_first = simulation.nodes[A].coordinator.table.of_key(journal_of("d1")).is_primary
     name, (own, foreign) = (A, keys[::-1]) if is_first else (other, keys)
     server, replies = simulation.nodes[name].server, list[bytes]()
     answer, apply = type(server)._answer, Replica.merge_effects

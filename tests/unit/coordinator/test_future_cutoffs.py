@@ -20,11 +20,11 @@ def test_clock_that_leaps_ahead_makes_no_tombstone_cutoff_in_the_future() -> Non
     node, other = simulation.nodes.values()
     for request in ((b"SET", b"k", b"v"), (b"DEL", b"k")):
         simulation.ask(node.name, Level.DC_QUORUM, *request)
-    collection = node.engine.repair.tombstones
+    collection = node.coordinator.repair.tombstones
     collection.round, collection._next_s = None, 0.0
 
     node.skew_ms = 3_600_000
-    node.turn(node.engine.tick)
+    node.turn(node.coordinator.tick)
 
     assert collection.round is not None
     assert milliseconds(collection.round.cutoff) < other.wall_ms()
@@ -36,7 +36,7 @@ def test_tombstone_cutoff_in_the_future_deletes_no_later_write() -> None:
     simulation.give_disks()
     simulation.start()
     victim = simulation.nodes["d1r2n1"]
-    store = victim.engine.keyspace.store
+    store = victim.coordinator.keyspace.store
     for slot in range(len(store.cutoffs)):
         store.set_cutoff(slot, FUTURE)
     simulation.crash("d1r2n1")

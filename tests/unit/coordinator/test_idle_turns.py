@@ -50,7 +50,7 @@ def test_idle_nodes_send_their_heartbeats_in_time_and_together(monkeypatch):
 
 def test_idle_primary_that_is_cut_off_stops_serving_before_down_after():
     cluster = idle()
-    table = cluster._node("a1").engine.table
+    table = cluster._node("a1").coordinator.table
     assert any([route.is_ready for route in table.routes])
 
     cluster.isolate("a1")

@@ -18,13 +18,13 @@ JOURNAL = journal_of("dc1")
 
 
 def record(cluster: Cluster, name: str, key: bytes) -> Record:
-    return record_on(cluster.simulation.nodes[name].engine)(key)
+    return record_on(cluster.simulation.nodes[name].coordinator)(key)
 
 
 def without_waves(cluster: Cluster, through: str = "") -> Cluster:
     """Let effects stay in the journal, and keys on loan, until somebody asks for them."""
     cluster.client(through)("MSETNX warm up the borrower and its journal")
-    ledger = cluster.simulation.nodes[cluster.borrower].engine.router.loans.borrower.ledger
+    ledger = cluster.simulation.nodes[cluster.borrower].coordinator.router.loans.borrower.ledger
     assert ledger is not None
     ledger._wave_s = inf
     return cluster
@@ -33,8 +33,8 @@ def without_waves(cluster: Cluster, through: str = "") -> Cluster:
 def call(cluster: Cluster, message: Borrow | GiveBack) -> Any:
     """Send the lender a call, as a borrower would."""
     node, answers = cluster.simulation.nodes[cluster.borrower], list[Any]()
-    route = node.engine.table.of_key(message.keys[0])
-    node.turn(lambda: node.engine.router.loans.lender.post.call(route, message, answers.append))
+    route = node.coordinator.table.of_key(message.keys[0])
+    node.turn(lambda: node.coordinator.router.loans.lender.post.call(route, message, answers.append))
     cluster.run_until(lambda: answers)
     return answers[0]
 
@@ -57,7 +57,7 @@ def test_replica_that_has_missed_a_lock_returns_no_old_value_at_a_quorum() -> No
 def test_transaction_coordinator_without_a_majority_neither_answers_nor_replicates() -> None:
     cluster = without_waves(started([2, 2, 2]))
     simulation, borrower = cluster.simulation, cluster.borrower
-    replicas = simulation.nodes[borrower].engine.table.of_key(JOURNAL).local_names
+    replicas = simulation.nodes[borrower].coordinator.table.of_key(JOURNAL).local_names
     key = next(key for key in [b"k%d" % at for at in range(50)] if cluster.primary(key) not in replicas)
     write, read = (["MULTI", f"{name} {key.decode()}", "GET {journal}", "EXEC"] for name in ("INCR", "GET"))
     cluster.client(borrower)(*read)
@@ -77,7 +77,7 @@ def test_key_stays_locked_until_a_majority_has_its_writes() -> None:
     key, client = cluster.keys["$a"], cluster.client(level=QUORUM)
     client(*BOTH)
     replies, lender = client.send("GET $a"), cluster.simulation.nodes[cluster.primary(key)]
-    while key in lender.engine.router.loans.recalls.loans:
+    while key in lender.coordinator.router.loans.recalls.loans:
         copies = [contents(record(cluster, name, key), 0) for name in cluster.names]
         cluster.simulation.run_for(0.00002)
     assert copies.count(b"1") >= 2
@@ -90,20 +90,20 @@ def test_key_stays_locked_until_a_majority_has_its_writes() -> None:
 def test_transaction_log_and_lock_stay_while_the_writes_have_no_majority(cut_off: str) -> None:
     cluster = started([2, 2, 2])
     simulation, borrower = cluster.simulation, cluster.borrower
-    engine = simulation.nodes[borrower].engine
-    near = engine.table.of_key(JOURNAL).local_names
+    coordinator = simulation.nodes[borrower].coordinator
+    near = coordinator.table.of_key(JOURNAL).local_names
     key = next(key for key in [b"k%d" % at for at in range(50)] if cluster.primary(key) not in near)
     write = ["MULTI", f"INCR {key.decode()}", "GET {journal}", "EXEC"]
     cluster.client(borrower)(*write)
-    first, *others = near if cut_off == "borrower" else engine.table.of_key(key).local_names
+    first, *others = near if cut_off == "borrower" else coordinator.table.of_key(key).local_names
     for name in others:
         simulation.network.cut(first, name)
 
     cluster.client(borrower).send(*write)
     simulation.run_for(0.25)
-    assert key in simulation.nodes[cluster.primary(key)].engine.router.loans.recalls.loans
-    assert engine.router.loans.borrower.ledger is not None
-    assert engine.router.loans.borrower.ledger.loans[key].effects
+    assert key in simulation.nodes[cluster.primary(key)].coordinator.router.loans.recalls.loans
+    assert coordinator.router.loans.borrower.ledger is not None
+    assert coordinator.router.loans.borrower.ledger.loans[key].effects
 
 
 @pytest.mark.slow
@@ -111,11 +111,11 @@ def test_write_waiting_for_a_locked_key_never_starts_after_unknown() -> None:
     cluster = without_waves(started([2, 2, 2]))
     simulation, key = cluster.simulation, cluster.keys["$a"]
     lender = simulation.nodes[cluster.primary(key)]
-    replicas = lender.engine.table.of_key(key).local_names
+    replicas = lender.coordinator.table.of_key(key).local_names
     client = cluster.client(next(name for name in cluster.names if name not in replicas))
     client("SET $a 0")
     cluster.client()(*BOTH)
-    ledger = simulation.nodes[cluster.borrower].engine.router.loans.borrower.ledger
+    ledger = simulation.nodes[cluster.borrower].coordinator.router.loans.borrower.ledger
     assert ledger is not None
     ledger.loans[key].is_busy = True  # so the recall waits
 
@@ -135,7 +135,7 @@ def test_replica_confirms_an_unlocked_key_only_to_its_primary() -> None:
     cluster.client()(*BOTH)
     cluster.run_until(lambda: not cluster.has_loans)
 
-    replica = cluster.simulation.nodes[cluster.borrower].engine
+    replica = cluster.simulation.nodes[cluster.borrower].coordinator
     for name, peer in replica.roster.peers.items():
         assert replica.calls.lent_among(peer, [key]) == ([] if name == cluster.primary(key) else [0])
 
@@ -145,7 +145,7 @@ def test_locking_a_key_first_copies_its_value_to_a_majority() -> None:
     key = cluster.keys["$a"]
     cluster.client(level=QUORUM)("SET $a old")
     cluster.simulation.run_for(0.2)  # replicas sync once with a primary that begins to write
-    lender = cluster.simulation.nodes[cluster.primary(key)].engine
+    lender = cluster.simulation.nodes[cluster.primary(key)].coordinator
     lender.store.merge(lender.store.slot_of(key), key, written(lender.keyspace.clock.next(), b"only here"))
 
     call(cluster, Borrow(b"\0", [key], [0]))
@@ -154,12 +154,12 @@ def test_locking_a_key_first_copies_its_value_to_a_majority() -> None:
 
 def test_coordinator_drops_its_lock_table_when_the_term_of_the_transaction_log_ends() -> None:
     cluster = without_waves(started())
-    engine = cluster.simulation.nodes[cluster.borrower].engine
-    ledger = engine.router.loans.borrower.ledger
-    engine.table.of_key(JOURNAL).succession.end_term()
+    coordinator = cluster.simulation.nodes[cluster.borrower].coordinator
+    ledger = coordinator.router.loans.borrower.ledger
+    coordinator.table.of_key(JOURNAL).succession.end_term()
 
     assert cluster.client()(*BOTH) == [1, 1]
-    assert engine.router.loans.borrower.ledger is not ledger
+    assert coordinator.router.loans.borrower.ledger is not ledger
 
 
 @pytest.mark.parametrize(("pause_s", "is_kept"), [(0.7, True), (2.0, False)])
@@ -168,7 +168,7 @@ def test_lock_table_survives_lapsed_leases_unless_another_coordinator_was_accept
 ) -> None:
     cluster = without_waves(started())
     node = cluster.simulation.nodes[cluster.borrower]
-    ledger, route = node.engine.router.loans.borrower.ledger, node.engine.table.of_key(JOURNAL)
+    ledger, route = node.coordinator.router.loans.borrower.ledger, node.coordinator.table.of_key(JOURNAL)
     assert cluster.client()(*BOTH) == [1, 1]
     term = route.succession.term
     node.keep_busy(pause_s)
@@ -176,7 +176,7 @@ def test_lock_table_survives_lapsed_leases_unless_another_coordinator_was_accept
 
     assert cluster.client(level=QUORUM)(*BOTH) == [2, 2]
     assert route.succession.term > term
-    assert (node.engine.router.loans.borrower.ledger is ledger) is is_kept
+    assert (node.coordinator.router.loans.borrower.ledger is ledger) is is_kept
 
 
 def test_new_coordinator_writes_the_transaction_log_before_it_unlocks_a_key() -> None:
@@ -222,7 +222,7 @@ def test_committed_transaction_wins_over_a_late_write_of_a_former_primary() -> N
     )
 
     stamp = record(cluster, other, key)[STAMP] + 1
-    for store in [simulation.nodes[name].engine.store for name in (other, cluster.borrower)]:
+    for store in [simulation.nodes[name].coordinator.store for name in (other, cluster.borrower)]:
         body = ListBody()
         body.apply([b"push", 0, [b"first", b"late"]])
         store.merge(store.slot_of(key), key, with_body(stamp, body))
@@ -236,14 +236,14 @@ def test_eviction_spares_locked_keys_and_internal_records() -> None:
     cluster = started()
     client, lender = cluster.client(), cluster.simulation.nodes[cluster.primary(cluster.keys["$a"])]
     client(*BOTH, "CONFIG SET maxmemory-policy allkeys-random maxmemory 1")
-    lender.turn(lender.engine.eviction.tick)
-    assert any(map(is_hidden, lender.engine.store.hidden.records))
-    assert lender.engine.eviction.evicted == 0
+    lender.turn(lender.coordinator.eviction.tick)
+    assert any(map(is_hidden, lender.coordinator.store.hidden.records))
+    assert lender.coordinator.eviction.evicted == 0
 
 
 def test_transaction_log_and_lock_records_are_deleted_with_the_last_lock() -> None:
     cluster = started()
     cluster.client()(*BOTH)
     assert cluster.has_loans
-    assert not any([node.engine.store.is_numbered for node in cluster.simulation.nodes.values()])
+    assert not any([node.coordinator.store.is_numbered for node in cluster.simulation.nodes.values()])
     cluster.run_until(lambda: not cluster.has_loans)

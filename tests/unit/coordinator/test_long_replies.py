@@ -50,7 +50,7 @@ def test_a_long_lrange_is_sliced_on_every_node(
     script = [b"EVAL_RO", b"return #redis.call('LRANGE', KEYS[1], 0, -1)", b"1", b"k"]
     assert asked(simulation, "d1r1n1", level, script) == [len(ELEMENTS)]
     assert asked(simulation, "d1r1n1", level, [b"MULTI"], whole, [b"EXEC"])[2] == [ELEMENTS]
-    assert [node.engine.load.in_flight for node in simulation.nodes.values()] == [0] * 4
+    assert [node.coordinator.load.in_flight for node in simulation.nodes.values()] == [0] * 4
 
 
 @pytest.mark.slow
@@ -85,4 +85,4 @@ def test_long_xread_is_sliced_whether_or_not_it_may_block(
             asked(simulation, name, level, [b"XDEL", b"k", replies[1]])
         gathered = [b"XREAD", b"STREAMS", *others, b"k", *[b"0"] * len(others), b"0"]
         assert asked(simulation, name, level, gathered) == [[[b"k", entries]]]
-    assert [node.engine.load.in_flight for node in simulation.nodes.values()] == [0] * 4
+    assert [node.coordinator.load.in_flight for node in simulation.nodes.values()] == [0] * 4

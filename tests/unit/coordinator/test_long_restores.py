@@ -65,8 +65,10 @@ def test_long_restore_replaces_any_type_and_is_equal_on_all_replicas(has_core: b
 
         digests = set()
         for node in simulation.nodes.values():
-            store = node.engine.store
-            assert in_order(decode(payload_of(node.engine.keyspace, b"k") or b"")) == in_order(value(kind))
+            store = node.coordinator.store
+            assert in_order(decode(payload_of(node.coordinator.keyspace, b"k") or b"")) == in_order(
+                value(kind)
+            )
             record = store.get(slot := store.slot_of(b"k"), b"k")
             digests.add((digest(record) % (1 << 192), *store.slot_digests([slot])))
             if isinstance(body := record[COUNTS], Cells):
@@ -102,7 +104,7 @@ def test_pending_entries_are_built_in_steps_on_every_node(monkeypatch: pytest.Mo
     assert sent(simulation, "d1r1n1", [b"RESTORE", b"k", b"0", payload]) == [b"OK"]
 
     assert bool(why_missing()) or max(assigned) < 600
-    assert {payload_of(node.engine.keyspace, b"k") for node in simulation.nodes.values()} == {payload}
+    assert {payload_of(node.coordinator.keyspace, b"k") for node in simulation.nodes.values()} == {payload}
 
 
 @pytest.mark.slow
@@ -120,7 +122,7 @@ def test_restore_keeps_its_place_and_outlasts_the_request_timeout(name: str, obs
     simulation.run_for(0.1)
 
     assert replies == [1, b"OK", len(FEW) + 1]
-    assert [node.engine.load.in_flight for node in simulation.nodes.values()] == [0] * 3
+    assert [node.coordinator.load.in_flight for node in simulation.nodes.values()] == [0] * 3
 
 
 def test_long_restore_gets_busykey_if_the_key_was_created_meanwhile(obstacle: list[bool]) -> None:

@@ -63,7 +63,9 @@ def test_key_set_after_a_slow_merge_of_replicated_writes_gets_its_full_ttl(
     node, merge = simulation.nodes[cluster.borrower], Replica.merge_effects
 
     def merge_effects(replica: Replica, *args: Any) -> Any:
-        return (slowly(cluster, merge) if replica is node.engine.roster.replica else merge)(replica, *args)
+        return (slowly(cluster, merge) if replica is node.coordinator.roster.replica else merge)(
+            replica, *args
+        )
 
     monkeypatch.setattr(Replica, "merge_effects", merge_effects)
     node.keep_busy(0.1)  # so it gets both frames in one turn
@@ -76,7 +78,7 @@ def test_key_set_after_a_slow_merge_of_replicated_writes_gets_its_full_ttl(
 
 def test_script_clock_sends_a_heartbeat_immediately_after_a_long_loop_iteration() -> None:
     node = started().simulation.nodes["d1r1n1"]
-    roster = node.engine.roster
+    roster = node.coordinator.roster
     now_s = roster.turn.mono_s + 1.5
 
     node.turn(ScriptClock(roster, mono_s=lambda: now_s).read)

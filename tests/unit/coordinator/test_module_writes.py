@@ -1,4 +1,4 @@
-"""A module's command that writes, on an engine whose server answers when the test lets it.
+"""A module's command that writes, on a coordinator whose server answers when the test lets it.
 
 The server has no module: `X.SET` reaches it as `SET`, and so on.
 """
@@ -17,7 +17,7 @@ from trio_dynomite.commands.module_rows import rows_of
 from trio_dynomite.commands.table import learn, lookup
 from trio_dynomite.data.record import EXPIRES, VALUE, Record
 from trio_dynomite.model import Level
-from trio_dynomite.node.engine_factory import build_engine
+from trio_dynomite.node.coordinator_factory import build_coordinator
 from trio_dynomite.storage.redis.driver import RedisDriver
 from trio_dynomite.storage.redis.library import load_step
 from trio_dynomite.storage.remote.listed import ListedStore
@@ -73,17 +73,20 @@ class Node:
         def make_store(partitioner: Partitioner) -> ListedStore:
             driver = RedisDriver(partitioner.slot)
             store = ListedStore(
-                partitioner.slot, driver=driver, cache_bytes=1 << 20, now_ms=lambda: self.engine.turn.now_ms
+                partitioner.slot,
+                driver=driver,
+                cache_bytes=1 << 20,
+                now_ms=lambda: self.coordinator.turn.now_ms,
             )
             store.connection = wire
             return store
 
         log = lambda event, **facts: None  # noqa: E731
-        self.engine = build_engine(layout([1]), "d1r1n1", EPOCH_MS, log, Random(1), make_store)
-        self.lone = Lone(self.engine)
-        self.store = self.engine.keyspace.store
+        self.coordinator = build_coordinator(layout([1]), "d1r1n1", EPOCH_MS, log, Random(1), make_store)
+        self.lone = Lone(self.coordinator)
+        self.store = self.coordinator.keyspace.store
         assert isinstance(self.store, ListedStore)
-        self.engine.begin(EPOCH_MS, 0.0)
+        self.coordinator.begin(EPOCH_MS, 0.0)
         self.store.begin(lambda: None)
         wire.pump()
         rows = rows_of(
@@ -104,14 +107,14 @@ class Node:
             ]
         )
         self.store.module_commands = frozenset([row.name for row in learn(rows)])
-        serve_at_once(self.engine)
+        serve_at_once(self.coordinator)
         self.lone.turn()
 
     def submit(self, *args: bytes, resp: int = 2, level: Level = Level.DC_QUORUM) -> list[bytes]:
         """What the client is told, as soon as it is."""
         said: list[bytes] = []
         client = Client(level, level, said.append, resp=resp)
-        reply = self.engine.router.submit(lookup(list(args)), list(args), client)
+        reply = self.coordinator.router.submit(lookup(list(args)), list(args), client)
         return said if reply is None else [reply]
 
     def settle(self) -> None:
@@ -138,15 +141,15 @@ def test_module_write_makes_an_ordinary_record(node: Node) -> None:
     assert node.run(b"X.GET", KEY) == b"vw"
     assert node.run(b"X.DEL", KEY) == 1
     assert node.run(b"EXISTS", KEY) == 0
-    assert node.engine.load.in_flight == node.engine.load.waiting_bytes == 0
+    assert node.coordinator.load.in_flight == node.coordinator.load.waiting_bytes == 0
     assert not node.store.cache.locked  # type: ignore[attr-defined]
 
 
 def test_module_write_is_attributed_to_its_client(node: Node) -> None:
     own: list[list[bytes]] = []
-    node.engine.written_keys.listeners.add(lambda keys: None)
-    node.engine.written_keys.on_own = lambda waiter, keys: own.append(keys)
-    node.engine.written_keys.listen()
+    node.coordinator.written_keys.listeners.add(lambda keys: None)
+    node.coordinator.written_keys.on_own = lambda waiter, keys: own.append(keys)
+    node.coordinator.written_keys.listen()
     assert node.run(b"X.SET", KEY, b"v") == b"OK"
     assert own
     assert set(own[-1]) == {KEY}
@@ -172,13 +175,13 @@ def test_a_client_that_got_unknown_gets_no_second_reply(node: Node) -> None:
     said = node.submit(b"X.SET", KEY, b"v")
     node.lone.now_s += 60
     node.lone.turn()
-    node.engine.tick()
+    node.coordinator.tick()
     assert len(said) == 1
     assert said[0].startswith(b"-UNKNOWN")
     node.settle()
     assert len(said) == 1
     assert node.run(b"GET", KEY) == b"v"
-    assert node.engine.load.in_flight == node.engine.load.waiting_bytes == 0
+    assert node.coordinator.load.in_flight == node.coordinator.load.waiting_bytes == 0
 
 
 @pytest.mark.parametrize("is_expired", [False, True], ids=["before the tick", "after the tick"])
@@ -189,7 +192,7 @@ def test_write_that_has_waited_for_the_server_does_not_start_late(node: Node, is
     node.lone.now_s += 60
     node.lone.turn()
     if is_expired:
-        node.engine.tick()
+        node.coordinator.tick()
     node.settle()
     assert [reply.endswith(b"nothing was written\r\n") for reply in said] == [True]
     assert node.run(b"GET", KEY) == b"older"
@@ -198,7 +201,7 @@ def test_write_that_has_waited_for_the_server_does_not_start_late(node: Node, is
 def test_module_write_gets_unknown_if_the_primary_changed_meanwhile(node: Node) -> None:
     node.run(b"GET", KEY)
     said = node.submit(b"X.SET", KEY, b"v")
-    node.engine.table.of_key(KEY).succession.end_term()
+    node.coordinator.table.of_key(KEY).succession.end_term()
     node.settle()
     assert said[0].startswith(b"-UNKNOWN another node may have been primary")
     assert node.record()[VALUE] == b"v"
@@ -231,7 +234,7 @@ def test_module_read_at_quorum_runs_again_if_its_key_changes_meanwhile(node: Nod
     assert node.submit(b"SET", KEY, b"w") == [b"+OK\r\n"]
     node.settle()
     assert said == [b"$1\r\nw\r\n"]
-    assert node.engine.load.in_flight == 0
+    assert node.coordinator.load.in_flight == 0
 
 
 def test_a_module_write_gets_no_reply_when_its_server_is_lost(node: Node) -> None:

@@ -50,7 +50,7 @@ def started() -> Cluster:
     for node in simulation.nodes.values():
         node.start()
     wait_serving(simulation)
-    (route,) = {simulation.nodes["a"].engine.table.of_key(key.encode()) for key in (A, B, C)}
+    (route,) = {simulation.nodes["a"].coordinator.table.of_key(key.encode()) for key in (A, B, C)}
     cluster = Cluster(simulation, route.local_names)
     cluster.write(cluster.names[0], f"MSET {A} 100 {B} 100 {C} 100")
     return cluster
@@ -59,7 +59,7 @@ def started() -> Cluster:
 def balances(cluster: Cluster) -> list[int]:
     """What all nodes read, once no write is in doubt."""
     nodes = [node for node in cluster.simulation.nodes.values() if node.is_up]
-    assert not [node.name for node in nodes if node.engine.unsettled.doubts.open]
+    assert not [node.name for node in nodes if node.coordinator.unsettled.doubts.open]
     (values,) = {tuple(parsed(cluster.ask(node.name, f"MGET {A} {B} {C}"))) for node in nodes}
     return list(map(int, values))
 
@@ -79,7 +79,7 @@ def forget_a_replica(cluster: Cluster) -> None:
     simulation.crash(third)
     simulation.run_for(1.5)
     simulation.nodes[second].turn(
-        lambda: simulation.nodes[second].engine.cluster.members.admission.forget(third)
+        lambda: simulation.nodes[second].coordinator.cluster.members.admission.forget(third)
     )
     del simulation.nodes[third]
 
@@ -104,7 +104,7 @@ def test_write_that_only_a_missing_replica_has_acknowledged_is_not_rolled_back(
     simulation.run_for(4.0)
     change(cluster)
     if "d" in simulation.nodes:  # one voter of three gives it no slots, so the doubt ends in the former ring
-        assert not simulation.nodes[second].engine.own.ring.nodes["d"].tokens
+        assert not simulation.nodes[second].coordinator.own.ring.nodes["d"].tokens
     cluster.heal()
     simulation.run_for(4.0)
     if third in simulation.nodes:
@@ -124,15 +124,15 @@ def test_a_transaction_is_not_kept_in_one_part_of_a_divided_route() -> None:
             verdicts._on_offered(*call)
             simulation.isolate([first, second])
 
-    for engine in (simulation.nodes[second].engine, simulation.nodes["d"].engine):
+    for coordinator in (simulation.nodes[second].coordinator, simulation.nodes["d"].coordinator):
         verdicts = Verdicts(
-            engine.roster,
-            engine.table,
-            engine.unsettled.doubts.terms,
-            engine.unsettled.doubts,
-            engine.unsettled.is_writing,
+            coordinator.roster,
+            coordinator.table,
+            coordinator.unsettled.doubts.terms,
+            coordinator.unsettled.doubts,
+            coordinator.unsettled.is_writing,
         )
-        engine.roster.broadcasts.listen_late(KeepWrites, partial(only_at_second, verdicts))
+        coordinator.roster.broadcasts.listen_late(KeepWrites, partial(only_at_second, verdicts))
     simulation.network.heal()
     simulation.network.cut(first, third)
     simulation.network.cut(third, first)
@@ -153,19 +153,20 @@ def test_writes_at_dc_one_are_spared_in_both_parts_of_a_divided_route() -> None:
     divide_the_successors_rack(cluster)
     simulation.network.cuts -= {(first, "d"), ("d", first)}
     simulation.run_for(4.0)
-    assert node.engine.table.of_key(A.encode()) is not node.engine.table.of_key(B.encode())
+    assert node.coordinator.table.of_key(A.encode()) is not node.coordinator.table.of_key(B.encode())
 
     lost = [part for key in (A, B) for part in (PUT, 0, key.encode(), 1, b"1", 0)]
-    node.turn(lambda: node.engine.unsettled.spare(lost, 0))
-    assert [list(doubt.keys) for doubt in node.engine.unsettled.doubts.open] == [[C.encode()]]
+    node.turn(lambda: node.coordinator.unsettled.spare(lost, 0))
+    assert [list(doubt.keys) for doubt in node.coordinator.unsettled.doubts.open] == [[C.encode()]]
 
 
 def test_a_replaced_primary_does_not_count_again_in_a_new_ring() -> None:
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
-    token, engine = simulation.nodes[first].engine.roster.peers[third].token, simulation.nodes[third].engine
-    effects = engine.replica.records_of([A.encode()])
-    assert engine.receiver.counts(token, effects)
+    token = simulation.nodes[first].coordinator.roster.peers[third].token
+    coordinator = simulation.nodes[third].coordinator
+    effects = coordinator.replica.records_of([A.encode()])
+    assert coordinator.receiver.counts(token, effects)
     simulation.isolate([first])
     simulation.run_for(1.5)
     cluster.write(second, f"SET {A} 95; SET {C} 105")
@@ -174,5 +175,5 @@ def test_a_replaced_primary_does_not_count_again_in_a_new_ring() -> None:
     simulation.isolate([first])
     for _ in range(100):
         simulation.run_for(0.002)
-        assert not engine.receiver.counts(token, effects)
-    assert "d" in engine.table.ring.nodes
+        assert not coordinator.receiver.counts(token, effects)
+    assert "d" in coordinator.table.ring.nodes

@@ -24,9 +24,11 @@ def with_keys(nodes="a1 b1 c1", settings=None):
 
 
 def settle(cluster):
-    engines = [cluster._node(node).engine for node in cluster.running]
+    coordinators = [cluster._node(node).coordinator for node in cluster.running]
     cluster.wait(1)
-    cluster.wait_until(lambda: all([not one.moves.is_busy and one.repair.handoff.is_done for one in engines]))
+    cluster.wait_until(
+        lambda: all([not one.moves.is_busy and one.repair.handoff.is_done for one in coordinators])
+    )
 
 
 def join(cluster, name, **table):
@@ -47,7 +49,7 @@ def planned():
 
 
 def map_of(cluster, node="b1"):
-    return cluster._node(node).engine.moves.proposals.base()
+    return cluster._node(node).coordinator.moves.proposals.base()
 
 
 def held(cluster, node):
@@ -60,11 +62,13 @@ def held(cluster, node):
 def test_rack_switches_only_when_the_joining_node_has_written_a_snapshot():
     cluster, wanted = with_keys("a1"), []
     learner = join(cluster, "a2")
-    learner.engine.cluster.unsaved.save = wanted.append
+    learner.coordinator.cluster.unsaved.save = wanted.append
 
     cluster.wait_until(lambda: wanted)
     learner.turn(lambda: wanted.pop()("the disk is full"))
-    cluster.wait_until(lambda: "the disk is full" in cluster._node("a1").engine.moves.obstacle and wanted)
+    cluster.wait_until(
+        lambda: "the disk is full" in cluster._node("a1").coordinator.moves.obstacle and wanted
+    )
     assert held(cluster, "a1") == len(KEYS)
 
     learner.turn(lambda: wanted.pop()(None))
@@ -77,7 +81,7 @@ def test_rack_switches_only_when_the_joining_node_has_written_a_snapshot():
 def test_a_former_owner_waits_for_the_snapshot_of_a_node_with_tokens():
     cluster, wanted = with_keys("a1", {"nodes.a1.tokens": (20,)}), []
     taker = join(cluster, "a2", tokens=(50,))
-    taker.engine.cluster.unsaved.save = wanted.append
+    taker.coordinator.cluster.unsaved.save = wanted.append
 
     for failure in (None, "the disk is full", None):  # the first is made before it owns the keys
         cluster.wait_until(lambda: wanted)
@@ -103,7 +107,7 @@ def test_deleted_keys_stay_deleted_if_a_node_is_added_again_during_its_handoff()
     cluster.wait_until(lambda: not held(cluster, "a1"))
 
     cluster.start("a2")
-    store = node.engine.store
+    store = node.coordinator.store
     slots = {store.slot_of(key.encode()) for key in cluster.stored_keys("a2")}
     while not any([store.cutoffs[slot] for slot in slots]):
         cluster.wait(0.001)
@@ -126,7 +130,7 @@ def test_a_cancelled_replacement_begins_again_if_the_command_is_repeated():
     cluster.kill("a2")
 
     cluster.start("a2")
-    node.engine.moves.must_ask = True
+    node.coordinator.moves.must_ask = True
     cluster.wait(3)
     settle(cluster)
 
@@ -136,7 +140,7 @@ def test_a_cancelled_replacement_begins_again_if_the_command_is_repeated():
 def test_gossip_of_another_rack_takes_no_share_away():
     cluster = planned()
     cluster_map, node = map_of(cluster), cluster._node("a1")
-    members = node.engine.cluster.members
+    members = node.coordinator.cluster.members
     cluster.kill("c1")
     moved = evolve(
         members.table.known["c1"], rack="other", incarnation=members.table.known["c1"].incarnation + 1
@@ -146,11 +150,11 @@ def test_gossip_of_another_rack_takes_no_share_away():
     cluster.wait(5)
 
     assert map_of(cluster) == cluster_map
-    assert node.engine.own.ring.nodes["c1"].rack == "c"
+    assert node.coordinator.own.ring.nodes["c1"].rack == "c"
 
 
 def test_a_stored_map_rules_out_another_rack():
-    members = planned()._node("c1").engine.cluster.members
+    members = planned()._node("c1").coordinator.cluster.members
     assert not members.stored.last_ring.why_not_listed()
 
     members.table.known["c1"] = evolve(members.table.own, rack="other")
@@ -159,7 +163,7 @@ def test_a_stored_map_rules_out_another_rack():
 
 
 def test_a_file_without_seeds_must_list_the_nodes_of_the_stored_map():
-    members = planned()._node("c1").engine.cluster.members
+    members = planned()._node("c1").coordinator.cluster.members
     members.table.has_seeds, members.table.listed = (
         False,
         {name: one.node for name, one in members.table.known.items()},
@@ -178,11 +182,11 @@ def test_pipelines_keep_their_order_if_their_node_hears_of_new_primaries_only_wh
     cluster = SimCluster.started(seeds="a1 b1", settings={"cluster.primaries": "one rack"}, seed=0)
     settle(cluster)
     late, sent, held_back = cluster._node("c1"), [], []
-    members = late.engine.cluster.members
+    members = late.coordinator.cluster.members
     adopt, members.table.adopt = members.table.adopt, held_back.append
     change(cluster, primaries="spread")
     cluster.wait(0.2)
-    assert [len(cluster._node(node).engine.table.routes) for node in ("a1", "c1")] == [3, 1]
+    assert [len(cluster._node(node).coordinator.table.routes) for node in ("a1", "c1")] == [3, 1]
 
     for at in range(18):
         script = "redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])"
@@ -205,19 +209,19 @@ def test_successor_of_a_forgotten_node_is_no_primary_while_it_copies(nodes, monk
     heir, start = cluster._node("a1"), Sync.start
 
     def slowly(sync):
-        if sync.roster.own.has_all_data or sync.roster is not heir.engine.roster:
+        if sync.roster.own.has_all_data or sync.roster is not heir.coordinator.roster:
             start(sync)
         else:
             cluster.after(4.0, partial(heir.turn, partial(start, sync)))
 
     monkeypatch.setattr(Sync, "start", slowly)
-    heir.turn(lambda: heir.engine.cluster.members.admission.forget("a2"))
+    heir.turn(lambda: heir.coordinator.cluster.members.admission.forget("a2"))
     cluster.wait(0.3)
 
     for node, key in zip(cycle(["a1", "b1"]), KEYS[:20]):
         assert cluster.ask(node, f"APPEND {key} v") == 101
-    assert not heir.engine.own.has_all_data
-    cluster.wait_until(lambda: any([route.is_ready for route in heir.engine.table.routes]))
+    assert not heir.coordinator.own.has_all_data
+    cluster.wait_until(lambda: any([route.is_ready for route in heir.coordinator.table.routes]))
     assert set(cluster.ask_each("a1", [f"STRLEN {key}" for key in KEYS[:20]], "DC_ONE")) == {101}
 
 
@@ -227,10 +231,10 @@ def test_successor_of_a_forgotten_node_stays_primary_if_quorums_need_it():
     cluster.wait(3)
     heir = cluster._node("a1")
 
-    heir.turn(lambda: heir.engine.cluster.members.admission.forget("a2"))
-    heir.turn(heir.engine.tick)
+    heir.turn(lambda: heir.coordinator.cluster.members.admission.forget("a2"))
+    heir.turn(heir.coordinator.tick)
 
-    assert (heir.engine.own.data.has_unlearned, heir.engine.own.is_copying) == (True, False)
+    assert (heir.coordinator.own.data.has_unlearned, heir.coordinator.own.is_copying) == (True, False)
 
 
 def test_joining_node_never_reports_uncopied_slots_when_it_becomes_their_owner(monkeypatch):

@@ -12,7 +12,7 @@ QUORUM = Level.DC_QUORUM
 
 
 def primary_of(cluster: Simulation, key: bytes) -> str:
-    return next(name for name, node in cluster.nodes.items() if node.engine.table.of_key(key).is_primary)
+    return next(name for name, node in cluster.nodes.items() if node.coordinator.table.of_key(key).is_primary)
 
 
 def key_led_by(cluster: Simulation, name: str, *others: bytes) -> bytes:

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 def test_wait_command_ends_on_all_nodes_when_its_client_disconnects() -> None:
     simulation = Simulation(layout([1, 1, 1]), 1)
     simulation.start()
-    parkings = [node.engine.parking for node in simulation.nodes.values()]
+    parkings = [node.coordinator.parking for node in simulation.nodes.values()]
     connection = Connection.open(simulation.nodes["d1r1n1"], Level.DC_ONE)
     connection.send([[b"WAIT", b"9", b"0"]], [lambda reply: None])
     simulation.run_for(0.1)

@@ -34,13 +34,15 @@ def test_primary_refuses_a_forwarded_group_with_a_read_until_it_may_serve_reads(
     simulation = Simulation(layout([1, 1, 1], [1]), 1)
     simulation.start()
     node, answer, told = simulation.nodes["d1r1n1"], Answer(), []
-    table = node.engine.table
+    table = node.coordinator.table
     key = next(b"k%d" % number for number in range(1000) if table.locate(b"k%d" % number).is_ready)
     table.locate(key).serves = serves
 
     node.turn(
         lambda: told.append(
-            node.engine.serving.run_together(cast(Any, answer), TERMS, [[b"SET", key, b"v"], [b"GET", key]])
+            node.coordinator.serving.run_together(
+                cast(Any, answer), TERMS, [[b"SET", key, b"v"], [b"GET", key]]
+            )
         )
     )
 

@@ -23,7 +23,7 @@ def cluster() -> Simulation:
 
 def newer(cluster: Simulation, key: bytes, value: bytes) -> Record:
     """The record that a later SET of `key` would make."""
-    store = next(iter(cluster.nodes.values())).engine.keyspace.store
+    store = next(iter(cluster.nodes.values())).coordinator.keyspace.store
     return (store.get(store.slot_of(key), key)[0] + 1, value, 0, 0, None)
 
 
@@ -37,14 +37,14 @@ def test_quorum_read_includes_a_write_that_arrives_in_the_same_loop_iteration(
     record = newer(cluster, b"k", b"new")
     for name, node in cluster.nodes.items():
         if name != reader:
-            node.engine.keyspace.store.merge(node.engine.keyspace.store.slot_of(b"k"), b"k", record)
+            node.coordinator.keyspace.store.merge(node.coordinator.keyspace.store.slot_of(b"k"), b"k", record)
     answers: list[bytes] = []
     node, client = cluster.nodes[reader], Client(QUORUM, QUORUM, answers.append)
 
     def turn() -> None:
         args = [b"GET", b"k"]
-        assert node.engine.router.submit(lookup(args), args, client) is None
-        store = node.engine.keyspace.store
+        assert node.coordinator.router.submit(lookup(args), args, client) is None
+        store = node.coordinator.keyspace.store
         store.merge(store.slot_of(b"k"), b"k", record)
 
     node.turn(turn)
@@ -60,19 +60,20 @@ def test_write_that_changed_nothing_outlasts_a_new_ring_unless_its_primary_was_r
     cluster.ask("d1r1n1", QUORUM, b"SET", b"k", b"old")
     cluster.run_for(0.5)
     primary, *others = sorted(
-        cluster.nodes.values(), key=lambda one: not one.engine.table.of_key(b"k").is_ready
+        cluster.nodes.values(), key=lambda one: not one.coordinator.table.of_key(b"k").is_ready
     )
     answers: list[bytes] = []
     for node in others if is_replaced else ():
-        node.engine.own.view_number += 1
-        node.engine.table.of_key(b"k").succession.fence(node.engine.own.view_number)
+        node.coordinator.own.view_number += 1
+        node.coordinator.table.of_key(b"k").succession.fence(node.coordinator.own.view_number)
 
     def turn() -> None:
         args = [b"SET", b"k", b"own", b"NX", b"GET"]
         assert (
-            primary.engine.router.submit(lookup(args), args, Client(QUORUM, QUORUM, answers.append)) is None
+            primary.coordinator.router.submit(lookup(args), args, Client(QUORUM, QUORUM, answers.append))
+            is None
         )
-        route = primary.engine.table.of_key(b"k")
+        route = primary.coordinator.table.of_key(b"k")
         for peer in route.copies:
             peer.has_same_ring = False
             peer.link.forget_digests()

@@ -8,10 +8,10 @@ from attrs import define, field
 from tests.serving import serve_at_once
 from tests.unit.cluster.peer_subject import open_link
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.routing.levels import UNREACHABLE, VERIFIED
 from trio_dynomite.model import Level, NodeState
-from trio_dynomite.node.engine_factory import build_engine
+from trio_dynomite.node.coordinator_factory import build_coordinator
 from trio_dynomite.protocol.messages import Accepts, Report
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import EPOCH_MS
@@ -36,38 +36,40 @@ class Silence:
 class Cluster:
     """The first node of a cluster of three racks, which are all up at first."""
 
-    engine: Engine = field(init=False)
+    coordinator: Coordinator = field(init=False)
     racks: tuple[list[int], ...] = ([1, 1, 1],)
 
     def __attrs_post_init__(self) -> None:
-        self.engine = build_engine(layout(*self.racks), ME, EPOCH_MS, lambda event, **facts: None, Random(1))
-        self.engine.begin(EPOCH_MS, 100.0)
-        serve_at_once(self.engine)
-        for name in self.engine.roster.peers:
+        self.coordinator = build_coordinator(
+            layout(*self.racks), ME, EPOCH_MS, lambda event, **facts: None, Random(1)
+        )
+        self.coordinator.begin(EPOCH_MS, 100.0)
+        serve_at_once(self.coordinator)
+        for name in self.coordinator.roster.peers:
             self.up(name)
         self.agree()
 
     def peer(self, name: str) -> Peer:
-        return self.engine.roster.peers[name]
+        return self.coordinator.roster.peers[name]
 
     def up(self, name: str, state: NodeState = NodeState.NORMAL) -> None:
         peer = self.peer(name)
         peer.liveness, peer.state = Liveness.UP, state
-        peer.link = open_link(self.engine, peer, Silence())
-        self.engine.failover.routes_changed()
+        peer.link = open_link(self.coordinator, peer, Silence())
+        self.coordinator.failover.routes_changed()
 
     def away(self, name: str, liveness: Liveness) -> None:
         peer = self.peer(name)
         peer.liveness, peer.link = liveness, None
-        self.engine.failover.routes_changed()
+        self.coordinator.failover.routes_changed()
 
     def agree(self, *names: str) -> None:
         """These peers' word is fresh, and they agree with all that we think."""
-        for name in names or self.engine.roster.peers:
+        for name in names or self.coordinator.roster.peers:
             peer = self.peer(name)
-            peer.synced, peer.grants_lease, peer.leased_s = True, True, self.engine.turn.mono_s
-            peer.agreed = frozenset(range(len(self.engine.table.routes)))
-        self.engine.failover.synced()
+            peer.synced, peer.grants_lease, peer.leased_s = True, True, self.coordinator.turn.mono_s
+            peer.agreed = frozenset(range(len(self.coordinator.table.routes)))
+        self.coordinator.failover.synced()
 
 
 @pytest.fixture
@@ -76,16 +78,16 @@ def cluster() -> Cluster:
 
 
 def test_every_rack_is_primary_for_its_share(cluster: Cluster) -> None:
-    leaders = {route.placement.all[0] for route in cluster.engine.table.routes}
+    leaders = {route.placement.all[0] for route in cluster.coordinator.table.routes}
 
     assert leaders == {ME, SECOND, THIRD}
-    for route in cluster.engine.table.routes:
+    for route in cluster.coordinator.table.routes:
         first = route.placement.all[0]
         assert (route.is_primary, route.primary_name) == (first == ME, "" if first == ME else first)
 
 
 def test_disconnected_primary_is_not_replaced_before_it_is_down(cluster: Cluster) -> None:
-    route = next(route for route in cluster.engine.table.routes if route.placement.all[0] == SECOND)
+    route = next(route for route in cluster.coordinator.table.routes if route.placement.all[0] == SECOND)
     cluster.away(SECOND, Liveness.LIMBO)
 
     assert route.primary is cluster.peer(SECOND)
@@ -93,7 +95,7 @@ def test_disconnected_primary_is_not_replaced_before_it_is_down(cluster: Cluster
 
 
 def test_next_replica_replaces_a_down_primary(cluster: Cluster) -> None:
-    for route in cluster.engine.table.routes:
+    for route in cluster.coordinator.table.routes:
         first, second = route.placement.all[:2]
         if first == ME:
             continue
@@ -108,27 +110,27 @@ def test_next_replica_replaces_a_down_primary(cluster: Cluster) -> None:
 def test_only_normal_nodes_are_primary_or_serve(cluster: Cluster, state: NodeState) -> None:
     cluster.up(SECOND, state)
 
-    for route in cluster.engine.table.routes:
+    for route in cluster.coordinator.table.routes:
         assert route.primary_name != SECOND
         assert cluster.peer(SECOND) not in route.readers()
         assert cluster.peer(SECOND) in route.copies
 
 
 def test_node_in_standby_is_no_primary_and_serves_no_reads(cluster: Cluster) -> None:
-    cluster.engine.failover.set_state(NodeState.STANDBY)
+    cluster.coordinator.failover.set_state(NodeState.STANDBY)
 
     assert not any(
-        route.is_primary or route.serves or route.is_ready for route in cluster.engine.table.routes
+        route.is_primary or route.serves or route.is_ready for route in cluster.coordinator.table.routes
     )
 
 
 def test_a_primary_is_ready_once_a_majority_agrees(cluster: Cluster) -> None:
     cluster.away(THIRD, Liveness.DOWN)
     cluster.up(THIRD)
-    led = [route for route in cluster.engine.table.routes if route.is_primary]
-    for peer in cluster.engine.roster.peers.values():
+    led = [route for route in cluster.coordinator.table.routes if route.is_primary]
+    for peer in cluster.coordinator.roster.peers.values():
         peer.unsync()
-    cluster.engine.failover.synced()
+    cluster.coordinator.failover.synced()
     assert not any(route.is_ready for route in led)
     cluster.agree(SECOND)
 
@@ -136,34 +138,34 @@ def test_a_primary_is_ready_once_a_majority_agrees(cluster: Cluster) -> None:
 
 
 def test_a_primary_whose_replicas_disagree_is_not_ready(cluster: Cluster) -> None:
-    for peer in cluster.engine.roster.peers.values():
+    for peer in cluster.coordinator.roster.peers.values():
         peer.agreed = frozenset()
-    cluster.engine.failover.synced()
+    cluster.coordinator.failover.synced()
 
-    assert not any(route.is_ready for route in cluster.engine.table.routes)
+    assert not any(route.is_ready for route in cluster.coordinator.table.routes)
 
 
 def report_view(cluster: Cluster, view_number: int, accepts: Accepts) -> None:
     """All peers, which were read in their view 5, report another one."""
-    engine = cluster.engine
-    for peer in engine.roster.peers.values():
-        peer.token, peer.ring_digest = 5, engine.own.ring.digest
+    coordinator = cluster.coordinator
+    for peer in coordinator.roster.peers.values():
+        peer.token, peer.ring_digest = 5, coordinator.own.ring.digest
         report = Report(NodeState.NORMAL, EPOCH_MS, view_number, peer.ring_digest, has_all_data=True)
-        engine.cluster.heartbeats.hear(peer, report, accepts)
+        coordinator.cluster.heartbeats.hear(peer, report, accepts)
 
 
 @pytest.mark.parametrize(("since", "is_ready"), [(4, True), (5, True), (7, False), (None, False)])
 def test_primary_stays_ready_only_if_replicas_have_accepted_it_ever_since_the_sync(
     cluster: Cluster, since: int | None, is_ready: bool
 ) -> None:
-    (route,) = [route for route in cluster.engine.table.routes if route.is_primary]
+    (route,) = [route for route in cluster.coordinator.table.routes if route.is_primary]
     report_view(cluster, 7, () if since is None else ((route.number, since),))
 
     assert route.is_ready is is_ready
 
 
 def test_agreement_that_has_outlasted_one_view_ends_with_a_later_one_for_good(cluster: Cluster) -> None:
-    (route,) = [route for route in cluster.engine.table.routes if route.is_primary]
+    (route,) = [route for route in cluster.coordinator.table.routes if route.is_primary]
     report_view(cluster, 6, ((route.number, 5),))
     report_view(cluster, 7, ())
     report_view(cluster, 6, ((route.number, 5),))  # late, on the other connection
@@ -173,28 +175,28 @@ def test_agreement_that_has_outlasted_one_view_ends_with_a_later_one_for_good(cl
 
 def test_new_primary_waits_for_a_sync_only_on_the_routes_that_it_takes_over(cluster: Cluster) -> None:
     cluster.away(THIRD, Liveness.DOWN)
-    led = [route for route in cluster.engine.table.routes if route.is_primary]
+    led = [route for route in cluster.coordinator.table.routes if route.is_primary]
 
     assert {route.placement.all[0]: route.is_ready for route in led} == {ME: True, THIRD: False}
 
 
 def test_replica_names_the_view_since_which_it_accepts_a_primary_again(cluster: Cluster) -> None:
-    engine = cluster.engine
-    ((number, _),) = engine.failover.accepts(cluster.peer(THIRD))
-    of_second = engine.failover.accepts(cluster.peer(SECOND))
+    coordinator = cluster.coordinator
+    ((number, _),) = coordinator.failover.accepts(cluster.peer(THIRD))
+    of_second = coordinator.failover.accepts(cluster.peer(SECOND))
     cluster.away(THIRD, Liveness.DOWN)
-    assert not engine.failover.accepts(cluster.peer(THIRD))
+    assert not coordinator.failover.accepts(cluster.peer(THIRD))
     cluster.up(THIRD)
 
-    assert engine.failover.accepts(cluster.peer(THIRD)) == ((number, engine.own.view_number),)
-    assert engine.failover.accepts(cluster.peer(SECOND)) == of_second
+    assert coordinator.failover.accepts(cluster.peer(THIRD)) == ((number, coordinator.own.view_number),)
+    assert coordinator.failover.accepts(cluster.peer(SECOND)) == of_second
 
 
 def test_node_whose_peers_are_down_serves_only_dc_one(cluster: Cluster) -> None:
     cluster.away(SECOND, Liveness.DOWN)
     cluster.away(THIRD, Liveness.DOWN)
 
-    for route in cluster.engine.table.routes:
+    for route in cluster.coordinator.table.routes:
         assert route.is_ready
         assert route.acks == [0, UNREACHABLE, UNREACHABLE, UNREACHABLE]
         assert route.write_shortfall[Level.DC_ONE] is None
@@ -210,33 +212,35 @@ def test_write_waits_for_the_replicas_of_its_level(
     for name in lost:
         cluster.away(name, Liveness.DOWN)
 
-    assert all(route.acks == [0, 1, VERIFIED, VERIFIED] for route in cluster.engine.table.routes)
+    assert all(route.acks == [0, 1, VERIFIED, VERIFIED] for route in cluster.coordinator.table.routes)
 
 
 def test_syncing_replica_counts_for_writes_and_not_for_reads(cluster: Cluster) -> None:
     cluster.away(SECOND, Liveness.DOWN)
     cluster.up(THIRD, NodeState.JOINING)
 
-    for route in cluster.engine.table.routes:
+    for route in cluster.coordinator.table.routes:
         assert route.write_shortfall[Level.DC_QUORUM] is None
         assert route.read_shortfall[Level.DC_QUORUM] is not None
 
 
 def test_view_number_grows_only_with_a_change_of_primary(cluster: Cluster) -> None:
-    before = cluster.engine.own.view_number
-    cluster.engine.failover.routes_changed()
+    before = cluster.coordinator.own.view_number
+    cluster.coordinator.failover.routes_changed()
     cluster.away(SECOND, Liveness.LIMBO)
-    assert cluster.engine.own.view_number == before
+    assert cluster.coordinator.own.view_number == before
     cluster.away(SECOND, Liveness.DOWN)
 
-    assert cluster.engine.own.view_number == before + 1
-    assert not any(peer.synced for peer in cluster.engine.roster.peers.values()), "all have to agree anew"
+    assert cluster.coordinator.own.view_number == before + 1
+    assert not any(peer.synced for peer in cluster.coordinator.roster.peers.values()), (
+        "all have to agree anew"
+    )
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("key", [b"k", b"", b"{tag}k", b"k{tag}", b"{}k", b"{", b"\xff" * 50])
 def test_locating_a_key_gives_the_keyspace_its_slot(cluster: Cluster, key: bytes) -> None:
-    table, keyspace = cluster.engine.table, cluster.engine.keyspace
+    table, keyspace = cluster.coordinator.table, cluster.coordinator.keyspace
 
     assert table.locate(key) is table.of_key(key) is table.of_position(redis_slot(key))
     assert (keyspace.key, keyspace.slot) == (key, redis_slot(key))
@@ -245,13 +249,13 @@ def test_locating_a_key_gives_the_keyspace_its_slot(cluster: Cluster, key: bytes
 def test_remote_datacenter_has_its_own_primary_order() -> None:
     cluster = Cluster(racks=([1, 1], [1, 1, 1]))
     cluster.agree()
-    for route in cluster.engine.table.routes:
+    for route in cluster.coordinator.table.routes:
         assert route.primary_name in ("", "d1r2n1")
         assert len(route.remote["dc2"]) == 3
         assert len(list(route.everywhere())) == 4
     for name in ("d2r1n1", "d2r2n1"):
         cluster.away(name, Liveness.DOWN)
 
-    for route in cluster.engine.table.routes:
+    for route in cluster.coordinator.table.routes:
         assert route.write_shortfall[: Level.DC_EACH_SAFE_QUORUM] == [None] * 3
         assert route.write_shortfall[Level.DC_EACH_SAFE_QUORUM] is not None

@@ -118,7 +118,7 @@ def test_cursor_of_the_released_version_resumes_in_place(partitioner: str) -> No
 
 def released_place(lone: Lone, key: bytes) -> int:
     """The cursor at which version 0.1 found a key."""
-    partitioner, hashed = lone.engine.table.ring.partitioner, xxhash.xxh3_64_intdigest(key)
+    partitioner, hashed = lone.coordinator.table.ring.partitioner, xxhash.xxh3_64_intdigest(key)
     bits = 48 if partitioner.ring_size == SLOTS else 30
     return partitioner.position(key) << bits | hashed & ((1 << bits) - 1)
 

@@ -101,7 +101,7 @@ def test_scan_call_that_would_take_long_returns_its_cursor_and_no_keys(
 ) -> None:
     monkeypatch.setattr(scanner, "_PATIENCE_S", 0.01)
     lone = write(lone_node(), KEYS)
-    cursor = b"%d" % (lone.engine.store.slot_of(KEYS[0]) << PLACE_BITS - FINE_BITS)
+    cursor = b"%d" % (lone.coordinator.store.slot_of(KEYS[0]) << PLACE_BITS - FINE_BITS)
 
     assert lone.ask(b"SCAN", cursor) == [cursor, []]
     assert found(lone, b"COUNT", b"500") == sorted(KEYS)
@@ -112,13 +112,15 @@ def test_scan_in_a_script_advances_despite_the_cached_keys_of_another_scan(
 ) -> None:
     monkeypatch.setattr(scanner, "_PATIENCE_S", 0.0)
     lone = write(lone_node(), KEYS)
-    slot = lone.engine.store.slot_of(KEYS[0])
+    slot = lone.coordinator.store.slot_of(KEYS[0])
     start, middle = slot << PLACE_BITS, (2 * slot + 1) << PLACE_BITS - 1
     for _ in range(2):
         assert lone.ask(b"SCAN", b"%d" % (start >> FINE_BITS))[1] == []
         lone.turn()
 
-    page = lone.engine.walker.surveyor.scanner(Scan(slot, slot, Level.DC_ONE, middle, 10, None, None)).page()
+    page = lone.coordinator.walker.surveyor.scanner(
+        Scan(slot, slot, Level.DC_ONE, middle, 10, None, None)
+    ).page()
 
     assert page is not None
     assert page.cursor is not None
@@ -128,7 +130,7 @@ def test_scan_in_a_script_advances_despite_the_cached_keys_of_another_scan(
 def test_slow_scan_of_slot_0_does_not_end_early_with_cursor_0(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(scanner, "_PATIENCE_S", 0.0)
     lone, keys = lone_node(), [b"{06S}%d" % number for number in range(5 * STEP)]
-    assert lone.engine.store.slot_of(keys[0]) == 0
+    assert lone.coordinator.store.slot_of(keys[0]) == 0
 
     assert found(write(lone, keys)) == sorted(keys)
 
@@ -136,14 +138,14 @@ def test_slow_scan_of_slot_0_does_not_end_early_with_cursor_0(monkeypatch: pytes
 def test_abandoned_scan_stops_tracking_writes_after_a_minute() -> None:
     lone = write(lone_node(), KEYS[:100])
     lone.ask(b"SCAN", b"0")
-    assert lone.engine.store.written is not None
+    assert lone.coordinator.store.written is not None
 
     lone.now_s += 60
     lone.turn()
-    lone.engine.tick()
+    lone.coordinator.tick()
     lone.turn()
 
-    assert lone.engine.store.written is None
+    assert lone.coordinator.store.written is None
 
 
 @pytest.mark.parametrize("partitioner", PARTITIONERS)

@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 
 from trio_dynomite.commands.table import lookup
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.multi_key.atomic import submit_transaction, versions
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
 from trio_dynomite.coordinator.routing.routes import Route
@@ -31,7 +31,7 @@ def cluster(request: pytest.FixtureRequest) -> Simulation:
 
 def apart(cluster: Simulation, count: int) -> list[bytes]:
     """Keys of as many routes as there are, over and over."""
-    table = next(iter(cluster.nodes.values())).engine.table
+    table = next(iter(cluster.nodes.values())).coordinator.table
     keys: dict[int, bytes] = {}
     for number in range(1000):
         keys.setdefault(table.of_key(b"k%d" % number).number, b"k%d" % number)
@@ -72,14 +72,14 @@ def test_client_reads_the_result_that_it_has_stored(cluster: Simulation) -> None
     cluster.run_for(0.2)
     found = []
     for name in names * 10:
-        engine = cluster.nodes[name].engine
+        coordinator = cluster.nodes[name].coordinator
         targets = [b"t1", b"t2", b"t3", b"t4", b"t5"]
-        for target in [key for key in targets if engine.table.of_key(key).is_replica]:
+        for target in [key for key in targets if coordinator.table.of_key(key).is_replica]:
             for args in ([b"SUNIONSTORE", target, first, second], [b"SDIFFSTORE", target, second, first]):
 
-                def look(reply: bytes, engine: Engine = engine, key: bytes = target) -> None:
+                def look(reply: bytes, coordinator: Coordinator = coordinator, key: bytes = target) -> None:
                     found.append(
-                        (reply, engine.executor.execute(lookup([b"SCARD", key]), [b"SCARD", key], 2))
+                        (reply, coordinator.executor.execute(lookup([b"SCARD", key]), [b"SCARD", key], 2))
                     )
 
                 before = len(found)
@@ -129,7 +129,9 @@ def test_in_a_transaction_sort_reads_the_weights_of_any_primary(cluster: Simulat
         commands = [(lookup(list(args)), list(args))]
         first = sorted(cluster.nodes)[0]
         return in_turn(
-            cluster, first, lambda node, client: submit_transaction(node.engine.router, commands, [], client)
+            cluster,
+            first,
+            lambda node, client: submit_transaction(node.coordinator.router, commands, [], client),
         )
 
     first = sorted(cluster.nodes)[0]
@@ -162,13 +164,13 @@ def test_fetched_keys_of_peers_are_not_stored(cluster: Simulation) -> None:
     names = sorted(cluster.nodes)
     cluster.ask(names[0], QUORUM, b"SADD", first, b"a")
     cluster.run_for(0.2)
-    sums = {name: list(node.engine.keyspace.store.sums) for name, node in cluster.nodes.items()}
-    sizes = {name: sum(map(len, n.engine.keyspace.store.records)) for name, n in cluster.nodes.items()}
+    sums = {name: list(node.coordinator.keyspace.store.sums) for name, node in cluster.nodes.items()}
+    sizes = {name: sum(map(len, n.coordinator.keyspace.store.records)) for name, n in cluster.nodes.items()}
     for name in names:
         assert cluster.ask(name, ONE, b"SUNION", first, second) == b"*1\r\n$1\r\na\r\n"
-    assert {name: list(node.engine.keyspace.store.sums) for name, node in cluster.nodes.items()} == sums
+    assert {name: list(node.coordinator.keyspace.store.sums) for name, node in cluster.nodes.items()} == sums
     assert {
-        name: sum(map(len, n.engine.keyspace.store.records)) for name, n in cluster.nodes.items()
+        name: sum(map(len, n.coordinator.keyspace.store.records)) for name, n in cluster.nodes.items()
     } == sizes
 
 
@@ -200,7 +202,7 @@ def test_transaction_runs_only_while_its_watched_key_is_unchanged(cluster: Simul
                 cluster,
                 name,
                 lambda node, client: submit_transaction(
-                    node.engine.router, commands, [(first, seen)], client
+                    node.coordinator.router, commands, [(first, seen)], client
                 ),
             )
 
@@ -211,7 +213,7 @@ def test_transaction_runs_only_while_its_watched_key_is_unchanged(cluster: Simul
 
 def version_of(cluster: Simulation, name: str, key: bytes) -> int:
     """The half of an absent key's version that does not depend on the time."""
-    reply = in_turn(cluster, name, lambda node, client: versions(node.engine.router, [key], client))
+    reply = in_turn(cluster, name, lambda node, client: versions(node.coordinator.router, [key], client))
     return int(reply.removeprefix(b"*1\r\n:")) % (1 << 32)
 
 
@@ -235,7 +237,7 @@ def test_misrouted_request_of_a_peer_is_returned_without_running() -> None:
     simulation = Simulation(layout([3, 3, 3]), 1)
     simulation.start()
     node = simulation.nodes["d1r1n1"]
-    table = node.engine.table
+    table = node.coordinator.table
     elsewhere: dict[Route, bytes] = {}
     for number in range(200):
         route = table.of_key(b"k%d" % number)
@@ -245,5 +247,5 @@ def test_misrouted_request_of_a_peer_is_returned_without_running() -> None:
     for args in ([b"MGET", *keys], [b"MSET", keys[0], b"v", keys[1], b"v"], [b"DEL", *keys]):
         answers: list[bytes | None] = []
         request = Request(lookup(args), args, ONE, ONE, 2, None, ReplyTo(answers.append))
-        node.turn(partial(node.engine.router.submit, request.row, args, request))
+        node.turn(partial(node.coordinator.router.submit, request.row, args, request))
         assert answers == [None], args

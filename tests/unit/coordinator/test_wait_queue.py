@@ -22,13 +22,13 @@ def cluster() -> Iterator[Simulation]:
     yield simulation
     simulation.run_for(3)
     for node in simulation.nodes.values():
-        assert not node.engine.blocking.room.queues
-        assert not node.engine.blocking._of_peers
+        assert not node.coordinator.blocking.room.queues
+        assert not node.coordinator.blocking._of_peers
 
 
 @pytest.fixture
 def leader(cluster: Simulation) -> str:
-    return next(name for name in NODES if cluster.nodes[name].engine.table.of_key(b"k").is_primary)
+    return next(name for name in NODES if cluster.nodes[name].coordinator.table.of_key(b"k").is_primary)
 
 
 def wait(cluster: Simulation, name: str) -> list[bytes]:
@@ -63,7 +63,7 @@ def test_a_blocked_client_is_served_after_a_link_to_the_primary_has_ended(
     waiter = next(name for name in NODES if name != leader)
     replies = wait(cluster, waiter)
     here, there = (leader, waiter) if end == "primary's" else (waiter, leader)
-    link = cluster.nodes[here].engine.roster.peers[there].link
+    link = cluster.nodes[here].coordinator.roster.peers[there].link
     assert link is not None
     cluster.nodes[here].turn(lambda: link.close("a test"))
     cluster.run_for(pause_s)
@@ -86,7 +86,7 @@ def test_waiter_woken_in_place_of_another_takes_one_item(cluster: Simulation, le
     wait(cluster, waiter)
     replies = wait(cluster, leader)
     assert cluster.ask(leader, Level.DC_ONE, b"RPUSH", b"k", b"x", b"y") == b":2\r\n"
-    blocking = cluster.nodes[waiter].engine.blocking
+    blocking = cluster.nodes[waiter].coordinator.blocking
     cluster.nodes[waiter].turn(lambda: blocking.gone(next(iter(blocking.blocked))))
     cluster.run_for(0.3)
     assert replies == SERVED
@@ -97,7 +97,7 @@ def test_waiter_woken_in_place_of_another_takes_one_item(cluster: Simulation, le
 def test_waiter_woken_while_asking_elsewhere_takes_one_item(
     cluster: Simulation, leader: str, level: Level
 ) -> None:
-    table = cluster.nodes[leader].engine.table
+    table = cluster.nodes[leader].coordinator.table
     elsewhere = next(key for key in (b"a", b"b", b"c", b"d") if not table.of_key(key).is_primary)
     replies: list[bytes] = []
     cluster.call(leader, level, [b"BLPOP", b"k", elsewhere, b"0"], replies.append)
@@ -112,12 +112,12 @@ def test_a_client_served_elsewhere_takes_nothing_more_before_its_reply(
 ) -> None:
     """Its node waits for the effects of the pop; the primary's own connection to it has just ended."""
     waiter = next(name for name in NODES if name != leader)
-    table = cluster.nodes[waiter].engine.table
+    table = cluster.nodes[waiter].coordinator.table
     own = next(key for key in (b"a", b"b", b"c", b"d") if table.of_key(key).is_primary)
     replies: list[bytes] = []
     cluster.call(waiter, Level.DC_ONE, [b"BLPOP", b"k", own, b"0.06"], replies.append)
     cluster.run_for(0.02)
-    link = cluster.nodes[leader].engine.roster.peers[waiter].link
+    link = cluster.nodes[leader].coordinator.roster.peers[waiter].link
     assert link is not None
     cluster.call(leader, Level.DC_ONE, [b"RPUSH", b"k", b"x"], lambda reply: None)
     cluster.run_for(0.004)

@@ -18,12 +18,12 @@ FIVE = ["d1r1n1", "d1r1n2", "d1r2n1", "d1r3n1", "d1r3n2"]
 @pytest.mark.parametrize("start", [0, 1, 5000])
 @pytest.mark.parametrize("slots_max", [1000, 16384])
 def test_parts_of_a_keyspace_walk_cover_the_ring_once(partitioner: str, start: int, slots_max: int) -> None:
-    engine = Simulation(layout([2, 1, 2], partitioner=partitioner), 1).nodes["d1r1n1"]
-    engine.start()
-    table = engine.engine.table
+    coordinator = Simulation(layout([2, 1, 2], partitioner=partitioner), 1).nodes["d1r1n1"]
+    coordinator.start()
+    table = coordinator.coordinator.table
     ring_size = table.ring.partitioner.ring_size
     at = start
-    for stretch in stretches(engine.engine.table, slots_max, start):
+    for stretch in stretches(coordinator.coordinator.table, slots_max, start):
         assert stretch.first == at
         assert stretch.last - stretch.first < slots_max * (ring_size // 16384)
         assert table.of_position(stretch.first) is table.of_position(stretch.last) is stretch.route
@@ -92,9 +92,9 @@ def test_keys_command_fails_in_time_if_a_range_is_unreachable() -> None:
 def test_a_flush_takes_more_steps_where_all_slots_are_fuller(
     monkeypatch: pytest.MonkeyPatch, tag: bytes, steps: int
 ) -> None:
-    engine = lone_node().engine
+    coordinator = lone_node().coordinator
     monkeypatch.setattr(walk, "KEYS_A_FLUSH", 300 if tag else 32)
     for number in range(20_000):
-        engine.keyspace.put(b"%s%d" % (tag, number), b"v")
+        coordinator.keyspace.put(b"%s%d" % (tag, number), b"v")
 
-    assert len(list(walk.stretches_to_flush(engine.table, engine.store))) == steps
+    assert len(list(walk.stretches_to_flush(coordinator.table, coordinator.store))) == steps

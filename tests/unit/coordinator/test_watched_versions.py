@@ -17,7 +17,7 @@ def lone() -> Lone:
 
 def changes(lone: Lone, *requests: list[bytes]) -> bool:
     """Has the key changed after these, since before?"""
-    keyspace = lone.engine.keyspace
+    keyspace = lone.coordinator.keyspace
     seen = version(keyspace, KEY)
     for request in requests:
         lone.ask(*request)
@@ -27,7 +27,7 @@ def changes(lone: Lone, *requests: list[bytes]) -> bool:
 
 def collect(lone: Lone) -> None:
     """Collect the tombstones of all writes so far."""
-    keyspace = lone.engine.keyspace
+    keyspace = lone.coordinator.keyspace
     lone.turn()
     raise_cutoff(keyspace.store, keyspace.store.slot_of(KEY), cutoff_at(milliseconds(keyspace.clock.last)))
 
@@ -54,7 +54,7 @@ def test_created_key_counts_as_changed_even_if_deleted_again(lone: Lone) -> None
 
 
 def test_collecting_an_earlier_tombstone_does_not_change_a_watched_key(lone: Lone) -> None:
-    keyspace = lone.engine.keyspace
+    keyspace = lone.coordinator.keyspace
     lone.ask(b"SET", KEY, b"v")
     lone.ask(b"DEL", KEY)
     lone.turn()
@@ -73,7 +73,7 @@ def test_collecting_an_earlier_tombstone_does_not_change_a_watched_key(lone: Lon
 def test_later_write_is_a_change_although_its_tombstone_was_collected(
     lone: Lone, has_tombstone: bool
 ) -> None:
-    keyspace, lock = lone.engine.keyspace, [[b"SET", KEY, b"v", b"NX"], [b"DEL", KEY]]
+    keyspace, lock = lone.coordinator.keyspace, [[b"SET", KEY, b"v", b"NX"], [b"DEL", KEY]]
     changes(lone, *lock * has_tombstone)
     seen = version(keyspace, KEY)
     changes(lone, *lock)

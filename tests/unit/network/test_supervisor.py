@@ -23,7 +23,7 @@ class NoNames(trio.abc.HostnameResolver):
 
 async def test_unresolvable_peer_is_called_at_its_source_address() -> None:
     trio.socket.set_custom_hostname_resolver(NoNames())
-    cluster = make_pair().engines[A].cluster
+    cluster = make_pair().coordinators[A].cluster
     peer = cluster.roster.peers[B]
     (listener,) = await trio.open_tcp_listeners(0, host="127.0.0.1")
     async with listener:

@@ -13,7 +13,7 @@ from trio_dynomite.access.users import Users
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Cluster, Settings
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.raw import assemble
 from trio_dynomite.server.peer_users import PeerUsers
@@ -94,8 +94,8 @@ class Subject:
     server: Server
 
     @property
-    def engine(self) -> Engine:
-        return self.server.engine
+    def coordinator(self) -> Coordinator:
+        return self.server.coordinator
 
     def client(self, address: str = "10.0.0.9:5000") -> Client:
         """Somebody connects."""
@@ -104,24 +104,24 @@ class Subject:
         return Client(wire.session, wire)
 
     def peer(self, name: str) -> Peer:
-        return self.engine.roster.peers[name]
+        return self.coordinator.roster.peers[name]
 
     def up(self, *names: str) -> None:
         """These peers are connected, serve, and agree with us about who leads."""
-        everything = frozenset(route.number for route in self.engine.table.routes)
+        everything = frozenset(route.number for route in self.coordinator.table.routes)
         for name in names:
             peer = self.peer(name)
             peer.liveness, peer.state, peer.synced = Liveness.UP, NodeState.NORMAL, True
             peer.agreed = everything
-            peer.link = open_link(self.engine, peer, Wire())
-        self.engine.failover.routes_changed()
+            peer.link = open_link(self.coordinator, peer, Wire())
+        self.coordinator.failover.routes_changed()
 
     def down(self, *names: str) -> None:
         """These peers are found dead."""
         for name in names:
             peer = self.peer(name)
             peer.liveness, peer.link = Liveness.DOWN, None
-        self.engine.failover.routes_changed()
+        self.coordinator.failover.routes_changed()
 
 
 def without_peers(users: Users) -> PeerUsers:
@@ -149,22 +149,22 @@ def make_subject(
     raw = assemble(
         settings, "n1", (NOW_MS, 100.0), run_id="ab" * 20, rng=Random(1), log=lambda event, **facts: None
     )
-    engine, server = raw.engine, raw.server
+    coordinator, server = raw.coordinator, raw.server
     raw.begin(NOW_MS, 100.0)
     server.started_ms -= 5000
     server.native = None  # these tests look at the queues of the Python code
     server.peer_users = without_peers(server.users)  # those of a subject never answer
     subject = Subject(server)
-    serve_at_once(engine)
-    subject.up(*engine.roster.peers)
+    serve_at_once(coordinator)
+    subject.up(*coordinator.roster.peers)
     return subject
 
 
 def pass_time(subject: Subject, seconds: float) -> None:
     """So long, and the turns that belong to it."""
     for step in (seconds, 0, 0):
-        subject.engine.end()
-        subject.engine.begin(subject.engine.turn.now_ms, subject.engine.turn.mono_s + step)
+        subject.coordinator.end()
+        subject.coordinator.begin(subject.coordinator.turn.now_ms, subject.coordinator.turn.mono_s + step)
         subject.server.tick()
         subject.server.end()
 

@@ -1,4 +1,4 @@
-"""Clients of a cluster in one process and in virtual time: sessions over the engines of a simulation."""
+"""Clients of a cluster in one process and in virtual time: sessions over the coordinators of a simulation."""
 
 from typing import Any
 
@@ -97,10 +97,10 @@ class Cluster:
 
     def key_led_by(self, name: str, number: int = 0) -> str:
         """A key whose primary is this node."""
-        engine = self.servers[name].engine
+        coordinator = self.servers[name].coordinator
         found = [
             key
             for key in map("key:{}".format, range(200))
-            if engine.own.primaries[engine.table.of_key(key.encode()).number] == name
+            if coordinator.own.primaries[coordinator.table.of_key(key.encode()).number] == name
         ]
         return found[number]

@@ -56,19 +56,19 @@ class Alone:
 
     def settle(self) -> bytes:
         """Turns pass until nothing is left to do; what was sent meanwhile."""
-        engine, server = self.subject.engine, self.subject.server
+        coordinator, server = self.subject.coordinator, self.subject.server
         for _ in range(500):
-            engine.end()
+            coordinator.end()
             server.end()
-            engine.end()
-            if not engine.turn.has_more:
+            coordinator.end()
+            if not coordinator.turn.has_more:
                 break
-            engine.begin(engine.turn.now_ms, engine.turn.mono_s)
+            coordinator.begin(coordinator.turn.now_ms, coordinator.turn.mono_s)
         return self.pipe.take()
 
     def later(self, seconds: float) -> None:
         """Time passes."""
-        engine = self.subject.engine
-        engine.begin(engine.turn.now_ms + int(seconds * 1000), engine.turn.mono_s + seconds)
+        coordinator = self.subject.coordinator
+        coordinator.begin(coordinator.turn.now_ms + int(seconds * 1000), coordinator.turn.mono_s + seconds)
         self.subject.server.tick()
         self.settle()

@@ -60,16 +60,16 @@ class Stage:
     _readers: dict[str, FrameReader] = field(factory=dict)
 
     def __attrs_post_init__(self) -> None:
-        engine = self.subject.engine
-        for peer in engine.roster.peers.values():
-            peer.leased_s, peer.grants_lease, peer.synced = engine.turn.mono_s, True, True
-        engine.failover.synced()
+        coordinator = self.subject.coordinator
+        for peer in coordinator.roster.peers.values():
+            peer.leased_s, peer.grants_lease, peer.synced = coordinator.turn.mono_s, True, True
+        coordinator.failover.synced()
         self.session = self.pipe.session = self.subject.server.open_session(self.pipe, "10.0.0.9:1", "here:1")
 
     def key_led_by(self, name: str, number: int = 0) -> bytes:
         """A key whose primary is this node."""
-        leaders = self.subject.engine.own.primaries
-        table = self.subject.engine.table
+        leaders = self.subject.coordinator.own.primaries
+        table = self.subject.coordinator.table
         found = [
             key for key in map(b"key:%d".__mod__, range(200)) if leaders[table.of_key(key).number] == name
         ]
@@ -86,17 +86,17 @@ class Stage:
 
     def turn(self) -> bytes:
         """The turn ends and the next begins; what was sent meanwhile."""
-        engine, server = self.subject.engine, self.subject.server
+        coordinator, server = self.subject.coordinator, self.subject.server
         for _ in range(2):
-            engine.end()
+            coordinator.end()
             server.end()
-            engine.end()
+            coordinator.end()
             self._hear()
-            engine.begin(engine.turn.now_ms, engine.turn.mono_s)
+            coordinator.begin(coordinator.turn.now_ms, coordinator.turn.mono_s)
         return self.pipe.take()
 
     def _hear(self) -> None:
-        for name, peer in self.subject.engine.roster.peers.items():
+        for name, peer in self.subject.coordinator.roster.peers.items():
             if peer.link is None:
                 continue
             wire: Any = peer.link.pipe

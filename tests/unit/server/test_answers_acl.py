@@ -80,7 +80,7 @@ def test_a_client_has_the_user_of_its_last_successful_login(subject: Subject, ro
 
 def test_permissions_are_checked_for_each_command_of_a_pipeline(subject: Subject, root: Client) -> None:
     make(root, "alice", "on nopass +get +exists ~a*")
-    client, table = subject.client(), subject.engine.table
+    client, table = subject.client(), subject.coordinator.table
     key = next(key for key in map(b"a%d".__mod__, range(100)) if table.of_key(key).is_primary)
     client.wire.sent.clear()
     lines = [b"EXISTS b", b"AUTH alice x", b"GET %b" % key, b"EXISTS b", b"GET %b" % key, b"DEL %b" % key]
@@ -149,7 +149,7 @@ def test_changes_from_another_node_apply_to_the_sessions_here(subject: Subject, 
     make(root, "alice", "on nopass +@all ~* &*")
     client, other = subject.client(), make_subject()
     client("AUTH", "alice", "x")
-    other.engine.begin(NOW_MS + 1000, 101.0)
+    other.coordinator.begin(NOW_MS + 1000, 101.0)
     other.client()("ACL", "SETUSER", "alice", "on", "+get", "~*")
     server = subject.server
     after_change(server, server.users.merge(other.server.users.changes()))
@@ -211,7 +211,7 @@ def test_acl_log_names_the_user_and_what_was_refused(subject: Subject, root: Cli
     client.error("DEL", "a")
     client.error("GET", "b")
     client.error("GET", "b")
-    subject.engine.begin(NOW_MS + 1500, 101.5)
+    subject.coordinator.begin(NOW_MS + 1500, 101.5)
     entries = [dict(zip(entry[::2], entry[1::2], strict=True)) for entry in root("ACL", "LOG")]
     assert [(entry[b"reason"], entry[b"object"], entry[b"count"]) for entry in entries] == [
         (b"key", b"b", 2),

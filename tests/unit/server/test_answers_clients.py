@@ -22,7 +22,7 @@ def ids(reply: str) -> list[int]:
 
 
 def test_client_info_describes_the_connection(subject: Subject, client: Client) -> None:
-    subject.engine.begin(subject.engine.turn.now_ms, subject.engine.turn.mono_s + 7)
+    subject.coordinator.begin(subject.coordinator.turn.now_ms, subject.coordinator.turn.mono_s + 7)
     client("CLIENT", "SETNAME", "bob")
     client("CLIENT", "SETINFO", "lib-name", "mine")
     client("CLIENT", "SETINFO", "LIB-VER", "1.2")
@@ -110,7 +110,7 @@ def test_a_client_that_kills_itself_still_gets_its_reply(client: Client) -> None
 
 def test_client_kill_maxage_closes_only_older_connections(subject: Subject, client: Client) -> None:
     old = subject.client()
-    subject.engine.begin(subject.engine.turn.now_ms, subject.engine.turn.mono_s + 60)
+    subject.coordinator.begin(subject.coordinator.turn.now_ms, subject.coordinator.turn.mono_s + 60)
     young = subject.client()
     assert client("CLIENT", "KILL", "MAXAGE", "30") == 1
     assert old.wire.closed_for is not None
@@ -200,7 +200,7 @@ def test_client_list_filters_select_the_matching_clients(
     other("CLIENT", "SETINFO", "LIB-NAME", "lib")
     other("CLIENT", "SETINFO", "LIB-VER", "2")
     other("CLIENT", "CAPA", "redirect", "more")
-    subject.engine.begin(subject.engine.turn.now_ms, subject.engine.turn.mono_s + 5)
+    subject.coordinator.begin(subject.coordinator.turn.now_ms, subject.coordinator.turn.mono_s + 5)
     known = [one.session.id for one in (me, bob, other)]
     listed = ids(me.text("CLIENT", "LIST", *words.format(*known).split()))
     assert listed == [known[number - 1] for number in expected]

@@ -49,8 +49,8 @@ def test_cluster_slots_covers_the_ring_once_with_the_acting_primary_first(
     covered = [slot for first, last, *_ in entries for slot in range(first, last + 1)]
     assert covered == list(range(16384))
     for entry in entries:
-        route = subject.engine.table.of_position(entry[0])
-        leader = subject.engine.node if route.primary is None else route.primary.node
+        route = subject.coordinator.table.of_position(entry[0])
+        leader = subject.coordinator.node if route.primary is None else route.primary.node
         assert ports(entry)[0] == leader.client_port
         assert sorted(ports(entry)) == [7001, 7002, 7003]
 
@@ -69,15 +69,15 @@ def test_cluster_slots_keeps_a_disconnected_primary_until_it_is_down(
 ) -> None:
     before = primaries(client)
     subject.peer("n2").liveness, subject.peer("n2").link = Liveness.LIMBO, None
-    subject.engine.failover.routes_changed()
+    subject.coordinator.failover.routes_changed()
     assert primaries(client) == before
 
 
 def test_cluster_slots_covers_all_slots_before_any_peer_is_connected() -> None:
     subject = make_subject()
-    for peer in subject.engine.roster.peers.values():
+    for peer in subject.coordinator.roster.peers.values():
         peer.liveness, peer.state, peer.link = Liveness.LIMBO, NodeState.UNKNOWN, None
-    subject.engine.failover.set_state(NodeState.JOINING)
+    subject.coordinator.failover.set_state(NodeState.JOINING)
     assert len(primaries(subject.client())) == 16384
 
 
@@ -122,7 +122,7 @@ def test_cluster_shards_has_one_master_per_shard_and_each_nodes_health(
     assert slots == 16384
     subject.down("n2")
     subject.peer("n3").state = NodeState.JOINING
-    subject.engine.failover.routes_changed()
+    subject.coordinator.failover.routes_changed()
     assert health(client) == {7001: b"online", 7002: b"fail", 7003: b"loading"}
 
 
@@ -161,8 +161,8 @@ def test_keys_of_a_slot_are_counted_and_listed(subject: Subject, client: Client)
     keys = [b"{tag}1", b"{tag}2", b"{tag}3"]
     slot = redis_slot(b"tag")
     for key in [*keys, b"{tag}4"]:
-        subject.engine.keyspace.put(key, b"value")
-    subject.engine.keyspace.delete(b"{tag}4")
+        subject.coordinator.keyspace.put(key, b"value")
+    subject.coordinator.keyspace.delete(b"{tag}4")
     assert client("CLUSTER", "KEYSLOT", keys[0]) == slot
     assert client("CLUSTER", "COUNTKEYSINSLOT", str(slot)) == 3
     assert sorted(client("CLUSTER", "GETKEYSINSLOT", str(slot), "10")) == sorted(keys)
@@ -209,13 +209,13 @@ def test_cluster_repair_now_schedules_all_peers_and_status_reports_them(
     subject: Subject, client: Client
 ) -> None:
     client("HELLO", "3")
-    subject.down(*subject.engine.roster.peers)  # there is nobody at the other end of their links
-    peers = len(subject.engine.roster.peers)
+    subject.down(*subject.coordinator.roster.peers)  # there is nobody at the other end of their links
+    peers = len(subject.coordinator.roster.peers)
 
     assert client("CLUSTER", "REPAIR", "NOW") == peers
     assert client("CLUSTER", "REPAIR", "STATUS")[b"peers-waiting"] == peers
     assert client("CLUSTER", "REPAIR", "NOW", "5", "9") == peers
-    assert {wanted.slots for wanted in subject.engine.repair.urgent.values()} == {range(5, 10)}
+    assert {wanted.slots for wanted in subject.coordinator.repair.urgent.values()} == {range(5, 10)}
 
 
 @pytest.mark.parametrize("words", ["NOW 1", "NOW 9 5", "NOW 0 16384", "LATER", "NOW x 5", "STATUS 3"])

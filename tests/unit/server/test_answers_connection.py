@@ -83,7 +83,7 @@ def test_there_are_as_many_databases_as_are_configured(client: Client) -> None:
 
 
 def test_a_node_with_one_database_refuses_select_move_and_copy_to_another(subject: Subject) -> None:
-    subject.server.databases = Databases(subject.engine, 1)
+    subject.server.databases = Databases(subject.coordinator, 1)
     client = subject.client()
     assert client("SELECT", "0") == b"OK"
     for words in ("SELECT 1", "MOVE k 1", "COPY k l DB 1"):

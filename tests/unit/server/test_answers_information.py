@@ -67,7 +67,7 @@ def test_info_stats_counts_commands_connections_and_forwarded_requests(
     subject: Subject, client: Client
 ) -> None:
     client("PING")
-    subject.engine.counters.forwarded = 3
+    subject.coordinator.counters.forwarded = 3
     told = facts(client.text("INFO", "stats"))
     assert told["total_commands_processed"] == "2"
     assert told["total_connections_received"] == "1"
@@ -82,7 +82,7 @@ def test_info_stats_computes_the_nodes_extra_fields_on_request(subject: Subject,
 
 def test_info_keyspace_counts_the_keys_of_this_node(subject: Subject, client: Client) -> None:
     assert facts(client.text("INFO", "keyspace")) == {}
-    keyspace = subject.engine.keyspace
+    keyspace = subject.coordinator.keyspace
     keyspace.put(b"a", b"1")
     keyspace.put(b"b", b"1", keyspace.now_ms + 100_000)
     keyspace.delete(b"a")
@@ -128,7 +128,7 @@ def test_configured_levels_apply_to_clients_that_chose_none(subject: Subject, cl
 
 def test_the_request_timeout_is_set_in_milliseconds(subject: Subject, client: Client) -> None:
     assert client("CONFIG", "SET", "request-timeout", "750") == b"OK"
-    assert subject.engine.deadlines.request_timeout_s == 0.75
+    assert subject.coordinator.deadlines.request_timeout_s == 0.75
     assert settings(client, "request-timeout") == {b"request-timeout": b"750"}
 
 
@@ -168,7 +168,7 @@ def test_config_set_with_one_invalid_pair_changes_nothing(client: Client) -> Non
 
 
 def test_config_resetstat_resets_the_counters(subject: Subject, client: Client) -> None:
-    subject.engine.counters.read_repairs = subject.server.statistics.rejected = 5
+    subject.coordinator.counters.read_repairs = subject.server.statistics.rejected = 5
     assert client("CONFIG", "RESETSTAT") == b"OK"
     told = facts(client.text("INFO", "stats"))
     assert (told["read_repairs"], told["rejected_connections"]) == ("0", "0")

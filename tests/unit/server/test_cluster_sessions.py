@@ -93,7 +93,7 @@ def test_shared_settings_reach_a_node_that_was_down() -> None:
     assert "n" in cluster.servers[TWO].notifications.letters
     assert two("EVALSHA", "e0e1f9fabfc9d4800c877a703b823ac0578ff8db", "0") == 1
     assert two("FCALL", "f", "0") == 2
-    assert cluster.servers[TWO].engine.keyspace.wants_events
+    assert cluster.servers[TWO].coordinator.keyspace.wants_events
 
 
 def test_new_keys_are_published_beside_all_classes_on_any_node(cluster: Cluster) -> None:

@@ -11,7 +11,7 @@ POST = b"POST / HTTP/1.1\r\nHost: example\r\n\r\nSET from-a-page 1\r\n"
 def test_http_or_tls_at_the_client_port_closes_the_connection_and_runs_nothing(data: bytes) -> None:
     stage = Stage()
     logged: list[str] = []
-    stage.subject.engine.log = lambda event, **more: logged.append(event)
+    stage.subject.coordinator.log = lambda event, **more: logged.append(event)
 
     assert stage.raw(b"PING\r\n" + data) == b"+PONG\r\n"
     assert stage.pipe.is_closing
@@ -19,4 +19,4 @@ def test_http_or_tls_at_the_client_port_closes_the_connection_and_runs_nothing(d
     assert stage.subject.server.statistics.protocol_errors == 1
     assert logged == ["client.foreign_protocol"]
     assert not stage.asked
-    assert not stage.subject.engine.store.key_count(0, 16383)
+    assert not stage.subject.coordinator.store.key_count(0, 16383)

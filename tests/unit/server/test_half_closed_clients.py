@@ -48,7 +48,7 @@ def test_half_closed_client_gets_an_available_element_from_a_blocking_pop(
 def test_half_closed_client_gets_replies_of_delayed_commands() -> None:
     cluster = started()
     client, simulation = cluster.client(cluster.borrower), cluster.simulation
-    session, blocking = client.connection.session, client.connection.node.engine.blocking
+    session, blocking = client.connection.session, client.connection.node.coordinator.blocking
     replies = client.send("BLPOP $b 0.5", "RPUSH $a x", "BLPOP $a 0", "PING")
     simulation.run_for(0.49)
     while not (replies and blocking.has(session)):
@@ -62,7 +62,7 @@ def test_half_closed_client_gets_replies_of_delayed_commands() -> None:
 def test_half_closed_client_gets_replies_behind_a_finished_pop() -> None:
     cluster = started()
     client = cluster.client()
-    session, blocking = client.connection.session, client.connection.node.engine.blocking
+    session, blocking = client.connection.session, client.connection.node.coordinator.blocking
     replies = client.send("BLPOP $a 0", "PING")
     cluster.simulation.run_for(0.1)
 

@@ -148,7 +148,9 @@ def test_appendfsync_is_saved_by_config_rewrite_and_applied_by_a_reload(
 ) -> None:
     simulation, calls = started(layout([1])), []
     server = simulation.nodes[A].front
-    monkeypatch.setattr(type(server.engine.store), "sync_each_write", lambda _, is_on: calls.append(is_on))
+    monkeypatch.setattr(
+        type(server.coordinator.store), "sync_each_write", lambda _, is_on: calls.append(is_on)
+    )
     server.settings = before = evolve(server.settings, storage=Storage(engine="rocksdb"))
     always = evolve(before, rocksdb=RocksDB(durability="always"))
     say(simulation, A, "CONFIG", "SET", "appendfsync", "always")

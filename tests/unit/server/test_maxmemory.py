@@ -51,7 +51,7 @@ def test_config_get_returns_maxmemory_parameters_as_they_were_set(client: Client
     )
     for name, value in wanted.items():
         assert client("CONFIG", "GET", name) == [name.encode(), value.encode()]
-    accesses: Any = client.session.server.engine.keyspace.accesses
+    accesses: Any = client.session.server.coordinator.keyspace.accesses
     assert (accesses.log_factor, accesses.decay_minutes, accesses.by_frequency) == (3, 7, True)
 
 
@@ -62,7 +62,7 @@ def test_config_set_maxmemory_is_refused_with_rocksdb(
     assert "has no meaning" in client.error("CONFIG", "SET", "maxmemory", "1gb")
     assert client("CONFIG", "SET", "maxmemory", "0") == b"OK"
     client("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
-    assert client.session.server.engine.keyspace.store.usage is None
+    assert client.session.server.coordinator.keyspace.store.usage is None
 
 
 def test_info_reports_what_keys_take_and_how_many_were_evicted(client: Client) -> None:
@@ -83,8 +83,8 @@ def test_info_reports_what_keys_take_and_how_many_were_evicted(client: Client) -
 
 def test_expired_keys_are_counted(subject: Subject, client: Client) -> None:
     client.raw("SET", "key", "v", "PX", "10")
-    store = subject.engine.keyspace.store
-    expire(store, subject.engine.turn.now_ms + 1000, 9)
+    store = subject.coordinator.keyspace.store
+    expire(store, subject.coordinator.turn.now_ms + 1000, 9)
     assert told(client, "stats")["expired_keys"] == "1"
     client("CONFIG", "RESETSTAT")
     assert told(client, "stats")["expired_keys"] == "0"

@@ -100,7 +100,7 @@ class TestItems:
         assert len(seen) == 50
 
     def test_expiry_times_are_relative_absolute_or_past(self, alone: Alone) -> None:
-        now_s = alone.subject.engine.turn.now_ms // 1000
+        now_s = alone.subject.coordinator.turn.now_ms // 1000
         alone.say(
             b"set a 0 10 1\r\nx\r\nset b 0 %d 1\r\nx\r\nset c 0 %d 1\r\nx\r\n" % (now_s + 20, now_s - 1)
         )
@@ -122,7 +122,7 @@ class TestItems:
 
     def test_memcached_incr_is_stored_as_a_count_per_datacenter(self, alone: Alone) -> None:
         alone.say(b"set n 3 0 2\r\n10\r\nincr n 5\r\n")
-        keyspace = alone.subject.engine.keyspace
+        keyspace = alone.subject.coordinator.keyspace
         record = keyspace.store.get(keyspace.store.slot_of(b"n"), b"n")
         assert record[1] == b"10"
         assert [count[0] for count in record[4]] == [0, keyspace.origin]
@@ -344,7 +344,7 @@ def test_internal_memcached_commands_are_unknown_to_redis_clients(alone: Alone) 
 
 def test_config_get_cluster_lists_the_nodes_that_speak_memcached(stage: MemcachedStage) -> None:
     assert stage.raw(b"config get cluster\r\n").split(b"\n")[2] == b""
-    for peer in stage.subject.engine.roster.peers.values():
+    for peer in stage.subject.coordinator.roster.peers.values():
         peer.node = type(peer.node)(
             **{
                 name: getattr(peer.node, name)

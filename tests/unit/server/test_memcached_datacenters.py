@@ -18,7 +18,7 @@ def send_item(simulation: Simulation, name: str, row: Row, *args: bytes) -> None
         name,
         Level.DC_ONE,
         lambda _: None,
-        lambda engine, client: engine.router.submit(row, request, client),
+        lambda coordinator, client: coordinator.router.submit(row, request, client),
         None,
     )
 

@@ -16,62 +16,65 @@ def answers_of(stage: Stage) -> bytes:
 
 def test_requests_for_another_node_wait_for_room_and_all_are_done() -> None:
     stage = Stage()
-    engine = stage.subject.engine
-    engine.load.waiting_bytes_max = 4 * len(BIG)
+    coordinator = stage.subject.coordinator
+    coordinator.load.waiting_bytes_max = 4 * len(BIG)
     key = stage.key_led_by("n2")
     sent = b""
     for first in range(0, 6, 2):
         assert stage.say(("SET", key, BIG)) + stage.say(("SET", key, BIG)) == b""
         assert stage.pipe.is_held, "half of the bytes"
-        assert engine.load.waiting_bytes > 2 * len(BIG)
+        assert coordinator.load.waiting_bytes > 2 * len(BIG)
         for number in (first, first + 1):
             sent += stage.answer(number, b"+OK\r\n") + answers_of(stage)
     assert sent == b"+OK\r\n" * 6
-    assert engine.load.waiting_bytes == 0
+    assert coordinator.load.waiting_bytes == 0
 
 
 def test_a_forwarded_request_is_refused_and_counted_when_the_budget_is_full() -> None:
     stage = Stage()
-    engine = stage.subject.engine
-    engine.load.waiting_bytes = engine.load.waiting_bytes_max
-    before = engine.counters.refused
+    coordinator = stage.subject.coordinator
+    coordinator.load.waiting_bytes = coordinator.load.waiting_bytes_max
+    before = coordinator.counters.refused
     sent = stage.say(("SET", stage.key_led_by("n2"), "v"))
     assert sent.startswith(b"-OVERLOADED ")
     assert b"limits.request_bytes" in sent
-    assert engine.counters.refused == before + 1
+    assert coordinator.counters.refused == before + 1
     assert not stage.asked
     assert stage.say(("SET", stage.key_led_by("n1"), "v")) == b"+OK\r\n", "what needs nobody else goes on"
 
 
 def test_replies_awaiting_a_quorum_are_bounded() -> None:
     stage = Stage()
-    engine = stage.subject.engine
+    coordinator = stage.subject.coordinator
     key = stage.key_led_by("n1")
     stage.say(("SET", key, BIG))
     stage.acknowledge("n2")
     stage.choose(Level.DC_QUORUM)
-    engine.load.waiting_bytes_max = 4 * len(BIG)
+    coordinator.load.waiting_bytes_max = 4 * len(BIG)
     assert stage.say(*[("GET", key)] * 500) == b""
-    assert engine.load.in_flight == 2
-    assert engine.load.waiting_bytes < 4 * len(BIG)
+    assert coordinator.load.in_flight == 2
+    assert coordinator.load.waiting_bytes < 4 * len(BIG)
 
 
 def test_requests_waiting_for_a_primary_count_toward_the_memory_budget() -> None:
     stage = Stage()
-    engine = stage.subject.engine
+    coordinator = stage.subject.coordinator
     args = [b"SET", stage.key_led_by("n2"), BIG]
-    engine.table.of_key(args[1]).primary = None
+    coordinator.table.of_key(args[1]).primary = None
     assert (
-        engine.forwarder.until_agreed(engine.table.of_key(args[1]), lookup(args), args, stage.session) is None
+        coordinator.forwarder.until_agreed(
+            coordinator.table.of_key(args[1]), lookup(args), args, stage.session
+        )
+        is None
     )
-    assert len(engine.parking) == 1
-    assert engine.load.waiting_bytes >= len(BIG)
-    engine.parking.retry()
-    assert engine.load.waiting_bytes >= len(BIG), "it waits still"
-    engine.deadlines.tick(engine.deadlines.due_s + 1)
-    engine.parking.retry()
-    assert len(engine.parking) == 0
-    assert engine.load.waiting_bytes == 0
+    assert len(coordinator.parking) == 1
+    assert coordinator.load.waiting_bytes >= len(BIG)
+    coordinator.parking.retry()
+    assert coordinator.load.waiting_bytes >= len(BIG), "it waits still"
+    coordinator.deadlines.tick(coordinator.deadlines.due_s + 1)
+    coordinator.parking.retry()
+    assert len(coordinator.parking) == 0
+    assert coordinator.load.waiting_bytes == 0
 
 
 def test_transaction_beyond_the_query_buffer_limit_disconnects_its_client() -> None:

@@ -123,7 +123,7 @@ def test_subscriber_beyond_the_output_buffer_limit_is_disconnected_and_counted(
     listener.wire.unsent = 500
     client("PUBLISH", "a", "x")
     assert listener.wire.closed_for is None, "over the soft limit, but not for long"
-    subject.engine.begin(subject.engine.turn.now_ms, subject.engine.turn.mono_s + 11)
+    subject.coordinator.begin(subject.coordinator.turn.now_ms, subject.coordinator.turn.mono_s + 11)
     client("PUBLISH", "a", "x")
     assert listener.wire.closed_for is not None
     other = subject.client()

@@ -14,7 +14,7 @@ from trio_dynomite.storage.snapshotter import Snapshotter
 @pytest.fixture
 def subject(tmp_path: Path) -> Subject:
     subject = make_subject(hosts=("127.0.0.1",), racks=("r1",))
-    store = subject.engine.keyspace.store
+    store = subject.coordinator.keyspace.store
     subject.server.snapshots = Snapshotter(
         store=store,
         folder=tmp_path,

@@ -67,7 +67,7 @@ def test_cut_off_node_does_not_announce_itself_as_master_at_quorum(name: str, li
     subscriber("SUBSCRIBE", "+switch-master")
 
     cluster.simulation.isolate([name])
-    for peer in cluster.servers[name].engine.roster.peers.values() if links_break else ():
+    for peer in cluster.servers[name].coordinator.roster.peers.values() if links_break else ():
         cluster.turn(name, partial(peer.link.close, "reset"))
     cluster.pass_time(3)
 
@@ -127,7 +127,7 @@ def test_cut_off_rack_with_most_nodes_does_not_switch_the_master() -> None:
 
 def test_clients_with_tls_get_the_port_for_tls() -> None:
     cluster = Cluster()
-    peer = cluster.servers[THIRD].engine.roster.peers[SECOND]
+    peer = cluster.servers[THIRD].coordinator.roster.peers[SECOND]
     peer.node = evolve(peer.node, client_tls_port=7)
     client, subscriber = cluster.client(THIRD), cluster.client(THIRD)
     client.session.is_secure = subscriber.session.is_secure = True

@@ -19,7 +19,7 @@ def test_a_session_fetches_the_keys_of_its_reads_together() -> None:
     client("SET {t}flag old")
     node = cluster.simulation.nodes[cluster.names[0]]
     node.server.pause(0.5)
-    fetched = node.engine.store.fetched
+    fetched = node.coordinator.store.fetched
     client.send(*[f"PTTL {{t}}{number}" for number in range(20)], "GET {t}flag")
     cluster.simulation.run_for(0.1)
-    assert node.engine.store.fetched == fetched + 20
+    assert node.coordinator.store.fetched == fetched + 20

@@ -142,7 +142,7 @@ class TestTheEnd:
         ours = stage.key_led_by("n1")
         stage.raw(b"BLPOP %b 0\r\n*x\r\n" % ours)
         stage.raw(b"PING\r\n")
-        stage.session.server.engine.blocking.unblock(stage.session, as_error=False)
+        stage.session.server.coordinator.blocking.unblock(stage.session, as_error=False)
 
         assert stage.turn() == b"*-1\r\n-ERR Protocol error: invalid multibulk length\r\n"
         assert stage.is_ending()
@@ -154,7 +154,7 @@ class TestTheEnd:
         assert not stage.is_ending()
         assert stage.answer(0, b"+1\r\n") == b"+1\r\n+OK\r\n"
         assert stage.is_ending()
-        assert stage.subject.engine.keyspace.get(ours) is None
+        assert stage.subject.coordinator.keyspace.get(ours) is None
 
     def test_replies_that_come_after_the_client_left_go_nowhere(self, stage: Stage) -> None:
         theirs = stage.key_led_by("n2")
@@ -164,7 +164,7 @@ class TestTheEnd:
         assert stage.answer(0, b"+OK\r\n") == b""
         assert stage.session.id not in stage.subject.server.sessions
         assert not stage.session.lanes.are_busy
-        assert stage.subject.engine.load.in_flight == 0
+        assert stage.subject.coordinator.load.in_flight == 0
 
 
 class TestTooMuch:

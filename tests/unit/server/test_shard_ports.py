@@ -30,7 +30,7 @@ def listening() -> Cluster:
     """A cluster whose nodes listen at their shard ports."""
     cluster = Cluster()
     for server in cluster.servers.values():
-        server.engine.own.flags |= Ability.SHARDS
+        server.coordinator.own.flags |= Ability.SHARDS
     cluster.pass_time(1)
     return cluster
 
@@ -125,7 +125,7 @@ def test_each_node_is_listed_as_a_primary_and_as_a_replica_of_another(cluster: C
 
     assert len(masters) == len(replicas) == 3
     assert sorted(replicas.values()) == sorted(masters), "each has one"
-    own = cluster.servers[cluster.names[0]].engine.node
+    own = cluster.servers[cluster.names[0]].coordinator.node
     assert replicas[own.cluster_id] != own.primary_id
 
 
@@ -138,7 +138,7 @@ def test_cluster_nodes_marks_as_myself_the_role_of_the_asked_port(cluster: Clust
 
 
 def test_slots_list_the_primary_port_and_all_nodes_as_replicas(cluster: Cluster) -> None:
-    nodes = [server.engine.node for server in cluster.servers.values()]
+    nodes = [server.coordinator.node for server in cluster.servers.values()]
     ranges: list[Any] = ask(cluster.client(cluster.names[2]), "CLUSTER", "SLOTS")
 
     assert {row[2][2].decode() for row in ranges} == {node.primary_id for node in nodes}
@@ -169,7 +169,7 @@ def test_a_node_is_a_replica_of_one_shard(cluster: Cluster) -> None:
 def test_a_primary_without_a_shard_port_is_not_listed_as_a_replica(without: int) -> None:
     cluster = Cluster()
     for name in {*cluster.names} - {cluster.names[without]}:
-        cluster.servers[name].engine.own.flags |= Ability.SHARDS
+        cluster.servers[name].coordinator.own.flags |= Ability.SHARDS
     cluster.pass_time(1)
 
     ranges = ask(cluster.client(cluster.names[0]), "CLUSTER", "SLOTS")
@@ -180,7 +180,9 @@ def test_a_primary_without_a_shard_port_is_not_listed_as_a_replica(without: int)
 
 
 def set_first(cluster: Cluster, state: NodeState) -> None:
-    cluster.turn(cluster.names[0], lambda: cluster.servers[cluster.names[0]].engine.failover.set_state(state))
+    cluster.turn(
+        cluster.names[0], lambda: cluster.servers[cluster.names[0]].coordinator.failover.set_state(state)
+    )
     cluster.pass_time(1)
 
 

@@ -24,7 +24,7 @@ class TestSlowLog:
         client("SET", "k", "v")
         client("GET", "k")
         newest, older, oldest = client("SLOWLOG", "GET", "-1")
-        now_s = subject.engine.turn.now_ms // 1000
+        now_s = subject.coordinator.turn.now_ms // 1000
         assert (newest[0], newest[1], newest[3:]) == (2, now_s, [[b"GET", b"k"], b"10.0.0.9:5000", b"bob"])
         assert (older[0], older[3]) == (1, [b"SET", b"k", b"v"])
         assert oldest[3] == [b"CONFIG", b"SET", b"slowlog-log-slower-than", b"0"]
@@ -99,7 +99,7 @@ class TestLatency:
     def test_latency_history_keeps_spikes_by_event_and_second(self, subject: Subject, client: Client) -> None:
         assert client("LATENCY", "LATEST") == []
         client("CONFIG", "SET", "latency-monitor-threshold", "60000")
-        now_s = subject.engine.turn.now_ms // 1000
+        now_s = subject.coordinator.turn.now_ms // 1000
         for seconds, name in ((60, "get"), (90, "get"), (59, "get"), (70, "lrange")):
             self.spike(subject, seconds, name)
         latest = {entry[0]: entry[1:] for entry in client("LATENCY", "LATEST")}
@@ -299,11 +299,12 @@ class TestDebug:
     def test_active_expiry_can_be_turned_off(self, subject: Subject, client: Client) -> None:
         client("DEBUG", "SET-ACTIVE-EXPIRE", "0")
         client("SET", "k", "v", "PX", "10")
-        store = subject.engine.keyspace.store
+        store = subject.coordinator.keyspace.store
 
         def keys_after(seconds: float) -> int:
-            subject.engine.begin(
-                subject.engine.turn.now_ms + round(seconds * 1000), subject.engine.turn.mono_s + seconds
+            subject.coordinator.begin(
+                subject.coordinator.turn.now_ms + round(seconds * 1000),
+                subject.coordinator.turn.mono_s + seconds,
             )
             subject.server.tick()
             return store.key_count(0, len(store.records) - 1)

@@ -32,9 +32,9 @@ def client(subject: Subject) -> Client:
 
 def turn(subject: Subject, times: int = 1) -> None:
     for _ in range(times):
-        subject.engine.end()
+        subject.coordinator.end()
         subject.server.end()
-        subject.engine.begin(subject.engine.turn.now_ms, subject.engine.turn.mono_s)
+        subject.coordinator.begin(subject.coordinator.turn.now_ms, subject.coordinator.turn.mono_s)
 
 
 def told(subject: Subject, client: Client) -> bytes:
@@ -108,7 +108,7 @@ def test_broadcast_invalidates_keys_with_a_prefix(subject: Subject, client: Clie
     client("CLIENT", "TRACKING", "OFF")
     writer("SET", "y", "2")
     assert told(subject, client) == b""
-    assert not subject.engine.written_keys.listeners
+    assert not subject.coordinator.written_keys.listeners
     assert subject.server.tracking.prefixes == {}
 
 
@@ -296,7 +296,7 @@ def test_broadcast_sends_a_flush_when_it_begins_and_when_it_ends(
     turn(subject, 200)
     assert heard(client) == FLUSH
     for _ in range(20):
-        subject.engine.begin(subject.engine.turn.now_ms, subject.engine.turn.mono_s + 0.05)
+        subject.coordinator.begin(subject.coordinator.turn.now_ms, subject.coordinator.turn.mono_s + 0.05)
         subject.server.tick()
         turn(subject)
     assert heard(client) == FLUSH
@@ -328,7 +328,7 @@ def test_disconnect_removes_a_clients_tracking_state(
     client.wire.close()
     writer("SET", "k", "1")
     turn(subject)
-    assert (subject.server.tracking.sessions, subject.engine.written_keys.listeners) == (0, set())
+    assert (subject.server.tracking.sessions, subject.coordinator.written_keys.listeners) == (0, set())
 
 
 @pytest.mark.parametrize(

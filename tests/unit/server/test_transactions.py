@@ -11,7 +11,7 @@ from attrs import define, field
 
 from tests.unit.server.answers_subject import Client, Subject
 from trio_dynomite.commands.row import Row
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.protocol.replies import NULL_ARRAY, array, error, integer
 
@@ -20,7 +20,7 @@ from trio_dynomite.protocol.replies import NULL_ARRAY, array, error, integer
 class Book:
     """The coordinator's part."""
 
-    engine: Engine
+    coordinator: Coordinator
     versions: dict[bytes, int] = field(factory=dict)
     wholes: list[list[bytes]] = field(factory=list)
     """The names of the commands of each atomic whole that was run."""
@@ -40,7 +40,9 @@ class Book:
             if self.refusal is not None:
                 return self.refusal
             self.wholes.append([args[0] for _, args in requests])
-            return array([self.engine.executor.execute(row, args, caller.resp) for row, args in requests])
+            return array(
+                [self.coordinator.executor.execute(row, args, caller.resp) for row, args in requests]
+            )
 
         return self._answer(caller, act)
 
@@ -60,9 +62,9 @@ class Book:
 
 @pytest.fixture
 def book(subject: Subject, monkeypatch: pytest.MonkeyPatch) -> Book:
-    book = Book(subject.engine)
-    monkeypatch.setattr(atomic, "versions", lambda engine, *args: book.of(*args))
-    monkeypatch.setattr(atomic, "submit_transaction", lambda engine, *args: book.run(*args))
+    book = Book(subject.coordinator)
+    monkeypatch.setattr(atomic, "versions", lambda coordinator, *args: book.of(*args))
+    monkeypatch.setattr(atomic, "submit_transaction", lambda coordinator, *args: book.run(*args))
     return book
 
 
@@ -192,8 +194,8 @@ def test_dbsize_in_a_transaction_does_not_split_its_writes(
     queue(client, "SET k 1", "DBSIZE", "SET l 1", "PING", "DBSIZE")
     client.raw("EXEC")
     for _ in range(3):
-        subject.engine.end()
-        subject.engine.begin(subject.engine.turn.now_ms, subject.engine.turn.mono_s)
+        subject.coordinator.end()
+        subject.coordinator.begin(subject.coordinator.turn.now_ms, subject.coordinator.turn.mono_s)
         subject.server.end()
     assert b"".join(client.wire.sent) == b"*5\r\n+OK\r\n:1\r\n+OK\r\n+PONG\r\n:2\r\n"
     assert [whole.count(b"SET") for whole in book.wholes] == [2]

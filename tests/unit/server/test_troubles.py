@@ -23,9 +23,9 @@ def kinds(subject: Subject) -> list[str]:
 )
 def test_two_nodes_with_one_name_are_a_problem(event: EventKind, kind: str) -> None:
     subject = make_subject(hosts=("127.0.0.1",))
-    roster = subject.engine.roster
-    subject.engine.cluster.detector.gossip_view = view = GossipView(
-        roster, subject.engine.cluster.identity, {}, Mock()
+    roster = subject.coordinator.roster
+    subject.coordinator.cluster.detector.gossip_view = view = GossipView(
+        roster, subject.coordinator.cluster.identity, {}, Mock()
     )
     view.hear([Event(event, Mock(), "10.0.0.9:7101")])
     assert kinds(subject) == [kind]
@@ -44,13 +44,13 @@ def test_a_server_that_refuses_eviction_is_a_problem(monkeypatch: pytest.MonkeyP
     subject = make_subject(hosts=("127.0.0.1",))
     store = Mock(health=Health())
     monkeypatch.setattr(ServerEviction, "_sample", Mock())  # the next attempt
-    eviction = ServerEviction(subject.engine, store, Mock(excess=1, counted=2, target=1))
+    eviction = ServerEviction(subject.coordinator, store, Mock(excess=1, counted=2, target=1))
     eviction._choose(sample_in(b"-NOPERM no permissions to run the 'eval_ro' command\r\n"))
-    subject.engine.store.health.eviction_refusals = store.health.eviction_refusals
+    subject.coordinator.store.health.eviction_refusals = store.health.eviction_refusals
     assert kinds(subject) == ["eviction_refused"]
 
 
 def test_an_unwritable_file_of_members_is_a_problem() -> None:
     subject = make_subject(hosts=("127.0.0.1",))
-    subject.engine.store.health.members_failure = "Permission denied"
+    subject.coordinator.store.health.members_failure = "Permission denied"
     assert kinds(subject) == ["members_unstored"]

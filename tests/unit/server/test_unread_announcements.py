@@ -24,7 +24,9 @@ def cluster(request: pytest.FixtureRequest) -> Simulation:
 
 def key_of(cluster: Simulation, primary: str, prefix: str) -> str:
     keys = (f"{prefix}:{number}" for number in range(1000))
-    return next(key for key in keys if cluster.nodes[primary].engine.table.of_key(key.encode()).is_primary)
+    return next(
+        key for key in keys if cluster.nodes[primary].coordinator.table.of_key(key.encode()).is_primary
+    )
 
 
 def words_of(replies: list[Any]) -> list[str]:

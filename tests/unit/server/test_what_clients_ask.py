@@ -21,7 +21,7 @@ KEYS = sorted(f"key:{number}".encode() for number in range(60))
 
 def listen(cluster: Cluster) -> None:
     for server in cluster.servers.values():
-        server.engine.own.flags |= Ability.SHARDS
+        server.coordinator.own.flags |= Ability.SHARDS
     cluster.pass_time(1)
 
 

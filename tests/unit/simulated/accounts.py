@@ -46,7 +46,7 @@ class Cluster:
 
     def write_unnoticed(self, text: str) -> None:
         """Write through the primary. The second replica acknowledges the write, and loses it."""
-        own, merge = self.simulation.nodes[self.names[1]].engine.replica, Replica.merge_effects
+        own, merge = self.simulation.nodes[self.names[1]].coordinator.replica, Replica.merge_effects
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(Replica, "merge_effects", lambda it, *sent: [] if it is own else merge(it, *sent))
             self.write(self.names[0], text)
@@ -64,7 +64,9 @@ class Cluster:
     def held(self, keys: str = "abc") -> list[Any]:
         """The values on which all running nodes agree."""
         (values,) = {
-            tuple(contents(record_on(node.engine)(b"{t}%c" % key), node.wall_ms()) for key in keys.encode())
+            tuple(
+                contents(record_on(node.coordinator)(b"{t}%c" % key), node.wall_ms()) for key in keys.encode()
+            )
             for node in self.simulation.nodes.values()
             if node.is_up
         }
@@ -78,7 +80,7 @@ def started(*racks: list[int], prepare: Callable[[Simulation], None] = lambda si
     simulation = Simulation(layout(*racks or ([1, 1, 1],)), 3)
     prepare(simulation)
     simulation.start()
-    cluster = Cluster(simulation, simulation.nodes["d1r1n1"].engine.table.of_key(b"{t}").local_names)
+    cluster = Cluster(simulation, simulation.nodes["d1r1n1"].coordinator.table.of_key(b"{t}").local_names)
     cluster.write(cluster.names[0], "MSET {t}a 100 {t}b 100 {t}c 100")
     return cluster
 

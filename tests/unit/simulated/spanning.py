@@ -60,7 +60,7 @@ class Cluster:
         self.keys = dict(zip(("$a", "$b", "$c"), keys, strict=False))
 
     def _order(self, key: bytes) -> tuple[str, ...]:
-        return self.simulation.nodes["d1r1n1"].engine.table.of_key(key).local_names
+        return self.simulation.nodes["d1r1n1"].coordinator.table.of_key(key).local_names
 
     def primary(self, key: bytes) -> str:
         """The primary of a key in the first datacenter, without faults."""
@@ -89,13 +89,13 @@ class Cluster:
 
     def count(self, counter: str) -> Any:
         """The sum of a counter over all nodes."""
-        return sum([getattr(node.engine.counters, counter) for node in self.simulation.nodes.values()])
+        return sum([getattr(node.coordinator.counters, counter) for node in self.simulation.nodes.values()])
 
     @property
     def has_loans(self) -> bool:
         """Whether a node that is up has a loan or a journal."""
         return any(
-            [node.is_up and node.engine.store.hidden.records for node in self.simulation.nodes.values()]
+            [node.is_up and node.coordinator.store.hidden.records for node in self.simulation.nodes.values()]
         )
 
 

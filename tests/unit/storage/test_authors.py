@@ -22,13 +22,13 @@ def test_records_on_a_storage_server_show_whether_there_were_other_nodes(nodes, 
     cluster.start("a1")
     cluster.wait(1)
 
-    engine = cluster._node("a1").engine
-    assert has_other_authors(engine.store, engine.node.id) == (nodes != "a1")
+    coordinator = cluster._node("a1").coordinator
+    assert has_other_authors(coordinator.store, coordinator.node.id) == (nodes != "a1")
 
 
 @pytest.mark.parametrize("stamp", [FOREIGN, expiry_at(1000), cutoff_at(1000)])
 def test_a_timestamp_that_no_node_has_given_is_no_sign_of_another_node(stamp):
-    engine = SimCluster.started("a1")._node("a1").engine
-    engine.store.set(0, b"k", written(stamp, b"v"))
+    coordinator = SimCluster.started("a1")._node("a1").coordinator
+    coordinator.store.set(0, b"k", written(stamp, b"v"))
 
-    assert not has_other_authors(engine.store, engine.node.id)
+    assert not has_other_authors(coordinator.store, coordinator.node.id)

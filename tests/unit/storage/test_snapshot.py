@@ -12,7 +12,7 @@ from tests.unit.storage.snapshot_subject import PARTITIONER, known, small
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.data.stamp import NODE_BITS, HybridClock
 from trio_dynomite.errors import SnapshotError
-from trio_dynomite.node.engine_factory import in_memory
+from trio_dynomite.node.coordinator_factory import in_memory
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore, memory_store
@@ -44,7 +44,7 @@ def test_snapshot_restores_every_type_after_random_writes() -> None:
     node = next(iter(storm.simulation.nodes.values()))
     for _ in range(25):
         storm.simulation.run_for(0.4)
-        store = node.engine.keyspace.store
+        store = node.coordinator.keyspace.store
         again = memory_store(store.slot_of)
         facts = load(io.BytesIO(saved(store)).read, again, PARTITIONER.fingerprint)
         assert facts["node"] == "n1"
@@ -65,7 +65,7 @@ def test_snapshot_is_consistent_although_random_writes_continue() -> None:
     storm._begin()
     storm.simulation.run_for(0.5)
     node = next(iter(storm.simulation.nodes.values()))
-    store, made = node.engine.store, []
+    store, made = node.coordinator.store, []
     node.turn(store.list_unsaved)
     for piece in pieces(store, FACTS):
         made.append(piece)

@@ -27,7 +27,7 @@ async def saved(
     """Return a node's snapshot. `meanwhile` is called after its first frame."""
     node, pieces = cluster.simulation.nodes[name], snapshot.pieces
     settings = evolve(node.settings, storage=Storage(path=str(folder), snapshot_every=60.0))
-    saver = make_snapshotter(settings, node.engine, node.turn)
+    saver = make_snapshotter(settings, node.coordinator, node.turn)
     assert saver is not None
     saver.partitioner = ""
 
@@ -102,12 +102,12 @@ async def test_snapshot_never_holds_half_of_a_replica_sync(tmp_path: Path) -> No
     simulation.run_for(3.0)
     cluster.write(others[0], "HSET {t}h moved 10; SET {t}a 90")  # a large hash comes in a later step
     for name in others:
-        simulation.nodes[name].engine.roster.peers[third].hints.clear()
+        simulation.nodes[name].coordinator.roster.peers[third].hints.clear()
         simulation.network.distances[name, third] = 0.02
 
     def return_and_get_the_string() -> None:
         simulation.network.heal()
-        held = record_on(simulation.nodes[third].engine)
+        held = record_on(simulation.nodes[third].coordinator)
         for _ in range(1000):
             if contents(held(b"{t}a"), 0) != b"90":
                 simulation.run_for(0.005)
@@ -136,7 +136,7 @@ async def test_a_snapshot_has_whole_transactions_when_all_nodes_are_killed(
     monkeypatch.setattr(snapshot, "pieces", interrupted)
     monkeypatch.setattr(snapshot, "_PAGE_BYTES", 0)
     settings = evolve(node.settings, storage=Storage(path=str(tmp_path), snapshot_every=60.0))
-    saver = make_snapshotter(settings, node.engine, node.turn)
+    saver = make_snapshotter(settings, node.coordinator, node.turn)
     assert saver is not None
     saver.partitioner = ""
     await saver.take()
@@ -169,7 +169,7 @@ async def test_unconfirmed_transaction_in_a_snapshot_is_rolled_back_after_a_rest
 
     monkeypatch.setattr(snapshot, "pieces", interrupted)
     settings = evolve(node.settings, storage=Storage(path=str(tmp_path), snapshot_every=60.0))
-    saver = make_snapshotter(settings, node.engine, node.turn)
+    saver = make_snapshotter(settings, node.coordinator, node.turn)
     assert saver is not None
     assert node.disk is not None
     saver.partitioner = ""

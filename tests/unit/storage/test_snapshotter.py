@@ -10,7 +10,7 @@ import trio
 
 from tests.unit.storage.snapshot_subject import PARTITIONER, known, small
 from trio_dynomite.errors import ConfigError
-from trio_dynomite.node.engine_factory import in_memory
+from trio_dynomite.node.coordinator_factory import in_memory
 from trio_dynomite.storage import files
 from trio_dynomite.storage.folder import SNAPSHOT
 from trio_dynomite.storage.members_file import MEMBERS

@@ -30,7 +30,7 @@ from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.remote.unlisted import UnlistedStore
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
 
@@ -42,7 +42,7 @@ _PLAIN_SET = 3
 class ServerBackend(Backend):
     """Holds the requests of one node until their records have come from its server."""
 
-    engine: Engine
+    coordinator: Coordinator
     store: RemoteStore
     warm_up_s: float
     """For how long other replicas are asked for keys that a restarted server has lost; 0: never."""
@@ -50,13 +50,15 @@ class ServerBackend(Backend):
     eviction: ServerEviction | None = field(init=False, default=None)
 
     def __attrs_post_init__(self) -> None:
-        engine, store = self.engine, self.store
-        store.observe = engine.keyspace.clock.observe
+        coordinator, store = self.coordinator, self.store
+        store.observe = coordinator.keyspace.clock.observe
         self._note_datacenters()
         if isinstance(store, UnlistedStore):
-            self.warmup = CacheWarmup(store, engine.turn, engine.replica, engine.log, self.warm_up_s)
+            self.warmup = CacheWarmup(
+                store, coordinator.turn, coordinator.replica, coordinator.log, self.warm_up_s
+            )
         if isinstance(store, ListedStore) and isinstance(store.room, Room):
-            self.eviction = ServerEviction(engine, store, store.room)
+            self.eviction = ServerEviction(coordinator, store, store.room)
 
     def serve(self) -> None:
         """Start the warm-up of the cache, the first time."""
@@ -65,13 +67,15 @@ class ServerBackend(Backend):
 
     def ring_changed(self, before: set[int]) -> None:
         """Tell a cache which slots have moved: no sync corrects what it still has of them."""
-        engine = self.engine
+        coordinator = self.coordinator
         self._note_datacenters()
-        if isinstance(self.store, UnlistedStore) and engine.roster.has_served:
-            self.store.change_slots(before, engine.replica.own_slots(), engine.keyspace.clock.next())
+        if isinstance(self.store, UnlistedStore) and coordinator.roster.has_served:
+            self.store.change_slots(
+                before, coordinator.replica.own_slots(), coordinator.keyspace.clock.next()
+            )
 
     def _note_datacenters(self) -> None:
-        self.store.has_other_datacenter = any([route.remote for route in self.engine.table.routes])
+        self.store.has_other_datacenter = any([route.remote for route in self.coordinator.table.routes])
 
     def tick(self) -> None:
         """Do the periodic work."""
@@ -83,7 +87,7 @@ class ServerBackend(Backend):
     def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command. Commands of modules without keys go to this node's server."""
         if row.is_module and not row.keys(args):
-            return modules.ask_here(self.engine, row, args, caller)
+            return modules.ask_here(self.coordinator, row, args, caller)
         fetches_itself = row.blocking is not None or row.gather is not Gather.NO
         if fetches_itself and (refusal := self.store.refusal(row.keys(args))) is not None:
             return error(refusal)  # or the server would end the connection
@@ -100,29 +104,29 @@ class ServerBackend(Backend):
 
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command to `route`, after fetching the records that are missing."""
-        engine, warmup = self.engine, self.warmup
+        coordinator, warmup = self.coordinator, self.warmup
         if row.has_one_key and args[row.first] in self.store.cache.young and not (warmup and warmup.is_on):
             return self.router.dispatch_to(route, row, args, caller)  # most of all requests
         if row.waits_if is not None and row.waits_if(args):
-            return engine.router.long_restores.submit(route, row, args, caller)
+            return coordinator.router.long_restores.submit(route, row, args, caller)
         is_held = (lanes := caller.lanes) and lanes.hold_command(route, row)
         is_here = route.is_ready if row.write else route.serves
         if is_held or not is_here:
             if is_here and lanes and lanes.of(route).waits_here and not row.is_module:
                 self._fetch_ahead(route, row, args, caller)
-            return engine.router.elsewhere(route, row, args, caller)
+            return coordinator.router.elsewhere(route, row, args, caller)
         missing = [] if row.is_module else self._missing(row, args)
         if not (missing or row.is_module):
             return self._submit_cached(route, row, args, caller)
         if (
-            engine.router.lent
-            and (loans := engine.router.loans)
+            coordinator.router.lent
+            and (loans := coordinator.router.loans)
             and loans.recalls.holds(route, row, args, caller)
         ):
             return None  # before the server can get it
         if row.is_module:
             return modules.run(
-                engine, route, row, args, caller, partial(self._fetch, route, row, args, caller)
+                coordinator, route, row, args, caller, partial(self._fetch, route, row, args, caller)
             )
         return self._submit_cold(route, row, args, caller, missing)
 
@@ -149,17 +153,17 @@ class ServerBackend(Backend):
         self, route: Route, row: Row, args: list[bytes], caller: Caller, missing: list[bytes]
     ) -> bytes | None:
         """Handle a command whose records are not all in memory."""
-        engine, store = self.engine, self.store
+        coordinator, store = self.coordinator, self.store
         if (refusal := store.refusal(missing)) is not None:
             return error(refusal)
         if row.name == "set" and len(args) == _PLAIN_SET and _may_overwrite(store, args[1]):
             reply = self.router.dispatch_to(route, row, args, caller)
             store.overwritten(args[1])
             return reply
-        if (full := over_limit(engine.load, caller)) is not None:
+        if (full := over_limit(coordinator.load, caller)) is not None:
             return full
         if _may_pass(store, row, args, caller):
-            read_through(engine, store, row, args, caller)
+            read_through(coordinator, store, row, args, caller)
         else:
             self._fetch(route, row, args, caller, missing)
         return None
@@ -170,7 +174,7 @@ class ServerBackend(Backend):
         if missing or row.more_keys is None:
             return missing
         try:
-            return self.store.missing(row.more_keys(self.engine.keyspace, args))
+            return self.store.missing(row.more_keys(self.coordinator.keyspace, args))
         except CommandError:
             return []  # which the command will say, too
 
@@ -178,12 +182,12 @@ class ServerBackend(Backend):
         """Submit a request again when the records of these keys are here."""
         request, keys = self._hold(route, row, args, caller), row.keys(args)
         if row.more_keys is not None and not self.store.missing(keys):
-            keys = row.all_keys(self.engine.keyspace, args)
+            keys = row.all_keys(self.coordinator.keyspace, args)
         self.store.fetch([*keys, *missing], request.resume)  # it keeps the others
 
     def _hold(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> Forward:
         goes_first = self._goes_first(row, args, caller)
-        request = self.engine.forwarder.hold(route, row, args, caller, goes_first=goes_first)
+        request = self.coordinator.forwarder.hold(route, row, args, caller, goes_first=goes_first)
         if goes_first and row.has_one_key and not request.is_ordered:
             request.keep_place()
         return request
@@ -196,7 +200,7 @@ class ServerBackend(Backend):
         lane = caller.lane if isinstance(caller, Forward) and caller.args is args else None
         lanes = caller.lanes if lane is None else lane.client
         stays = row.write and lanes is not None and lanes.stays
-        return stays or self.engine.table.ring.partitioner.may_have_tag(args[row.first])
+        return stays or self.coordinator.table.ring.partitioner.may_have_tag(args[row.first])
 
 
 def _may_overwrite(store: RemoteStore, key: bytes) -> TypeGuard[ListedStore]:

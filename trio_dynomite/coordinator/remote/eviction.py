@@ -40,7 +40,7 @@ from trio_dynomite.storage.redis.room import ASK_AT, Room
 from trio_dynomite.storage.tombstones import slots_with_garbage
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.storage.remote.listed import ListedStore
 
 _SAMPLED_MIN, _SAMPLED_MAX, _CHOSEN = 100, 1000, 0.2
@@ -65,7 +65,7 @@ _CHECK_S = 0.1
 class ServerEviction:
     """Keeps the server of one node below its limit."""
 
-    engine: Engine
+    coordinator: Coordinator
     store: ListedStore
     room: Room
     _is_running: bool = False
@@ -92,20 +92,20 @@ class ServerEviction:
 
     def __attrs_post_init__(self) -> None:
         self.room.on_measured = self._begin
-        self.engine.eviction.garbage.measure = lambda: (self.room.counted, self.room.garbage)
-        self.engine.eviction.remote_reads.on_heard = self._touch
+        self.coordinator.eviction.garbage.measure = lambda: (self.room.counted, self.room.garbage)
+        self.coordinator.eviction.remote_reads.on_heard = self._touch
 
     def tick(self) -> None:
         """Follow the server's limit and policy, and end the session if it has evicted keys itself."""
-        room, collection = self.room, self.engine.eviction.garbage
-        self.store.has_peers = bool(self.engine.roster.peers)
+        room, collection = self.room, self.coordinator.eviction.garbage
+        self.store.has_peers = bool(self.coordinator.roster.peers)
         if room.evicts and (collection.limit, collection.policy) != (room.target, room.policy):
             collection.configure(room.target, room.policy)
         elif not room.evicts and collection.limit:
-            self.engine.eviction.configure()
+            self.coordinator.eviction.configure()
         if room.evicts:
             self._weigh()
-        if room.needs_new_session and self.engine.roster.has_served:
+        if room.needs_new_session and self.coordinator.roster.has_served:
             self.store.connection.close(
                 f"it has evicted {room.lost} keys by itself, so the node checks what is left;"
                 " give it more memory, and let no other program write to it"
@@ -113,9 +113,9 @@ class ServerEviction:
 
     def _weigh(self) -> None:
         """Estimate the bytes of the tombstones. Only keys are counted, so ask the server about some slots."""
-        store, rng = self.store, self.engine.keyspace.rng
+        store, rng = self.store, self.coordinator.keyspace.rng
         self.room.garbage = sum(store.dead[:]) * (_TOMBSTONE + 2 * self._key_bytes) + self._element_bytes
-        if self.engine.turn.mono_s < self._weigh_s:
+        if self.coordinator.turn.mono_s < self._weigh_s:
             return
         self._weigh_s = inf
         weights: dict[int, float] = {}
@@ -132,16 +132,16 @@ class ServerEviction:
 
     def _weighed(self, found: tuple[int, int]) -> None:
         self._key_bytes, self._element_bytes = found
-        self._weigh_s = self.engine.turn.mono_s + _WEIGH_EVERY_S
+        self._weigh_s = self.coordinator.turn.mono_s + _WEIGH_EVERY_S
 
     def _begin(self) -> None:
-        room, engine = self.room, self.engine
-        is_free = not (self._is_running or room.is_freeing) and engine.roster.has_served
+        room, coordinator = self.room, self.coordinator
+        is_free = not (self._is_running or room.is_freeing) and coordinator.roster.has_served
         if room.excess <= 0:
             self._fruitless = 0
-        elif is_free and (engine.turn.mono_s >= self._next_s or room.counted > self._least + room.step):
+        elif is_free and (coordinator.turn.mono_s >= self._next_s or room.counted > self._least + room.step):
             self._is_running, self._to_free, self._least = True, room.excess, room.counted
-            self._next_s, self._fruitless = engine.turn.mono_s + _CHECK_S, self._fruitless + 1
+            self._next_s, self._fruitless = coordinator.turn.mono_s + _CHECK_S, self._fruitless + 1
             self._sample()
 
     def _sample(self) -> None:
@@ -156,16 +156,16 @@ class ServerEviction:
         self._pause(is_behind=False)
 
     def _pause(self, *, is_behind: bool) -> None:
-        now_s = self.engine.turn.mono_s
+        now_s = self.coordinator.turn.mono_s
         since_s = now_s if self._paused_s is None else self._paused_s
         self._paused_s = since_s if is_behind and now_s < since_s + _PAUSE_S else None
         self.store.pause(is_paused=self._paused_s is not None)
 
     def _choose(self, sampled: Sample) -> None:
         """Choose victims among the candidates, and fetch those that this node deletes."""
-        self._cursor, of_key = sampled.cursor, self.engine.table.of_key
+        self._cursor, of_key = sampled.cursor, self.coordinator.table.of_key
         if sampled.refusal != self._refusal and sampled.refusal:
-            self.engine.log("eviction.refused", reason=sampled.refusal)
+            self.coordinator.log("eviction.refused", reason=sampled.refusal)
         self._refusal = sampled.refusal
         self.store.health.eviction_refusals += bool(sampled.refusal)
         offered = [one for one in sampled.candidates if self._may_go(one.key)]
@@ -199,8 +199,12 @@ class ServerEviction:
             self._evict(own)
 
     def _may_go(self, key: bytes) -> bool:
-        engine = self.engine
-        return engine.table.of_key(key).is_replica and not is_hidden(key) and not engine.eviction.is_held(key)
+        coordinator = self.coordinator
+        return (
+            coordinator.table.of_key(key).is_replica
+            and not is_hidden(key)
+            and not coordinator.eviction.is_held(key)
+        )
 
     def _drop(self, leftovers: list[bytes]) -> None:
         for key in leftovers if self.store.health.failure is None else ():
@@ -220,7 +224,7 @@ class ServerEviction:
         if self.room.policy != "volatile-ttl":
             used = {one.key for one in found if self.store.cache.take_use(one.key)}
         self._touch([*used])
-        self.engine.eviction.remote_reads.send(used)
+        self.coordinator.eviction.remote_reads.send(used)
         return sorted(found, key=lambda one: (one.key in used, one.worth))
 
     def _touch(self, keys: list[bytes]) -> None:
@@ -229,34 +233,34 @@ class ServerEviction:
 
     def _evict(self, keys: list[bytes]) -> None:
         """Delete the keys that may still go, and continue."""
-        engine, store, room = self.engine, self.store, self.room
-        before = engine.eviction.evicted
+        coordinator, store, room = self.coordinator, self.store, self.room
+        before = coordinator.eviction.evicted
         for key in keys if store.health.failure is None else ():
             record = store.get(store.slot_of(key), key)
-            if not is_live(record, engine.keyspace.now_ms):
+            if not is_live(record, coordinator.keyspace.now_ms):
                 store.drop_leftovers(key)
-            elif engine.eviction.may_evict(key) and (record[EXPIRES] or not room.only_volatile):
-                engine.eviction.evict(key)
-        if engine.eviction.evicted == before:
+            elif coordinator.eviction.may_evict(key) and (record[EXPIRES] or not room.only_volatile):
+                coordinator.eviction.evict(key)
+        if coordinator.eviction.evicted == before:
             self._end()
             return
         self._next_s, self._fruitless = 0.0, 0
         if self._to_free > 0:
-            engine.turn.soon(self._sample)  # after the deletes were sent
+            coordinator.turn.soon(self._sample)  # after the deletes were sent
         else:
             self._end()
 
     def _ask_primary(self, key: bytes) -> None:
         """Send a delete, as a client does. A key that has lost its expiry time meanwhile may have to stay."""
         args = [b"PEXPIREAT", key, b"1", b"XX"] if self.room.only_volatile else [b"DEL", key]
-        row, engine = lookup(args), self.engine
+        row, coordinator = lookup(args), self.coordinator
         self._asked += 1
         caller = Request(row, args, Level.DC_ONE, Level.DC_ONE, 2, Lanes(), ReplyTo(self._answered))
-        if (reply := engine.router.submit(row, args, caller)) is not None:
+        if (reply := coordinator.router.submit(row, args, caller)) is not None:
             self._answered(reply)
 
     def _answered(self, reply: bytes) -> None:
         self._asked -= 1
         if reply == integer(1):
-            self.engine.eviction.evicted += 1
+            self.coordinator.eviction.evicted += 1
             self._next_s, self._fruitless = 0.0, 0

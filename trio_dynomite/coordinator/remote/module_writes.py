@@ -34,7 +34,7 @@ from trio_dynomite.storage.servers.handshake import failed, takes_no_writes
 from trio_dynomite.storage.servers.pipe import LOST
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
 
@@ -49,7 +49,7 @@ _OWN = frozenset(["string", "hash", "set", "zset", "list", "stream"])
 class ModuleWrite(Request):
     """One such command. It is also the caller of the write that follows."""
 
-    engine: Engine = field(kw_only=True)
+    coordinator: Coordinator = field(kw_only=True)
     store: ListedStore = field(kw_only=True)
     route: Route = field(kw_only=True)
     term: int = field(kw_only=True)
@@ -63,7 +63,13 @@ class ModuleWrite(Request):
 
     @classmethod
     def start(
-        cls, engine: Engine, store: ListedStore, route: Route, row: Row, args: list[bytes], caller: Caller
+        cls,
+        coordinator: Coordinator,
+        store: ListedStore,
+        route: Route,
+        row: Row,
+        args: list[bytes],
+        caller: Caller,
     ) -> None:
         """Run the command: all of its keys are here."""
         waiter = caller.wait() if len(row.keys(args)) == 1 else caller.block()
@@ -73,24 +79,24 @@ class ModuleWrite(Request):
             row,
             args,
             waiter,
-            engine=engine,
+            coordinator=coordinator,
             store=store,
             route=route,
             term=route.succession.term,
             keys=keys,
         )
-        write.deadline_s = engine.deadlines.within(write.until_ms, engine.turn, write.deadline_s)
-        write.begin(engine.load, engine.deadlines, engine.turn.mono_s)
+        write.deadline_s = coordinator.deadlines.within(write.until_ms, coordinator.turn, write.deadline_s)
+        write.begin(coordinator.load, coordinator.deadlines, coordinator.turn.mono_s)
         store.lock(write.keys, write._send)
 
     def _send(self) -> None:
         """Send the command: the server has all earlier writes to the keys."""
-        if self.deadline_s <= self.engine.turn.mono_s:
+        if self.deadline_s <= self.coordinator.turn.mono_s:
             self.done(nothing_done(_TOO_SLOW))
             self.store.unlock(self.keys)
             return
         self.tries += 1
-        self.stamp = self.engine.keyspace.clock.next()
+        self.stamp = self.coordinator.keyspace.clock.next()
         self.places = [self._place(key) for key in self.keys]
         self.errors.clear()
         *first, last = requests(self.args, self.places, self.stamp)
@@ -106,7 +112,7 @@ class ModuleWrite(Request):
     def _place(self, key: bytes) -> Place:
         slot, entry = self.store.slot_of(key), self.store.cache.find(key)
         assert entry is not None
-        is_there = entry.record is not None and is_live(entry.record, self.engine.turn.present_ms)
+        is_there = entry.record is not None and is_live(entry.record, self.coordinator.turn.present_ms)
         return Place(key, slot, entry.token, is_there)
 
     def _queued(self, reply: Any) -> None:
@@ -132,7 +138,7 @@ class ModuleWrite(Request):
                 return
             outcome = Outcome(refusal or nothing_done(_NOT_AS_IT_WAS))
         self.end()
-        self.engine.written_keys.run_late(self.waiter, lambda: self._replicate(outcome))
+        self.coordinator.written_keys.run_late(self.waiter, lambda: self._replicate(outcome))
         self.store.unlock(self.keys)
 
     def _put_back(self) -> None:
@@ -146,26 +152,26 @@ class ModuleWrite(Request):
     # What it has made
 
     def _replicate(self, outcome: Outcome) -> None:
-        run_late(self.engine.keyspace.clock, self.waiter, lambda: self._written(outcome))
+        run_late(self.coordinator.keyspace.clock, self.waiter, lambda: self._written(outcome))
 
     def _written(self, outcome: Outcome) -> bytes | None:
         """Write the changed keys. Return the reply, or None if it comes later."""
         if not any(outcome.became):
             return outcome.reply
-        engine, route = self.engine, self.route
+        coordinator, route = self.coordinator, self.route
         row = evolve(self.row, handler=lambda ks, args: self._apply(ks, outcome))
         if not self.row.write or not route.is_ready or route.succession.term != self.term:
-            engine.executor.execute(row, self.args, self.resp)
+            coordinator.executor.execute(row, self.args, self.resp)
             return self._unknown("another node may have been primary meanwhile")
         need = route.acks[self.write_level]
         if need == VERIFIED and self._can_verify():
-            return engine.quorums.write(route, row, self.args, self)
+            return coordinator.quorums.write(route, row, self.args, self)
         first = len(route.batch.effects)
-        reply = engine.executor.execute(row, self.args, self.resp, route, route.batch)
+        reply = coordinator.executor.execute(row, self.args, self.resp, route, route.batch)
         if need:
-            engine.unsettled.guard(route.batch, first)
-        if engine.store.written:
-            engine.written_keys.notice()
+            coordinator.unsettled.guard(route.batch, first)
+        if coordinator.store.written:
+            coordinator.written_keys.notice()
         if need < 0:
             return self._unknown(route.write_shortfall[self.write_level] or "the level cannot be reached")
         if need == 0 or not route.batch.effects:

@@ -29,7 +29,7 @@ from trio_dynomite.storage.servers.handshake import failed, packed
 from trio_dynomite.storage.servers.pipe import LOST
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
 
@@ -40,11 +40,11 @@ _NO_MORE = error("NOREPLICAS this node has just stopped serving these keys; try 
 _IS_BESIDE = b":1\r\n"
 
 
-def refuse(engine: Engine, row: Row, args: list[bytes]) -> bytes | None:
+def refuse(coordinator: Coordinator, row: Row, args: list[bytes]) -> bytes | None:
     """Return why this node cannot run such a command, whichever node is primary; None if it can."""
-    store = engine.store
+    store = coordinator.store
     if not isinstance(store, ListedStore) or row.name not in store.module_commands:
-        return engine.executor.execute(row, args, 2)
+        return coordinator.executor.execute(row, args, 2)
     if not knows_its_keys(row):
         return error(f"ERR the keys of '{row.name}' are known to its module only, so it cannot be routed")
     keys = row.keys(args)
@@ -60,61 +60,61 @@ def refuse(engine: Engine, row: Row, args: list[bytes]) -> bytes | None:
 
 
 def run(
-    engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller, fetch: Fetch
+    coordinator: Coordinator, route: Route, row: Row, args: list[bytes], caller: Caller, fetch: Fetch
 ) -> bytes | None:
     """Run a command whose keys all belong to `route`, which this node serves."""
-    refusal = refuse(engine, row, args) or engine.load.over_limit()
+    refusal = refuse(coordinator, row, args) or coordinator.load.over_limit()
     if refusal is not None:
         return refusal
     if only_reads(row, args):
-        return _read(engine, route, row, args, caller, fetch)
-    return _write(engine, route, row, args, caller, fetch)
+        return _read(coordinator, route, row, args, caller, fetch)
+    return _write(coordinator, route, row, args, caller, fetch)
 
 
-def ask_here(engine: Engine, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+def ask_here(coordinator: Coordinator, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
     """Let this node's server answer a command without keys."""
-    refusal = refuse(engine, row, args) or engine.load.over_limit()
+    refusal = refuse(coordinator, row, args) or coordinator.load.over_limit()
     if refusal is None:
-        ModuleRead.start(engine, None, row, args, caller, [])
+        ModuleRead.start(coordinator, None, row, args, caller, [])
     return refusal
 
 
 def _write(
-    engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller, fetch: Fetch
+    coordinator: Coordinator, route: Route, row: Row, args: list[bytes], caller: Caller, fetch: Fetch
 ) -> bytes | None:
-    if engine.eviction.is_limited and (full := engine.disk.refusal(row, args)) is not None:
+    if coordinator.eviction.is_limited and (full := coordinator.disk.refusal(row, args)) is not None:
         return full
-    store = _store_of(engine)
+    store = _store_of(coordinator)
     need, reason = route.acks[caller.write_level], route.write_shortfall[caller.write_level]
     if need == VERIFIED and reason is None and route.read_shortfall[caller.write_level] is not None:
         reason = nobody_to_compare_with(caller.write_level)
     if need < 0 and (need != VERIFIED or reason is not None):
         if route.may_recover:
-            return engine.forwarder.until_agreed(route, row, args, caller)
-        engine.counters.refused += 1
+            return coordinator.forwarder.until_agreed(route, row, args, caller)
+        coordinator.counters.refused += 1
         return nothing_done(reason or "the level cannot be reached")
     missing = store.missing(row.keys(args))
     if missing:
         fetch(missing)
     else:
-        ModuleWrite.start(engine, store, route, row, args, caller)
+        ModuleWrite.start(coordinator, store, route, row, args, caller)
     return None
 
 
 def _read(
-    engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller, fetch: Fetch
+    coordinator: Coordinator, route: Route, row: Row, args: list[bytes], caller: Caller, fetch: Fetch
 ) -> bytes | None:
-    store, keys = _store_of(engine), list(dict.fromkeys(row.keys(args)))
+    store, keys = _store_of(coordinator), list(dict.fromkeys(row.keys(args)))
     awaited = [key for key in keys if store.is_awaited(key)]
     if awaited:
         fetch(awaited)
         return None
-    ModuleRead.start(engine, route, row, args, caller, keys)
+    ModuleRead.start(coordinator, route, row, args, caller, keys)
     return None
 
 
-def _store_of(engine: Engine) -> ListedStore:
-    store = engine.store
+def _store_of(coordinator: Coordinator) -> ListedStore:
+    store = coordinator.store
     assert isinstance(store, ListedStore)
     return store
 
@@ -123,7 +123,7 @@ def _store_of(engine: Engine) -> ListedStore:
 class ModuleRead(Request):
     """A read that this node's server is answering."""
 
-    engine: Engine = field(kw_only=True)
+    coordinator: Coordinator = field(kw_only=True)
     store: ListedStore = field(kw_only=True)
     keys: list[bytes] = field(kw_only=True)
     seen: int = 0
@@ -135,7 +135,7 @@ class ModuleRead(Request):
     @classmethod
     def start(
         cls,
-        engine: Engine,
+        coordinator: Coordinator,
         route: Route | None,
         row: Row,
         args: list[bytes],
@@ -147,11 +147,11 @@ class ModuleRead(Request):
         waiter = caller.wait(route) if len(keys) < _SEVERAL else caller.block()
         read = cls(
             *(row, args, *levels, caller.resp, caller.lanes, waiter, route),
-            engine=engine,
-            store=_store_of(engine),
+            coordinator=coordinator,
+            store=_store_of(coordinator),
             keys=keys,
         )
-        read.begin(engine.load, engine.deadlines, engine.turn.mono_s)
+        read.begin(coordinator.load, coordinator.deadlines, coordinator.turn.mono_s)
         read._ask()
 
     @property
@@ -187,7 +187,7 @@ class ModuleRead(Request):
         self.store.passed += 1
         self.is_beside = False
         if self._is_compared:
-            self.seen = self.engine.replica.digest_of(self.keys)
+            self.seen = self.coordinator.replica.digest_of(self.keys)
         for key in self.keys:
             send(beside(Place(key, self.store.slot_of(key), b"", is_live=True)), self._looked)
         if self.resp > 2:
@@ -226,7 +226,7 @@ class ModuleRead(Request):
             return
         assert self.route is not None
         step = self._step(self._woken)
-        ModuleWrite.start(self.engine, self.store, self.route, self.row, self.args, step)
+        ModuleWrite.start(self.coordinator, self.store, self.route, self.row, self.args, step)
 
     def _woken(self, reply: bytes | None) -> None:
         if reply is not None and is_error(reply):
@@ -242,7 +242,7 @@ class ModuleRead(Request):
             self.done(_NO_MORE)
             return
         request = [PROBE.name.encode(), *self.keys]
-        reply = self.engine.router.submit_to(route, PROBE, request, self._step(self._proven))
+        reply = self.coordinator.router.submit_to(route, PROBE, request, self._step(self._proven))
         if reply is not None:
             self._proven(reply)
 
@@ -250,7 +250,7 @@ class ModuleRead(Request):
         """Answer if the records did not change since the server was asked, else ask again."""
         if reply is None or is_error(reply):
             self.done(reply or _NO_MORE)
-        elif self.store.missing(self.keys) or self.engine.replica.digest_of(self.keys) != self.seen:
+        elif self.store.missing(self.keys) or self.coordinator.replica.digest_of(self.keys) != self.seen:
             self._ask()
         else:
             self.done(self.reply)

@@ -17,7 +17,7 @@ from trio_dynomite.storage.remote.listed import PASSED, ListedStore
 from trio_dynomite.storage.servers.pipe import LOST
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.requests.request import Caller
 
 _RANKS, _PLAIN_RANK = ("zrank", "zrevrank"), 3
@@ -44,8 +44,10 @@ def is_passable(row: Row, args: list[bytes]) -> bool:
     return row.name in PASSED and (row.name not in _RANKS or len(args) == _PLAIN_RANK)
 
 
-def read_through(engine: Engine, store: ListedStore, row: Row, args: list[bytes], caller: Caller) -> None:
+def read_through(
+    coordinator: Coordinator, store: ListedStore, row: Row, args: list[bytes], caller: Caller
+) -> None:
     """Let the server answer a command."""
     read = ReadThrough.of(caller, row, args, caller.wait())
-    read.begin(engine.load, engine.deadlines, engine.turn.mono_s)
+    read.begin(coordinator.load, coordinator.deadlines, coordinator.turn.mono_s)
     store.pass_on(args, read.replied)

@@ -38,8 +38,8 @@ from trio_dynomite.storage.servers.pipe import LOST
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.dispatch import Dispatcher
-    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
@@ -115,7 +115,7 @@ class Asked:
         if reply[0] in ERRORS:
             cache.store.note_error(reply)
             text = reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace")
-            cache.engine.executor.on_failed(self.row, text)
+            cache.coordinator.executor.on_failed(self.row, text)
         elif self.row.write and not self.route.is_alone and self.flushes == cache.store.flushes:
             cache.pass_on(self.route, self.row, self.args, reply, self.keys, found)
             cache.answer(self.route, self.row, self.args, reply, self.level, self.waiter)
@@ -125,36 +125,38 @@ class Asked:
 
 @define(eq=False)
 class PlainCache(Backend):
-    """Has a server that keeps only values run the requests of one node. It dispatches none to the engine."""
+    """Has a server that keeps only values run the requests of one node. It dispatches none of them."""
 
     router: Dispatcher
-    engine: Engine
+    coordinator: Coordinator
     store: PassthroughStore
     load: Load = field(init=False)
     turn: Turn = field(init=False)
     joint_refusal: ClassVar[bytes | None] = _NO_TRANSACTIONS
 
     def __attrs_post_init__(self) -> None:
-        self.load, self.turn = self.engine.load, self.engine.turn
+        self.load, self.turn = self.coordinator.load, self.coordinator.turn
         self.store.may_lack_hints = self._may_lack_hints
 
     def _may_lack_hints(self) -> bool:
         """Whether a peer that may be running has not answered a sync, which it does after its hints.
 
         A drained peer does not count, since it may be about to end."""
-        peers = [peer for peer in self.engine.roster.peers.values() if peer.state is not NodeState.STANDBY]
+        peers = [
+            peer for peer in self.coordinator.roster.peers.values() if peer.state is not NodeState.STANDBY
+        ]
         return any([peer.is_neighbour and not (peer.synced or peer.was_refused) for peer in peers])
 
     def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command."""
         if row.has_one_key:
-            return self.submit_to(self.engine.table.of_key(args[row.first]), row, args, caller)
+            return self.submit_to(self.coordinator.table.of_key(args[row.first]), row, args, caller)
         if row.spread is Spread.KEYSPACE:
-            return keyspace_commands.submit(self.engine.walker, row, args, caller)
+            return keyspace_commands.submit(self.coordinator.walker, row, args, caller)
         refusal = self._refusal(row, args)
         if refusal is not None:
             return refusal
-        routes = self.engine.table.of_keys(row.keys(args))
+        routes = self.coordinator.table.of_keys(row.keys(args))
         if not routes:
             return _NO_KEYS
         if len(routes) == 1 or self._are_here(row, routes, caller):
@@ -170,7 +172,7 @@ class PlainCache(Backend):
         except CommandError as mistake:
             return error(str(mistake))
         stores_sorted = row.more_keys is not None and len(row.keys(args)) > 1
-        if stores_sorted and patterns(args) and len(self.engine.table.routes) > 1:
+        if stores_sorted and patterns(args) and len(self.coordinator.table.routes) > 1:
             return CROSS_SLOT  # a replica that lacks a pattern's key would store another list
         return CROSS_SLOT if reads_more_keys(self.router, row, args) else None
 
@@ -201,8 +203,8 @@ class PlainCache(Backend):
         if need == VERIFIED:
             return _NO_LEVEL
         if route.is_changing:
-            return self.engine.forwarder.until_agreed(route, row, args, caller)
-        self.engine.counters.refused += 1
+            return self.coordinator.forwarder.until_agreed(route, row, args, caller)
+        self.coordinator.counters.refused += 1
         return nothing_done(route.write_shortfall[caller.write_level] or "the level cannot be reached")
 
     def _ask(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
@@ -230,7 +232,7 @@ class PlainCache(Backend):
         """Reply when the level allows it: our server has run the write, and the replicas get it in this
         turn."""
         route = self._now(route, row, args)
-        made(waiter, self.engine.keyspace.clock.last >> NODE_BITS)
+        made(waiter, self.coordinator.keyspace.clock.last >> NODE_BITS)
         need = route.acks[level]
         if need > 0 and route.batch.effects:
             route.batch.waiting.append((need, waiter, reply))
@@ -256,14 +258,14 @@ class PlainCache(Backend):
             route = self._now(route, row, args)
             effects = route.batch.effects
             if not effects:
-                self.engine.sender.dirty.append(route)
+                self.coordinator.sender.dirty.append(route)
             # A hint has only the key of its effect, so each further key gets an effect that does nothing.
             for key in (args[row.first],) if row.has_one_key else row.keys(args):
-                clock = self.engine.keyspace.clock.next() >> NODE_BITS
+                clock = self.coordinator.keyspace.clock.next() >> NODE_BITS
                 effects += (REQUEST, self.store.slot_of(key), key, clock, request, 0)
                 request = _NOTHING
             found = _EXISTS  # the next piece builds on this one
 
     def _now(self, route: Route, row: Row, args: list[bytes]) -> Route:
         """Return the current route, in case the ring has changed since the request was sent."""
-        return self.engine.table.of_key(row.keys(args)[0]) if route.is_retired else route
+        return self.coordinator.table.of_key(row.keys(args)[0]) if route.is_retired else route

@@ -166,7 +166,7 @@ class PassthroughSession(Session):
             return False
         if args[row.first] >= MARK:  # the key may need another name
             return False
-        route = server.engine.table.locate(args[row.first])
+        route = server.coordinator.table.locate(args[row.first])
         replicated: Sequence[Replicated] = ()
         if row.write:
             is_ours = route.is_ready and not route.acks[self.write_level]
@@ -176,7 +176,7 @@ class PassthroughSession(Session):
             is_ours = route.serves
         if not is_ours or not self._may_pass or len(self._queue) > QUEUE_MAX:
             return False
-        self.last_active_s, self.last_command = server.engine.turn.mono_s, row.name
+        self.last_active_s, self.last_command = server.coordinator.turn.mono_s, row.name
         self.commands += 1
         server.statistics.commands += 1
         server.statistics.tallies.of(row.name).calls += 1
@@ -193,22 +193,22 @@ class PassthroughSession(Session):
             self._pass_on(_encoded(commands[:count], replicated), count, replicated)
         if count < len(commands):
             Session._run(self, commands[count:])
-        elif len(self._queue) > QUEUE_MAX or self.server.engine.load.is_high:
+        elif len(self._queue) > QUEUE_MAX or self.server.coordinator.load.is_high:
             self._put_off([])
 
     @property
     def _may_pass(self) -> bool:
         """Whether no mode, limit or request on another node prevents sending directly."""
-        server, engine = self.server, self.server.engine
+        server, coordinator = self.server, self.server.coordinator
         if self.modes or server.modes or self.lanes.are_busy or self.pending_reads or self.read_level:
             return False
         if self._is_late:
             return False
-        return engine.load.in_flight < engine.load.in_flight_max and not engine.load.is_high
+        return coordinator.load.in_flight < coordinator.load.in_flight_max and not coordinator.load.is_high
 
     def _count_ours(self, commands: list[list[bytes]], replicated: list[Replicated]) -> int:
         """Return how many commands, from the first, this node's server may run now."""
-        row_of, locate, level = QUICK.get, self.server.engine.table.locate, self.write_level
+        row_of, locate, level = QUICK.get, self.server.coordinator.table.locate, self.write_level
         counts: dict[str, int] = {}
         last, since, at = None, 0, 0
         for at, args in enumerate(commands):
@@ -241,7 +241,7 @@ class PassthroughSession(Session):
         return at
 
     def _pass_on(self, data: bytes, count: int, replicated: Sequence[Replicated]) -> None:
-        cache: PlainCache = self.server.engine.router.backend  # type: ignore[assignment]
+        cache: PlainCache = self.server.coordinator.router.backend  # type: ignore[assignment]
         store, size = cache.store, len(data)
         group = Group(self, cache, size, replicated, count)
         self._queue.append(group)

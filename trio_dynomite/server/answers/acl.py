@@ -64,7 +64,7 @@ def acl_setuser(session: Session, args: list[bytes]) -> bytes | None:
     server = session.server
     if reason := server.peer_users.why_not_change(args[2], args[3:]):
         raise CommandError(f"ERR {reason}")
-    user = server.users.change(args[2], args[3:], server.engine.keyspace.clock.next())
+    user = server.users.change(args[2], args[3:], server.coordinator.keyspace.clock.next())
     after_change(server, [user], session)
     return _shared(session, OK)
 
@@ -72,7 +72,7 @@ def acl_setuser(session: Session, args: list[bytes]) -> bytes | None:
 def acl_deluser(session: Session, args: list[bytes]) -> bytes | None:
     """ACL DELUSER name [name…]: delete users, end their sessions, and reply with their number."""
     server = session.server
-    gone = server.users.delete(args[2:], server.engine.keyspace.clock.next(), server.peer_users.keep)
+    gone = server.users.delete(args[2:], server.coordinator.keyspace.clock.next(), server.peer_users.keep)
     after_change(server, gone, session)
     return _shared(session, integer(len(gone))) if gone else integer(0)
 
@@ -159,7 +159,7 @@ def acl_log(session: Session, args: list[bytes]) -> bytes:
         log.reset()
         return OK
     count = max(0, integer_argument(args[2])) if len(args) == 3 else _LOG_SHOWN
-    now_ms = session.server.engine.turn.now_ms
+    now_ms = session.server.coordinator.turn.now_ms
     return array([_logged(entry, now_ms, session.resp) for entry in log.entries[:count]])
 
 

@@ -51,7 +51,7 @@ def time_reply(time_us: int) -> bytes:
 
 def is_cluster(server: Server) -> bool:
     """Whether this server supports Redis Cluster clients: only if they can compute the positions of keys."""
-    return server.engine.table.ring.partitioner.name == SLOTS
+    return server.coordinator.table.ring.partitioner.name == SLOTS
 
 
 def mode_of(session: Session) -> str:

@@ -105,7 +105,7 @@ def introduction(server: Server, resp: int, client_id: int, mode: str) -> bytes:
         (b"mode", bulk(mode.encode())),
         *([] if mode == "sentinel" else [(b"role", bulk(b"master"))]),
         (b"modules", EMPTY_ARRAY),
-        (b"availability_zone", bulk(server.engine.node.rack.encode())),
+        (b"availability_zone", bulk(server.coordinator.node.rack.encode())),
     ]
     return mapping([(bulk(key), value) for key, value in pairs], resp)
 

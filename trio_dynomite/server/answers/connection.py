@@ -99,12 +99,12 @@ def deadline(session: Session, args: list[bytes]) -> bytes:
         if not args[1].isdigit() or len(args[1]) > 18:
             raise CommandError("ERR the deadline must be a Unix time in milliseconds, or 0")
         session.lanes.until_ms = int(args[1]) or inf
-    return integer(int(session.server.engine.turn.steady_ms))
+    return integer(int(session.server.coordinator.turn.steady_ms))
 
 
 def members(session: Session, args: list[bytes]) -> bytes:
     """DYNO_CONFIG:MEMBERS: the fields of INFO that a client needs for routing. INFO itself is @dangerous."""
-    node, peers = session.server.engine.node, session.server.engine.roster.peers
+    node, peers = session.server.coordinator.node, session.server.coordinator.roster.peers
     lines = [f"node:{node.name}", f"datacenter:{node.datacenter}", f"rack:{node.rack}"]
     lines += [
         f"peer_{name}:liveness={peer.liveness.value},datacenter={peer.node.datacenter},rack={peer.node.rack}"

@@ -16,7 +16,7 @@ from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.protocol.replies import verbatim
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.server.session import Session
 
 _BRAILLE = 0x2800
@@ -98,10 +98,10 @@ _WIDENING = 2
 """A character is about twice as high as wide."""
 
 
-def ring_picture(engine: Engine) -> str:
+def ring_picture(coordinator: Coordinator) -> str:
     """Draw the ring as this node sees it: a letter for each primary, clockwise from the top, a dot if there
     is none."""
-    primaries = [_primary_at(engine, point) for point in range(_POINTS)]
+    primaries = [_primary_at(coordinator, point) for point in range(_POINTS)]
     names = sorted({name for name in primaries if name is not None})
     letters = {name: ascii_letters[at % len(ascii_letters)] for at, name in enumerate(names)}
     canvas = [[" "] * (2 * _RADIUS * _WIDENING + 1) for _ in range(2 * _RADIUS + 1)]
@@ -113,12 +113,12 @@ def ring_picture(engine: Engine) -> str:
     return "\n".join([*lines, "", *(f"{letter} {name}" for name, letter in letters.items()), ""])
 
 
-def _primary_at(engine: Engine, point: int) -> str | None:
+def _primary_at(coordinator: Coordinator, point: int) -> str | None:
     """Return the name of the primary at one of the 60 points."""
-    table = engine.table
+    table = coordinator.table
     route = table.of_position(point * table.ring.partitioner.ring_size // _POINTS)
     if route.is_primary:
-        return engine.node.name
+        return coordinator.node.name
     return None if route.primary is None else route.primary.name
 
 
@@ -137,7 +137,7 @@ def lolwut(session: Session, args: list[bytes]) -> bytes:
         picture = skyline(columns, rows, rng)
         title = "Somebody in this city is on call."
     else:
-        picture, title = ring_picture(session.server.engine), "A ring has no master."
+        picture, title = ring_picture(session.server.coordinator), "A ring has no master."
     text = f"{picture}\n\n{title} trio-dynomite ver. {__version__}\n"
     return verbatim(text.encode(), session.resp)
 

@@ -26,7 +26,7 @@ _NO_MODULES = "ERR MODULE command not allowed: only a Redis below a node loads m
 def memory_stats(session: Session, args: list[bytes]) -> bytes:
     """MEMORY STATS."""
     server = session.server
-    store = server.engine.store
+    store = server.coordinator.store
     total, peak = resident_bytes(), peak_bytes()
     keys = store.key_count(0, len(store.records) - 1)
     unread = sum([other.pipe.unsent for other in server.clients.values()])
@@ -35,7 +35,11 @@ def memory_stats(session: Session, args: list[bytes]) -> bytes:
         "total.allocated": total,
         "clients.normal": unread,
         "cluster.links": sum(
-            [peer.link.unacked_bytes for peer in server.engine.roster.peers.values() if peer.link is not None]
+            [
+                peer.link.unacked_bytes
+                for peer in server.coordinator.roster.peers.values()
+                if peer.link is not None
+            ]
         ),
         "keys.count": keys,
         "keys.bytes-per-key": total // keys if keys else 0,

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 def time(session: Session, args: list[bytes]) -> bytes:
     """TIME: [seconds, microseconds] of the turn. The last three digits only count the calls."""
-    return time_reply(session.server.scripts.next_time_us(session.server.engine.turn.present_ms))
+    return time_reply(session.server.scripts.next_time_us(session.server.coordinator.turn.present_ms))
 
 
 def role(session: Session, args: list[bytes]) -> bytes:
@@ -35,7 +35,7 @@ def wait(session: Session, args: list[bytes]) -> bytes | None:
     need, timeout_s = integer_argument(args[1]), timeout_ms(args[2]) / 1000 or inf
     if session.is_executing:
         timeout_s = 0.0
-    engine = session.server.engine
+    coordinator = session.server.coordinator
 
     def ask(done: Callable[[bytes], None]) -> None:
         def answer(reply: bytes) -> None:
@@ -46,8 +46,8 @@ def wait(session: Session, args: list[bytes]) -> bytes | None:
 
         unconfirmed, has_majority = session.unconfirmed, session.write_level != Level.DC_ONE
         unconfirmed.asked(session.commands)
-        waiting = Waiting(need, engine.turn.after(timeout_s), unconfirmed, has_majority, answer)
-        engine.acknowledgements.wait(session, waiting)
+        waiting = Waiting(need, coordinator.turn.after(timeout_s), unconfirmed, has_majority, answer)
+        coordinator.acknowledgements.wait(session, waiting)
 
     reply = reply_of(session, ask, stalls=True)
     if reply is None and timeout_s:

@@ -91,10 +91,10 @@ def _spread(session: Session, message: Publish | PublishToShard, receivers: int)
 
 def _follow_scripts(session: Session) -> None:
     """Publish the messages of scripts first, which may have been answered earlier in this turn."""
-    engine = session.server.engine
-    if engine.messages.waiting:
-        engine.sender.send_all()
-        engine.messages.publish()
+    coordinator = session.server.coordinator
+    if coordinator.messages.waiting:
+        coordinator.sender.send_all()
+        coordinator.messages.publish()
 
 
 def _ask(session: Session, question: list[bytes], finish: Callable[[list[list[Any]]], bytes]) -> bytes | None:

@@ -21,7 +21,7 @@ from trio_dynomite.server import lua
 from trio_dynomite.server.answers.answer import Answer
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.server.session import Session
 
 
@@ -36,36 +36,36 @@ def script(session: Session, args: list[bytes]) -> bytes | None:
 
 def function(session: Session, args: list[bytes]) -> bytes | None:
     """FUNCTION and its subcommands."""
-    engine, level = session.server.engine, session.write_level
+    coordinator, level = session.server.coordinator, session.write_level
     if session.is_at_shard_port and (reply := repeated(session.server.scripts, args)) is not None:
-        return _confirmed(engine, level, reply)
+        return _confirmed(coordinator, level, reply)
     if args[1].lower() in (b"list", b"dump") and (outdated := lua.why_outdated(session)) is not None:
         return error(outdated)
     reply, change = function_command(session.server.scripts, args, session.resp)
     if not change:
         return reply
-    if (refusal := engine.disk.refusal_of_shared()) is not None:
+    if (refusal := coordinator.disk.refusal_of_shared()) is not None:
         return refusal
-    if (reason := _shortfall(engine, level)) is not None:
-        engine.counters.refused += 1
+    if (reason := _shortfall(coordinator, level)) is not None:
+        coordinator.counters.refused += 1
         return nothing_done(reason)
-    _share(session, change, partial(_confirmed, engine, level, reply))
+    _share(session, change, partial(_confirmed, coordinator, level, reply))
     return None
 
 
-def _shortfall(engine: Engine, level: Level) -> str | None:
+def _shortfall(coordinator: Coordinator, level: Level) -> str | None:
     """Return why too few nodes can store a library. The replicas of any range may confirm that it is current
     (`current_functions.py`), so a quorum level needs those of every range."""
-    routes = engine.table.routes
+    routes = coordinator.table.routes
     if all([route.write_shortfall[level] for route in routes]):
         return routes[0].write_shortfall[level]
     reasons = [shortfall(level, route.racks, route.local, route.writers) for route in routes if level]
     return next(filter(None, reasons), None)
 
 
-def _confirmed(engine: Engine, level: Level, reply: bytes) -> bytes:
+def _confirmed(coordinator: Coordinator, level: Level, reply: bytes) -> bytes:
     """Return the reply to a change that was sent. A peer that has not answered is no longer up."""
-    reason = _shortfall(engine, level)
+    reason = _shortfall(coordinator, level)
     return reply if reason is None else error(f"UNKNOWN {reason}; the write may be kept")
 
 

@@ -21,7 +21,7 @@ def in_steps(session: Session, step: Step) -> bytes | None:
         try:
             reply = step(go_on)
         except UnreadableError as error:
-            reply = session.server.engine.executor.report_bug(session.last_command, error)
+            reply = session.server.coordinator.executor.report_bug(session.last_command, error)
         if reply is not None:
             place.done(reply)
 

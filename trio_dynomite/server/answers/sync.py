@@ -53,7 +53,7 @@ def sync(session: Session, args: list[bytes]) -> None:
         raise CommandError(f"ERR SYNC is not supported for replicas: {_INSTEAD}")
     transfer = _Transfer(session, session.stall(), Export().steps())
     session.wait_long()
-    session.server.engine.turn.soon(transfer.begin)
+    session.server.coordinator.turn.soon(transfer.begin)
 
 
 @define(eq=False)
@@ -87,7 +87,7 @@ class _Transfer:
         while (reply := self._parser.gets()) is not False:
             self._replies.append(reply)
             if len(self._replies) == self._asked:
-                self.client.server.engine.turn.soon(self._step)
+                self.client.server.coordinator.turn.soon(self._step)
 
     def hold(self, held: bool) -> None:
         """Do nothing: requests are sent only after all replies."""
@@ -121,12 +121,12 @@ class _Transfer:
                 self._ask(step)
             else:
                 self._send(step)
-                server.engine.turn.soon(self._step)
+                server.coordinator.turn.soon(self._step)
         except StopIteration:
             self._finish()
         except MigrationError as failure:
             if self._has_begun:
-                server.engine.log("client.sync_failed", address=client.address, reason=str(failure))
+                server.coordinator.log("client.sync_failed", address=client.address, reason=str(failure))
                 self.close(str(failure))
             elif self._end():
                 self.place.done(error(f"ERR SYNC has stopped: {failure}"))

@@ -77,9 +77,11 @@ def watch(session: Session, args: list[bytes]) -> bytes | None:
         session.watched.update(zip(keys, versions_in(reply), strict=True))
         return OK
 
-    engine = session.server.engine
+    coordinator = session.server.coordinator
     reply = intercept(
-        session, lambda: atomic.versions(engine.router, keys, session), lambda reply: place.done(noted(reply))
+        session,
+        lambda: atomic.versions(coordinator.router, keys, session),
+        lambda reply: place.done(noted(reply)),
     )
     if reply is not None:
         return noted(reply)

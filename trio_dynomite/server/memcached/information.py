@@ -58,9 +58,9 @@ def _detail(words: list[bytes]) -> bytes:
 
 def _general(service: Memcached) -> dict[str, object]:
     service.server.catch_up()
-    server, counts, keyspace = service.server, service.counts, service.server.engine.keyspace
+    server, counts, keyspace = service.server, service.counts, service.server.coordinator.keyspace
     hits, misses = keyspace.item_hits - service.hits_before, keyspace.item_misses - service.misses_before
-    now_ms, usage = server.engine.turn.now_ms, keyspace.store.usage
+    now_ms, usage = server.coordinator.turn.now_ms, keyspace.store.usage
 
     def count(*verbs: bytes) -> int:
         return sum([counts.get(verb, 0) for verb in verbs])
@@ -94,7 +94,7 @@ def _settings(service: Memcached) -> dict[str, object]:
     return {
         "maxbytes": server.settings.limits.max_memory,
         "maxconns": server.settings.limits.clients,
-        "tcpport": server.engine.node.memcached_port,
+        "tcpport": server.coordinator.node.memcached_port,
         "udpport": 0,
         "evictions": "off" if server.settings.limits.max_memory_policy == "noeviction" else "on",
         "cas_enabled": "yes",
@@ -109,9 +109,9 @@ def _settings(service: Memcached) -> dict[str, object]:
 def cluster(service: Memcached) -> bytes:
     """Return the live nodes with memcached ports in ElastiCache's format: host|address|port each, after a
     number that grows with every change."""
-    roster = service.server.engine.roster
+    roster = service.server.coordinator.roster
     living = [peer.node for peer in roster.peers.values() if peer.liveness is not Liveness.DOWN]
-    nodes = sorted([service.server.engine.node, *living], key=lambda node: node.name)
+    nodes = sorted([service.server.coordinator.node, *living], key=lambda node: node.name)
     addresses = " ".join(
         f"{node.host}|{node.host}|{node.memcached_port}" for node in nodes if node.memcached_port
     )

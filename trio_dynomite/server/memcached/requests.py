@@ -108,7 +108,9 @@ def _flush_all(session: MemcachedSession, request: Request) -> bytes | None:
         places[0].done(reply if is_error(reply) else b"OK\r\n")
 
     row = TABLE[b"flushdb"]
-    reply = intercept(session, lambda: session.server.engine.router.submit(row, [b"flushdb"], session), done)
+    reply = intercept(
+        session, lambda: session.server.coordinator.router.submit(row, [b"flushdb"], session), done
+    )
     if reply is not None:
         return reply if is_error(reply) else b"OK\r\n"
     places.append(session.stall())

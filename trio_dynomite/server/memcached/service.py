@@ -83,7 +83,7 @@ class Memcached:
         """Count from 0 again."""
         self.server.catch_up()
         self.counts.clear()
-        keyspace = self.server.engine.keyspace
+        keyspace = self.server.coordinator.keyspace
         self.hits_before, self.misses_before = keyspace.item_hits, keyspace.item_misses
 
     # What administrators of Redis see of these clients
@@ -132,7 +132,7 @@ class Memcached:
         flush."""
         self._flushes += 1
         if delay > _MONTH_S:
-            delay = max(0, delay - self.server.engine.turn.present_ms // 1000)
+            delay = max(0, delay - self.server.coordinator.turn.present_ms // 1000)
         elif not delay:
             return
         number = self._flushes
@@ -141,17 +141,23 @@ class Memcached:
     def _flush(self, number: int) -> None:
         if number == self._flushes:
             levels = (self.server.read_level, self.server.write_level)
-            ask(self.server.engine.router, TABLE[b"flushdb"], [b"flushdb"], levels, ReplyTo(self._flushed))
+            ask(
+                self.server.coordinator.router,
+                TABLE[b"flushdb"],
+                [b"flushdb"],
+                levels,
+                ReplyTo(self._flushed),
+            )
 
     def _flushed(self, reply: bytes) -> None:
         """Handle the result of a delayed flush, which no client waits for."""
         if is_error(reply):
             self.server.statistics.failed_flushes += 1
-            self.server.engine.log("memcached.flush_failed", error=reply.decode("utf-8", "replace"))
+            self.server.coordinator.log("memcached.flush_failed", error=reply.decode("utf-8", "replace"))
 
     def version_of(self, nodes: str) -> int:
         """Return a number for the list of nodes `nodes`: the Unix time at which it last changed."""
         if nodes != self._nodes:
             self._nodes = nodes
-            self._version = max(self._version + 1, self.server.engine.turn.present_ms // 1000)
+            self._version = max(self._version + 1, self.server.coordinator.turn.present_ms // 1000)
         return self._version

@@ -66,7 +66,7 @@ class MemcachedSession(Paced):
     def parse(self, data: bytes) -> None:
         """Run the requests in bytes that the native core has not taken."""
         mistake: ProtocolError | None = None
-        self.last_active_s = self.server.engine.turn.mono_s
+        self.last_active_s = self.server.coordinator.turn.mono_s
         try:
             found = self.reader.feed(data)
         except ProtocolError as error:
@@ -84,14 +84,14 @@ class MemcachedSession(Paced):
             self._end_in_error()
 
     def _needs_of(self, commands: list[Request]) -> tuple[list[bytes], tuple[()], bool]:
-        of_key = self.server.engine.table.of_key
+        of_key = self.server.coordinator.table.of_key
         keys = [key for request in commands for key in requests.keys_of(request) if of_key(key).serves]
         return keys, (), any(map(requests.writes, commands))
 
     def _run(self, commands: list[Request]) -> None:
-        self.last_active_s = self.server.engine.turn.mono_s  # they may have been delayed
+        self.last_active_s = self.server.coordinator.turn.mono_s  # they may have been delayed
         out: list[bytes] = []
-        queue, engine, service = self._queue, self.server.engine, self.service
+        queue, coordinator, service = self._queue, self.server.coordinator, self.service
         counts: dict[bytes, int] = {}
         watch = self.server.modes and self.server.modes & (MONITORED | TIMED | LOOKING)
         size, started = 0, perf_counter()
@@ -104,7 +104,7 @@ class MemcachedSession(Paced):
                 counts[verb] = counts.get(verb, 0) + 1
             reply = service.watched(self, request, self._answer) if watch else self._answer(request)
             if reply is None:
-                if self._stall is not None or len(queue) > QUEUE_MAX or engine.load.is_high:
+                if self._stall is not None or len(queue) > QUEUE_MAX or coordinator.load.is_high:
                     self._put_off(commands[number + 1 :])
                     break
                 continue
@@ -150,9 +150,9 @@ class MemcachedSession(Paced):
 
     def submit(self, row: Row, args: list[bytes]) -> bytes | None:
         """Have the coordinator run a command. Return its reply, or None if it comes later."""
-        engine, name = self.server.engine, name_of(0, args[0])
-        return engine.router.submit_to(
-            engine.table.locate(name), row, [NAMES[row.name], name, *args[1:]], self
+        coordinator, name = self.server.coordinator, name_of(0, args[0])
+        return coordinator.router.submit_to(
+            coordinator.table.locate(name), row, [NAMES[row.name], name, *args[1:]], self
         )
 
     def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:
@@ -187,4 +187,4 @@ class MemcachedSession(Paced):
         return None
 
     def _forget(self) -> None:
-        self.server.engine.blocking.gone(self)
+        self.server.coordinator.blocking.gone(self)

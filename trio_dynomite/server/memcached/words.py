@@ -1,6 +1,6 @@
 """Translate errors for memcached's clients, and memcached's requests for Redis's tools.
 
-Commands on items reply in memcached's protocol themselves. This is for the engine's other errors.
+Commands on items reply in memcached's protocol themselves. This is for the coordinator's other errors.
 """
 
 from functools import cache
@@ -14,7 +14,7 @@ _ODD = b"-\0"
 
 
 def spoken(reply: bytes) -> bytes:
-    """Translate a reply with one or several errors of the engine."""
+    """Translate a reply with one or several errors of the coordinator."""
     if reply[:1] not in _ODD or not reply:
         return reply
     if reply == QUIET:

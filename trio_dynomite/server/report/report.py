@@ -27,7 +27,7 @@ from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.own_state import OwnState
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.statistics.history import Point
@@ -147,7 +147,7 @@ def listen(server: Server) -> None:
             report_of(server, with_standings=call.with_standings), builtin_types=[bytes]
         )
 
-    server.engine.broadcasts.listen(AskReport, answer)
+    server.coordinator.broadcasts.listen(AskReport, answer)
 
 
 def read_report(answer: Any) -> Report | None:
@@ -160,21 +160,23 @@ def read_report(answer: Any) -> Report | None:
 
 def report_of(server: Server, *, with_standings: bool = False) -> Report:
     """Return the report of this node."""
-    engine, history = server.engine, server.statistics.history
+    coordinator, history, store = server.coordinator, server.statistics.history, server.coordinator.store
     server.catch_up()
-    now, routes, eviction = history.now(), engine.table.routes, engine.eviction
-    points, peers, is_full = list(history.points), _progress(server), refuses_writes(engine)
+    now, routes, eviction = history.now(), coordinator.table.routes, coordinator.eviction
+    points, peers, is_full = list(history.points), _progress(server), refuses_writes(coordinator)
     agreed = [one.agreed_s for one in peers if one.agreed_s is not None]
     saved_ms = 0 if server.snapshots is None else server.snapshots.saved_ms
     rates = server.statistics.rates.per_s
     spanning = rates.get("spanning", 0.0)
-    lasting = [one for one in routes if one.is_replica and (is_full or not _has_just_changed(engine, one))]
+    lasting = [
+        one for one in routes if one.is_replica and (is_full or not _has_just_changed(coordinator, one))
+    ]
     return Report(
         version=__version__,
         engine=server.settings.storage.engine,
-        since=engine.own.state_ms / 1000,
-        uptime_s=max(0, engine.turn.now_ms - server.started_ms) // 1000,
-        keys=engine.store.key_count(0, SLOTS - 1) if engine.store.capabilities.is_scannable else None,
+        since=coordinator.own.state_ms / 1000,
+        uptime_s=max(0, coordinator.turn.now_ms - server.started_ms) // 1000,
+        keys=store.key_count(0, SLOTS - 1) if store.capabilities.is_scannable else None,
         memory_bytes=resident_bytes(),
         memory_limit_bytes=eviction.limit,
         clients=len(server.clients),
@@ -183,8 +185,8 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         p50_s=now.p50_s,
         p99_s=now.p99_s,
         turn_max_s=history.turn_max_s,
-        clock_ahead_s=engine.cluster.clocks.beyond_ms / 1000,
-        clock_is_off=engine.cluster.clocks.is_off,
+        clock_ahead_s=coordinator.cluster.clocks.beyond_ms / 1000,
+        clock_is_off=coordinator.cluster.clocks.is_off,
         agreed_s=max(agreed) if agreed and len(agreed) == len(peers) else None,
         history=(
             [None if point is None else round(point.requests_per_s) for point in points],
@@ -193,19 +195,19 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         ),
         read_level=server.read_level,
         write_level=server.write_level,
-        ring_digest=engine.table.ring.digest,
+        ring_digest=coordinator.table.ring.digest,
         unready=[
             route.number
             for route in lasting
             if route.is_primary
             and (is_full or not route.is_ready or route.write_shortfall[server.write_level])
         ],
-        standings=[standing(route, engine.own) for route in routes] if with_standings else [],
+        standings=[standing(route, coordinator.own) for route in routes] if with_standings else [],
         jobs=server.work.jobs(),
         peer_hints=_peer_hints(server),
         troubles=server.troubles.look(),
         slow=[_slow(entry) for entry in list(server.statistics.slowlog.entries)[:_SLOW]],
-        events=events_of(engine.node.name, logs.recent()),
+        events=events_of(coordinator.node.name, logs.recent()),
         peers=peers,
         saved=saved_ms / 1000 or None,
         users=(pack(server.users.newest), server.users.digest),
@@ -213,14 +215,14 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         spanning_s=rates["spanning_usec"] / spanning / 1e6 if spanning else None,
         without_formers=[route.number for route in lasting if not route.has_left],
         without_keys=[
-            one.number for one in lasting if one.lacks_keys and engine.cluster.initial_sync.waits_for
+            one.number for one in lasting if one.lacks_keys and coordinator.cluster.initial_sync.waits_for
         ],
     )
 
 
-def _has_just_changed(engine: Engine, route: Route) -> bool:
+def _has_just_changed(coordinator: Coordinator, route: Route) -> bool:
     """Whether a primary may only be taking over. Its report would be shown much longer than that takes."""
-    turn, times_ms = engine.turn, [engine.own.state_ms, *[peer.changed_ms for peer in route.copies]]
+    turn, times_ms = coordinator.turn, [coordinator.own.state_ms, *[peer.changed_ms for peer in route.copies]]
     ages_s = [(turn.now_ms - time_ms) / 1000 for time_ms in times_ms]
     ages_s += [turn.mono_s - peer.rings_changed_s for peer in route.copies]
     return any([0 <= age_s < _JUST_CHANGED_S for age_s in ages_s])
@@ -255,10 +257,10 @@ def _microseconds(point: Point | None, which: int) -> int | None:
 
 
 def _progress(server: Server) -> list[PeerProgress]:
-    engine, now_s = server.engine, server.engine.turn.mono_s
-    agreed = {name: now_s - when_s for name, when_s in engine.repair.agreed_s.items()}
-    copied = {name: now_s - when_s for name, when_s in engine.repair.copied_s.items()}
-    shared = [peer for peer in engine.roster.awake if engine.replica.slots_shared_with(peer)]
+    coordinator, now_s = server.coordinator, server.coordinator.turn.mono_s
+    agreed = {name: now_s - when_s for name, when_s in coordinator.repair.agreed_s.items()}
+    copied = {name: now_s - when_s for name, when_s in coordinator.repair.copied_s.items()}
+    shared = [peer for peer in coordinator.roster.awake if coordinator.replica.slots_shared_with(peer)]
     return [
         PeerProgress(peer.name, peer.lag_s(now_s), agreed.get(peer.name), copied.get(peer.name))
         for peer in shared
@@ -268,7 +270,7 @@ def _progress(server: Server) -> list[PeerProgress]:
 def _peer_hints(server: Server) -> list[PeerHints]:
     return [
         PeerHints(name, len(peer.hints), peer.hints.used, peer.hints.age_s, peer.hints.refused)
-        for name, peer in server.engine.roster.peers.items()
+        for name, peer in server.coordinator.roster.peers.items()
         if peer.hints
     ]
 

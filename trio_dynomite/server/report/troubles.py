@@ -20,7 +20,7 @@ from trio_dynomite.storage.usage import NO_EVICTION
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.server.server import Server
 
 FAILING_RATIO = 0.001
@@ -76,14 +76,14 @@ class Troubles:
 
     def look(self) -> list[Trouble]:
         """Return the current problems. Called every few seconds, to know when each began."""
-        server, engine = self.server, self.server.engine
-        now = engine.turn.now_ms / 1000
+        server, coordinator = self.server, self.server.coordinator
+        now = coordinator.turn.now_ms / 1000
         found = [
             *_of_node(server),
-            *_of_storage(engine),
+            *_of_storage(coordinator),
             *_of_copies(server),
-            *_of_peers(engine),
-            *_of_moves(engine),
+            *_of_peers(coordinator),
+            *_of_moves(coordinator),
             *self._of_counters(),
             *[Trouble(kind, reason=reason) for kind, why in self.reasons.items() if (reason := why())],
         ]
@@ -93,88 +93,90 @@ class Troubles:
     def _of_counters(self) -> Iterator[Trouble]:
         for kind, total in incident_totals(self.server).items():
             if recent := self._incidents.setdefault(kind, Incidents()).look(
-                total, self.server.engine.turn.mono_s
+                total, self.server.coordinator.turn.mono_s
             ):
                 yield Trouble(kind, figure=recent)
 
 
 def incident_totals(server: Server) -> dict[str, int]:
     """Return how often each kind of incident has happened."""
-    engine, statistics = server.engine, server.statistics
-    has_gone_back = engine.store.start.has_lost_data and engine.store.capabilities.is_remote
-    is_loss_known = engine.store.start.has_lost_data or engine.roster.settings.accepts_loss
+    coordinator, statistics = server.coordinator, server.statistics
+    has_gone_back = coordinator.store.start.has_lost_data and coordinator.store.capabilities.is_remote
+    is_loss_known = coordinator.store.start.has_lost_data or coordinator.roster.settings.accepts_loss
     may_have_lost = (
-        engine.store.start.may_lack_writes and engine.cluster.identity.is_durable and not is_loss_known
+        coordinator.store.start.may_lack_writes
+        and coordinator.cluster.identity.is_durable
+        and not is_loss_known
     )
     return {
-        "writes_discarded": engine.cluster.conflicts.count,
-        "out_of_memory": engine.counters.out_of_memory,
-        "server_refuses": engine.store.health.server_refusals,
-        "eviction_refused": engine.store.health.eviction_refusals,
-        "server_lost_data": int(has_gone_back and engine.own.data.has_recovered_with_loss),
-        "writes_unsaved": int(may_have_lost and engine.own.data.has_recovered_with_loss),
-        "disk_lost_data": int(bool(engine.store.start.lost_files)),
-        "range_lost": int(engine.cluster.losses.lost_ranges.is_in_this_run and not is_loss_known),
-        "name_conflicts": engine.cluster.detector.gossip_view.name_conflicts,
+        "writes_discarded": coordinator.cluster.conflicts.count,
+        "out_of_memory": coordinator.counters.out_of_memory,
+        "server_refuses": coordinator.store.health.server_refusals,
+        "eviction_refused": coordinator.store.health.eviction_refusals,
+        "server_lost_data": int(has_gone_back and coordinator.own.data.has_recovered_with_loss),
+        "writes_unsaved": int(may_have_lost and coordinator.own.data.has_recovered_with_loss),
+        "disk_lost_data": int(bool(coordinator.store.start.lost_files)),
+        "range_lost": int(coordinator.cluster.losses.lost_ranges.is_in_this_run and not is_loss_known),
+        "name_conflicts": coordinator.cluster.detector.gossip_view.name_conflicts,
         "flush_failed": statistics.failed_flushes,
         "clients_refused": statistics.rejected,
         "accept_failed": statistics.failed_accepts,
         "clients_cut_off": statistics.cut_off + statistics.too_much_input,
         "scripts_stopped": server.scripts.stopped,
-        "internal_errors": engine.counters.internal_errors,
-        "digests_drifted": engine.repair.drifted,
+        "internal_errors": coordinator.counters.internal_errors,
+        "digests_drifted": coordinator.repair.drifted,
     }
 
 
-def refuses_writes(engine: Engine) -> bool:
+def refuses_writes(coordinator: Coordinator) -> bool:
     """Whether this node, as a primary, refuses writes for lack of disk or memory."""
-    return bool(engine.store.health.refusal) or engine.eviction.refuses_writes
+    return bool(coordinator.store.health.refusal) or coordinator.eviction.refuses_writes
 
 
 def _of_node(server: Server) -> Iterator[Trouble]:
-    engine, roster = server.engine, server.engine.roster
-    if engine.cluster.clocks.is_off:
-        yield Trouble("clock_off", figure=engine.cluster.clocks.beyond_ms / 1000)
+    coordinator, roster = server.coordinator, server.coordinator.roster
+    if coordinator.cluster.clocks.is_off:
+        yield Trouble("clock_off", figure=coordinator.cluster.clocks.beyond_ms / 1000)
     if failure := server.scripts.libraries.failure:
         yield Trouble("functions_missing", reason=failure)
-    if engine.cluster.initial_sync.waits_for:
-        yield Trouble("data_missing", reason=engine.cluster.initial_sync.waits_for)
-    if engine.own.data.no_quorum:
-        yield Trouble("no_quorum", reason=f"a quorum {engine.own.data.no_quorum}")
-    elif formers := ", ".join(engine.table.lacking_formers):
+    if coordinator.cluster.initial_sync.waits_for:
+        yield Trouble("data_missing", reason=coordinator.cluster.initial_sync.waits_for)
+    if coordinator.own.data.no_quorum:
+        yield Trouble("no_quorum", reason=f"a quorum {coordinator.own.data.no_quorum}")
+    elif formers := ", ".join(coordinator.table.lacking_formers):
         yield Trouble("no_quorum", reason=f"a quorum needs {formers}, which had keys before the ring changed")
-    if deleted := engine.moves.from_file.needed:
+    if deleted := coordinator.moves.from_file.needed:
         yield Trouble("replicas_deleted", reason=", ".join(deleted))
-    if awaited := sorted({name for doubt in engine.unsettled.in_doubt for name in doubt.waits_for}):
+    if awaited := sorted({name for doubt in coordinator.unsettled.in_doubt for name in doubt.waits_for}):
         yield Trouble("writes_in_doubt", reason=f"it needs {', '.join(awaited)} to keep or withdraw them")
-    if engine.cluster.members.discovery.waits_for:
-        yield Trouble("seeds_silent", reason=engine.cluster.members.discovery.waits_for)
-    elif roster.has_served and engine.cluster.members.discovery.may_lack_others:
+    if coordinator.cluster.members.discovery.waits_for:
+        yield Trouble("seeds_silent", reason=coordinator.cluster.members.discovery.waits_for)
+    elif roster.has_served and coordinator.cluster.members.discovery.may_lack_others:
         yield Trouble("members_unknown")
     elif (
         roster.has_served
-        and engine.cluster.identity.may_be_wiped
-        and (unmet := engine.cluster.members.discovery.unmet_seeds)
+        and coordinator.cluster.identity.may_be_wiped
+        and (unmet := coordinator.cluster.members.discovery.unmet_seeds)
     ):
         yield Trouble("seeds_unmet", reason=", ".join([joined(*address) for address in unmet]))
-    if engine.cluster.members.discovery.is_only_seed and engine.cluster.identity.is_durable:
+    if coordinator.cluster.members.discovery.is_only_seed and coordinator.cluster.identity.is_durable:
         yield Trouble("seeds_lack_others")
-    if engine.cluster.detector.gossip_view.is_name_taken:
+    if coordinator.cluster.detector.gossip_view.is_name_taken:
         yield Trouble("name_taken")
     if roster.settings.accepts_loss:
         yield Trouble("loss_accepted")
     if (ratio := server.statistics.history.failed_ratio) > FAILING_RATIO:
         yield Trouble("requests_fail", figure=ratio)
-    if (days := server.certificate_days(engine.turn.now_ms / 1000)) < CERTIFICATE_DAYS:
+    if (days := server.certificate_days(coordinator.turn.now_ms / 1000)) < CERTIFICATE_DAYS:
         yield Trouble("certificate_expires", figure=days)
 
 
-def _of_storage(engine: Engine) -> Iterator[Trouble]:
-    store, eviction = engine.store, engine.eviction
+def _of_storage(coordinator: Coordinator) -> Iterator[Trouble]:
+    store, eviction = coordinator.store, coordinator.eviction
     if store.health.failure is not None:
         is_full = any([words in store.health.failure for words in _NO_ROOM])
         yield Trouble("disk_full" if is_full else "storage_fails", reason=store.health.failure)
-    elif store.capabilities.is_remote and engine.own.state is NodeState.INIT:
+    elif store.capabilities.is_remote and coordinator.own.state is NodeState.INIT:
         yield Trouble("storage_fails", reason="it has not read its storage server yet")
     if store.health.damage:
         yield Trouble("disk_damaged", reason=store.health.damage)
@@ -182,11 +184,11 @@ def _of_storage(engine: Engine) -> Iterator[Trouble]:
         yield Trouble("members_unstored", reason=store.health.members_failure)
     if store.health.shortage is not None:
         yield Trouble("memory_full", reason=store.health.shortage)
-    elif engine.memory.handicap and not eviction.share:
+    elif coordinator.memory.handicap and not eviction.share:
         yield Trouble("memory_full", reason="it has reached limits.max_memory, so other replicas are primary")
     elif eviction.refuses_writes:
         yield Trouble("memory_full", reason="its keys exceed limits.max_memory, and none can be evicted")
-    elif eviction.policy == NO_EVICTION and engine.memory.is_nearly_full:
+    elif eviction.policy == NO_EVICTION and coordinator.memory.is_nearly_full:
         yield Trouble("memory_nearly_full", figure=eviction.used / eviction.limit)
     elif store.health.server_fullness >= FULL_RATIO:
         yield Trouble("server_nearly_full", figure=store.health.server_fullness)
@@ -200,32 +202,32 @@ def _of_copies(server: Server) -> Iterator[Trouble]:
         yield Trouble(f"{saver.what}_fails", reason=saver.failure)
     elif reason := saver.why_no_room():
         yield Trouble("snapshot_lacks_room", reason=reason)
-    elif saver.is_overdue(server.engine.turn.now_ms, server.started_ms):
-        age_ms = server.engine.turn.now_ms - (saver.saved_ms or server.started_ms)
+    elif saver.is_overdue(server.coordinator.turn.now_ms, server.started_ms):
+        age_ms = server.coordinator.turn.now_ms - (saver.saved_ms or server.started_ms)
         yield Trouble(f"{saver.what}_old", figure=age_ms / 1000)
     if damaged := saver.damaged():
         yield Trouble("snapshot_damaged", reason=damaged)
 
 
-def _of_peers(engine: Engine) -> Iterator[Trouble]:
-    peers = {peer.name: peer for peer in engine.roster.awake}
+def _of_peers(coordinator: Coordinator) -> Iterator[Trouble]:
+    peers = {peer.name: peer for peer in coordinator.roster.awake}
     if down := [name for name, peer in peers.items() if peer.liveness is Liveness.DOWN]:
         yield Trouble("link_down", nodes=down)
-    if refusals := engine.cluster.recognition.refusals():
+    if refusals := coordinator.cluster.recognition.refusals():
         yield Trouble("nodes_refuse", nodes=sorted(refusals), reason=refusals[min(refusals)])
-    if lags := _lags(engine.roster):
+    if lags := _lags(coordinator.roster):
         yield Trouble("peers_behind", nodes=sorted(lags), figure=max(lags.values()))
     if lost := [name for name, peer in peers.items() if peer.hints.is_incomplete]:
         yield Trouble("hints_lost", nodes=lost)
     strangers = [name for name, peer in peers.items() if peer.is_open and not peer.has_same_ring]
-    if strangers := sorted({*strangers, *engine.moves.from_file.with_other_list}):
+    if strangers := sorted({*strangers, *coordinator.moves.from_file.with_other_list}):
         yield Trouble("rings_differ", nodes=strangers)
-    if engine.repair.tombstones.held_by:
-        yield Trouble("tombstones_held", nodes=engine.repair.tombstones.held_by)
+    if coordinator.repair.tombstones.held_by:
+        yield Trouble("tombstones_held", nodes=coordinator.repair.tombstones.held_by)
 
 
-def _of_moves(engine: Engine) -> Iterator[Trouble]:
-    moves, cluster_map = engine.moves, engine.cluster.members.table.known_map.cluster_map
+def _of_moves(coordinator: Coordinator) -> Iterator[Trouble]:
+    moves, cluster_map = coordinator.moves, coordinator.cluster.members.table.known_map.cluster_map
     if moves.refusal:
         yield Trouble("share_refused", reason=moves.refusal)
     if reason := moves.from_file.obstacle:

@@ -13,7 +13,7 @@ import msgspec
 from attrs import define, field
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
 
 INITIAL_SYNC, COMPARISON, HINTS, MOVE = "warm_up", "comparison", "hints", "move"
 _SPEED_S = 10.0
@@ -93,7 +93,7 @@ class Progress:
 class Work:
     """The jobs of one node."""
 
-    engine: Engine
+    coordinator: Coordinator
     _progress: dict[Hashable, Progress] = field(factory=dict)
 
     def tick(self) -> None:
@@ -104,21 +104,21 @@ class Work:
         self._hints(before)
         self._move(before)
         for progress in self._progress.values():
-            progress.mark(self.engine.turn.mono_s)
+            progress.mark(self.coordinator.turn.mono_s)
 
     def jobs(self) -> list[Job]:
         """Return the jobs to report."""
         self.tick()
-        now_s, wall_s = self.engine.turn.mono_s, self.engine.turn.now_ms / 1000
+        now_s, wall_s = self.coordinator.turn.mono_s, self.coordinator.turn.now_ms / 1000
         return [progress.job(now_s, wall_s) for progress in self._progress.values() if progress.is_reported]
 
     def _initial_sync(self, before: Mapping[Hashable, Progress]) -> None:
-        engine = self.engine
-        syncs = [] if engine.own.has_all_data else list(engine.cluster.syncs)
+        coordinator = self.coordinator
+        syncs = [] if coordinator.own.has_all_data else list(coordinator.cluster.syncs)
         if not syncs:
             return
-        moved = sum([peer.link.received_bytes for peer in engine.roster.awake if peer.link is not None])
-        began_s = engine.turn.mono_s - max(0, engine.turn.now_ms - engine.own.state_ms) / 1000
+        moved = sum([peer.link.received_bytes for peer in coordinator.roster.awake if peer.link is not None])
+        began_s = coordinator.turn.mono_s - max(0, coordinator.turn.now_ms - coordinator.own.state_ms) / 1000
         now = before.get(INITIAL_SYNC) or Progress(INITIAL_SYNC, [], began_s, moved)
         now.peers = [sync.peer.name for sync in syncs]
         # Each peer is asked for all slots, starting at a different one. When one has sent its part, the
@@ -131,22 +131,22 @@ class Work:
         self._progress[INITIAL_SYNC] = now
 
     def _comparison(self, before: Mapping[Hashable, Progress]) -> None:
-        one = self.engine.repair.comparison
+        one = self.coordinator.repair.comparison
         if one is None:
             return
         moved = one.link.received_bytes
         now = before.get(id(one)) or Progress(COMPARISON, [one.peer.name], one.began_s, moved)
         now.slots = len(one.differing) + sum(one.huge.values()) - len(one.huge) or len(one.slots)
         now.left, now.records, now.bytes_now = min(now.slots, one.slots_left), one.records, moved
-        now.is_reported = bool(one.differing) or self.engine.turn.mono_s - one.began_s > _LONG_S
+        now.is_reported = bool(one.differing) or self.coordinator.turn.mono_s - one.began_s > _LONG_S
         self._progress[id(one)] = now
 
     def _move(self, before: Mapping[Hashable, Progress]) -> None:
-        learning = self.engine.moves.learning
+        learning = self.coordinator.moves.learning
         if not learning.slots:
             return
         now = before.get(MOVE) or Progress(
-            MOVE, [], self.engine.turn.mono_s, learning.received_bytes, learning.records
+            MOVE, [], self.coordinator.turn.mono_s, learning.received_bytes, learning.records
         )
         now.peers = now.peers if learning.sync is None else [learning.sync.peer.name]
         now.slots, now.left = len(learning.slots), len(learning.uncopied)
@@ -154,12 +154,12 @@ class Work:
         self._progress[MOVE] = now
 
     def _hints(self, before: Mapping[Hashable, Progress]) -> None:
-        for peer in self.engine.roster.awake:
+        for peer in self.coordinator.roster.awake:
             if not (peer.is_open and peer.hints):
                 continue
             key, done = (HINTS, peer.name), peer.hints.delivered
             now = before.get(key) or Progress(
-                HINTS, [peer.name], self.engine.turn.mono_s, peer.hints_sent_bytes, done
+                HINTS, [peer.name], self.coordinator.turn.mono_s, peer.hints_sent_bytes, done
             )
             now.left, now.records, now.bytes_now = len(peer.hints), done, peer.hints_sent_bytes
             now.slots = now.left + done - now.records_before

@@ -21,7 +21,7 @@ from trio_dynomite.server.answers.cluster.shards import as_replica, replicas_of
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
 
 CHANNEL = b"+switch-master"
 _USUAL_NAME = "mymaster"
@@ -33,7 +33,7 @@ _NAME_BYTES_MAX = 256
 class Sentinel:
     """The part of a node that acts as a Sentinel."""
 
-    engine: Engine
+    coordinator: Coordinator
     write_level: Callable[[], Level]
     """Returns the level of the node's clients."""
     configured_names: tuple[str, ...] = ()
@@ -45,12 +45,12 @@ class Sentinel:
     """The names that clients have asked for, the latest last."""
 
     def __attrs_post_init__(self) -> None:
-        self.engine.failover.on_routes = self.look
+        self.coordinator.failover.on_routes = self.look
 
     @property
     def listed_names(self) -> list[bytes]:
         """The names that SENTINEL MASTERS lists."""
-        names = self.configured_names or (_USUAL_NAME, self.engine.roster.settings.cluster)
+        names = self.configured_names or (_USUAL_NAME, self.coordinator.roster.settings.cluster)
         return [name.encode() for name in dict.fromkeys(names)]
 
     def note_name(self, name: bytes) -> None:
@@ -62,49 +62,49 @@ class Sentinel:
 
     def serving(self) -> list[Node]:
         """Return the nodes of this datacenter that serve clients, the best master first."""
-        engine = self.engine
-        peers = engine.roster.peers.values()
+        coordinator = self.coordinator
+        peers = coordinator.roster.peers.values()
         nodes = {peer.name: peer.node for peer in peers if peer.is_up and peer.state is NodeState.NORMAL}
-        if engine.own.state is NodeState.NORMAL:
-            nodes[engine.node.name] = engine.node
-        best = [node.name for node in replicas_of(engine.table.of_position(0), engine.roster)]
+        if coordinator.own.state is NodeState.NORMAL:
+            nodes[coordinator.node.name] = coordinator.node
+        best = [node.name for node in replicas_of(coordinator.table.of_position(0), coordinator.roster)]
         ordered = [nodes[name] for name in dict.fromkeys([*best, *sorted(nodes)]) if name in nodes]
-        return [node for node in ordered if node.datacenter == engine.node.datacenter]
+        return [node for node in ordered if node.datacenter == coordinator.node.datacenter]
 
     def others(self) -> list[Node]:
         """Return the other serving nodes: each acts as a Sentinel."""
-        return [node for node in self.serving() if node.name != self.engine.node.name]
+        return [node for node in self.serving() if node.name != self.coordinator.node.name]
 
     @property
     def quorum(self) -> int:
         """A majority of the nodes of this datacenter."""
-        here = self.engine.node.datacenter
-        return sum([node.datacenter == here for node in self.engine.table.ring.nodes.values()]) // 2 + 1
+        here = self.coordinator.node.datacenter
+        return sum([node.datacenter == here for node in self.coordinator.table.ring.nodes.values()]) // 2 + 1
 
     @property
     def is_cut_off(self) -> bool:
         """Whether this node is in a minority that can write no key at its clients' level."""
         if self.write_level() is Level.DC_ONE or len(self.serving()) >= self.quorum:
             return False
-        return all(route.write_shortfall[Level.DC_QUORUM] for route in self.engine.table.routes)
+        return all(route.write_shortfall[Level.DC_QUORUM] for route in self.coordinator.table.routes)
 
     def _may_name(self, node: Node) -> bool:
         """Whether a new choice cannot be the mere result of being cut off.
 
         `is_cut_off` comes too late, since peers are lost one by one. Silent ones have lost their leases by
         then. When connections break, only the takeover shows that a majority still answers."""
-        table = self.engine.table
+        table = self.coordinator.table
         own, first = [route for route in table.routes if route.is_replica], table.of_position(0)
         if self.write_level() is Level.DC_ONE or not own:
             return not self.is_cut_off
-        if node == self.engine.node and first.is_replica and not first.is_ready:
+        if node == self.coordinator.node and first.is_replica and not first.is_ready:
             return False
         if any(_leases(route.copies) >= route.others_needed for route in own):
             return True
         # This node's own keys have no majority, but other keys may have one. Sleeping peers must show it.
         others = [route.copies for route in table.routes if not route.is_replica]
         for peer in [peer for copies in others for peer in copies if peer.is_asleep]:
-            self.engine.roster.neighbours.call(peer)
+            self.coordinator.roster.neighbours.call(peer)
         return any(_leases(copies) >= quorum(len(copies)) for copies in others)
 
     def look(self) -> None:

@@ -171,6 +171,6 @@ _SUBCOMMANDS: Mapping[bytes, tuple[int, Callable[..., bytes]]] = {
     b"replicas": (3, _replicas),
     b"sentinels": (3, _sentinels),
     b"ckquorum": (3, _check_quorum),
-    b"myid": (2, lambda asker: bulk(asker.server.engine.node.cluster_id.encode())),
+    b"myid": (2, lambda asker: bulk(asker.server.coordinator.node.cluster_id.encode())),
     b"help": (2, lambda asker: help_reply("SENTINEL", _HELP)),
 }

@@ -53,10 +53,10 @@ class SentinelPort:
     """The start and the port of each node. With seeds, the configuration does not have them."""
 
     def __attrs_post_init__(self) -> None:
-        server, name = self.server, self.server.engine.node.name
+        server, name = self.server, self.server.coordinator.node.name
         if port := server.settings.node(name).sentinel_port:
             self._ports[name] = server.started_ms, port
-            server.engine.common.topics[PORTS] = Topic(lambda: list(self._ports.items()), self._merge)
+            server.coordinator.common.topics[PORTS] = Topic(lambda: list(self._ports.items()), self._merge)
             server.sentinel.audiences.append(self._tell)
             server.sentinel_clients = self.sessions
 
@@ -72,7 +72,7 @@ class SentinelPort:
         }
         if news:
             self._ports |= news
-            self.server.engine.common.pass_on(PORTS, list(news.items()))
+            self.server.coordinator.common.pass_on(PORTS, list(news.items()))
         return 0
 
     def open_session(self, pipe: Pipe, *, is_secure: bool) -> SentinelSession:
@@ -240,7 +240,7 @@ def _info(session: SentinelSession, args: list[bytes]) -> bytes:
             "redis_mode": "sentinel",
             "server_mode": "sentinel",
             "run_id": server.run_id,
-            "tcp_port": session.port.of(server.engine.node.name),
+            "tcp_port": session.port.of(server.coordinator.node.name),
         },
         "Clients": {"connected_clients": len(session.port.sessions)},
         "Sentinel": {"sentinel_masters": len(masters), "sentinel_tilt": 0, **masters},

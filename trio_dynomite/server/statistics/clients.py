@@ -29,7 +29,7 @@ class Statistics:
     startup_bytes: int
     """The memory of the process when the node was made."""
     counters: Counters = field(factory=Counters)
-    """The engine's."""
+    """The coordinator's."""
     connections: int = 0
     """Accepted so far."""
     rejected: int = 0

@@ -54,8 +54,8 @@ class CallingStorm(Storm):
 
     def _primary(self) -> str:
         """The primary of a key that all clients write."""
-        engine = next(iter(self.simulation.nodes.values())).engine
-        (_, (primary, *_)), *_ = engine.table.of_key(self.workload.shared[0].key).placement.replicas
+        coordinator = next(iter(self.simulation.nodes.values())).coordinator
+        (_, (primary, *_)), *_ = coordinator.table.of_key(self.workload.shared[0].key).placement.replicas
         return primary
 
     def _lose(self, victim: str) -> None:

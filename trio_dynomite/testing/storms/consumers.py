@@ -130,11 +130,11 @@ class Queue:
 
         def leave() -> None:
             client = sent.client
-            blocked = node.engine.blocking.blocked.get(client) if client is not None else None
+            blocked = node.coordinator.blocking.blocked.get(client) if client is not None else None
             if blocked is None:
                 return
             waits = not blocked.executed and not any(key_wait.is_asking for key_wait in blocked.key_waits)
-            node.engine.blocking.gone(blocked.owner)
+            node.coordinator.blocking.gone(blocked.owner)
             sent.end(NULL_ARRAY[2] if waits else b"")
 
         node.turn(leave)

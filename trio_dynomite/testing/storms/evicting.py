@@ -121,8 +121,8 @@ class Deleter(Program):
         """Check all keys on all their replicas."""
         for node in self.workload.simulation.nodes.values():
             for key, _, exists in self._known:
-                if node.engine.table.of_key(key).is_replica:
-                    self._check(key, exists, node.engine.keyspace.kind(key) is not None)
+                if node.coordinator.table.of_key(key).is_replica:
+                    self._check(key, exists, node.coordinator.keyspace.kind(key) is not None)
 
 
 @define(eq=False)
@@ -163,6 +163,6 @@ class EvictingStorm(Storm):
         for deleter in self._deleters:
             deleter.judge()
         for node in self.simulation.nodes.values():
-            used, tombstones = node.engine.eviction.used, sum(node.engine.store.dead[:])
+            used, tombstones = node.coordinator.eviction.used, sum(node.coordinator.store.dead[:])
             if used > 1.1 * _LIMIT or tombstones > _TOMBSTONES_MAX:
                 self.workload.fault(f"{node.name} ends with {used} bytes and {tombstones} tombstones")

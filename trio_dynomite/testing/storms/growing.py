@@ -55,7 +55,7 @@ class GrowingStorm(Storm):
             self.simulation.run_for(self.rng.choice((0.0, 0.1, 1.0)))
         self._recover()
         end_s = self.simulation.timeline.now_s + _FORMING_S
-        while any([node.engine.moves.is_busy for node in self.simulation.nodes.values()]):
+        while any([node.coordinator.moves.is_busy for node in self.simulation.nodes.values()]):
             if self.simulation.timeline.now_s > end_s:
                 self.workload.fault("the first nodes have not got their slots")
                 return
@@ -118,27 +118,32 @@ class GrowingStorm(Storm):
             self.rng.choice([name for name in self.simulation.nodes if name != victim])
         ]
         replies: list[str | None] = []
-        other.turn(lambda: other.engine.moves.lost.forget(victim, replies.append, accepts_loss=True))
+        other.turn(lambda: other.coordinator.moves.lost.forget(victim, replies.append, accepts_loss=True))
         del self.simulation.nodes[victim]
         self.joined.remove(victim)
         self.simulation.run_for(5.0)
-        if replies != [None] or victim in other.engine.roster.peers:
+        if replies != [None] or victim in other.coordinator.roster.peers:
             self.workload.fault(f"{victim} was not forgotten: {replies}")
 
     def _datacenters(self) -> dict[str, list[str]]:
         """The present nodes of each datacenter."""
         found: dict[str, list[str]] = {}
         for name, node in self.simulation.nodes.items():
-            found.setdefault(node.engine.node.datacenter, []).append(name)
+            found.setdefault(node.coordinator.node.datacenter, []).append(name)
         return found
 
     def _is_well(self) -> bool:
-        engines = [node.engine for node in self.simulation.nodes.values()]
-        if {engine.table.ring.digest for engine in engines} != {engines[0].table.ring.digest}:
+        coordinators = [node.coordinator for node in self.simulation.nodes.values()]
+        if {coordinator.table.ring.digest for coordinator in coordinators} != {
+            coordinators[0].table.ring.digest
+        }:
             return False
-        if not all(engine.own.has_all_data and not engine.moves.from_file.is_waiting for engine in engines):
+        if not all(
+            coordinator.own.has_all_data and not coordinator.moves.from_file.is_waiting
+            for coordinator in coordinators
+        ):
             return False
-        peers = [peer for engine in engines for peer in engine.roster.awake]
+        peers = [peer for coordinator in coordinators for peer in coordinator.roster.awake]
         rings_agree = all(
             peer.has_same_ring and peer.has_all_data and peer.liveness is Liveness.UP for peer in peers
         )

@@ -36,40 +36,40 @@ def verdict(simulation: Simulation, workload: Workload) -> list[str]:
 def are_alike(simulation: Simulation) -> bool:
     """Whether all replicas have the same digests."""
     for node in simulation.nodes.values():
-        replica, store = node.engine.replica, node.engine.store
-        for peer in node.engine.roster.peers.values():
+        replica, store = node.coordinator.replica, node.coordinator.store
+        for peer in node.coordinator.roster.peers.values():
             other = simulation.nodes.get(peer.name)
             if other is None:
                 return False  # it was removed, and some nodes do not know yet
             if peer.name > node.name and other.is_up:
                 slots = replica.slots_shared_with(peer)
-                if store.slot_digests(slots) != other.engine.store.slot_digests(slots):
+                if store.slot_digests(slots) != other.coordinator.store.slot_digests(slots):
                     return False
     return True
 
 
 def _replicas(simulation: Simulation, key: bytes) -> list[SimNode]:
-    any_engine = next(iter(simulation.nodes.values())).engine
+    any_engine = next(iter(simulation.nodes.values())).coordinator
     return [simulation.nodes[name] for name in any_engine.table.of_key(key).placement.all]
 
 
 def _diverged(simulation: Simulation) -> Iterator[str]:
     """Check that all replicas of a key have equal records. Servers without lists of keys converge only on
     reads."""
-    if all(node.engine.store.capabilities.is_scannable for node in simulation.nodes.values()):
+    if all(node.coordinator.store.capabilities.is_scannable for node in simulation.nodes.values()):
         yield from differences(simulation.nodes)
 
 
 def _unsound(simulation: Simulation) -> Iterator[str]:
     """Check the incrementally updated sums and counts against the records."""
     for name, node in simulation.nodes.items():
-        for fault in unsound(node.engine.store):
+        for fault in unsound(node.coordinator.store):
             yield f"{name}: {fault}"
 
 
 def _record(simulation: Simulation, key: bytes) -> Record:
     """The merged record of all replicas. They are equal by now, or `_diverged` reports it."""
-    known = [record_on(node.engine)(key) for node in _replicas(simulation, key)]
+    known = [record_on(node.coordinator)(key) for node in _replicas(simulation, key)]
     return reduce(merge, [unpack_record(pack_record(record)) for record in known])
 
 
@@ -108,23 +108,25 @@ def _queues_wrong(simulation: Simulation, workload: Workload) -> Iterator[str]:
 def _left_over(simulation: Simulation) -> Iterator[str]:
     """Check that nothing waits forever: requests, parked calls, hints, blocked clients."""
     for name, node in simulation.nodes.items():
-        engine = node.engine
-        routes, loans = engine.table.routes, engine.router.loans
+        coordinator = node.coordinator
+        routes, loans = coordinator.table.routes, coordinator.router.loans
         left = {
-            "in flight": engine.load.in_flight,
-            "bytes of what waits": engine.load.waiting_bytes,
-            "doubts": len(engine.unsettled.in_doubt),
-            "loans": sum([engine.table.of_key(name).is_replica for name in engine.store.hidden.records]),
+            "in flight": coordinator.load.in_flight,
+            "bytes of what waits": coordinator.load.waiting_bytes,
+            "doubts": len(coordinator.unsettled.in_doubt),
+            "loans": sum(
+                [coordinator.table.of_key(name).is_replica for name in coordinator.store.hidden.records]
+            ),
             "borrowed keys": len(loans.borrower.ledger.loans) if loans and loans.borrower.ledger else 0,
             "waits for loans": len(loans.recalls._awaited) if loans else 0,
-            "parked": len(engine.parking),
-            "calls when something changes": len(engine.parking._calls),
-            "hints": sum([len(peer.hints) for peer in engine.roster.peers.values()]),
-            "blocked": len(engine.blocking.blocked),
+            "parked": len(coordinator.parking),
+            "calls when something changes": len(coordinator.parking._calls),
+            "hints": sum([len(peer.hints) for peer in coordinator.roster.peers.values()]),
+            "blocked": len(coordinator.blocking.blocked),
             "connections without a reply": sum([not one.is_idle for one in node.connections]),
-            "guests": len(engine.blocking._of_peers),
-            "keys waited for": len(engine.blocking.room),
-            "arrivals": sum(map(len, engine.read_your_writes._waiting.values())),
+            "guests": len(coordinator.blocking._of_peers),
+            "keys waited for": len(coordinator.blocking.room),
+            "arrivals": sum(map(len, coordinator.read_your_writes._waiting.values())),
             "waiters": sum([len(route.batch.waiting) + len(route.direct.waiting) for route in routes]),
         }
         found = {what: count for what, count in left.items() if count}

@@ -72,8 +72,8 @@ class Twins(Pair):
     def _look(self) -> None:
         """Check that both keys are equal on every serving node."""
         for name, node in self.workload.simulation.nodes.items():
-            if node.is_up and node.engine.own.state is NodeState.NORMAL:
-                held = self.held(record_on(node.engine), node.engine.turn.now_ms)
+            if node.is_up and node.coordinator.own.state is NodeState.NORMAL:
+                held = self.held(record_on(node.coordinator), node.coordinator.turn.now_ms)
                 if len(set(held)) > 1:
                     self.workload.fault(f"{name} has half of a change of {self.key!r}: {held}")
 

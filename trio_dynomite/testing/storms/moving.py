@@ -71,7 +71,9 @@ class MovingStorm(GrowingStorm):
     def _cluster_map(self) -> ClusterMap:
         """The newest cluster map."""
         bases = [
-            node.engine.moves.proposals.base() for node in self.simulation.nodes.values() if node.is_serving
+            node.coordinator.moves.proposals.base()
+            for node in self.simulation.nodes.values()
+            if node.is_serving
         ]
         return max(bases, key=lambda cluster_map: cluster_map.epoch)
 
@@ -83,7 +85,7 @@ class MovingStorm(GrowingStorm):
         node = self.rng.choice([node for node in self.simulation.nodes.values() if node.is_serving])
         self._note(f"{node.name} is asked to {what}")
         proposal = Proposal(edit, lambda refusal: self._note(f"{what}: {refusal or 'done'}"))
-        node.turn(lambda: node.engine.moves.proposals.add(proposal))
+        node.turn(lambda: node.coordinator.moves.proposals.add(proposal))
 
     def _add(self, beside: NodeSettings, replaces: str | None = None) -> None:
         self._serial += 1
@@ -147,7 +149,7 @@ class MovingStorm(GrowingStorm):
         if left := [
             name
             for name in self.joined
-            if self.simulation.nodes[name].engine.cluster.members.table.known_map.has_left
+            if self.simulation.nodes[name].coordinator.cluster.members.table.known_map.has_left
         ]:
             for name in left:
                 self._end(name)
@@ -160,7 +162,9 @@ class MovingStorm(GrowingStorm):
         while not is_reached():
             if self.simulation.timeline.now_s > end_s:
                 nodes = self.simulation.nodes.values()
-                obstacles = {node.engine.moves.obstacle or node.engine.moves.refusal for node in nodes}
+                obstacles = {
+                    node.coordinator.moves.obstacle or node.coordinator.moves.refusal for node in nodes
+                }
                 self.workload.fault(f"{otherwise}: {obstacles} {self._cluster_map}")
                 return
             self.simulation.run_for(0.2)
@@ -171,14 +175,14 @@ class MovingStorm(GrowingStorm):
         def is_settled() -> bool:
             if self._cluster_map.incomplete:
                 self._ask("rebalance", partial(changes.rebalance, weights={}))
-            is_busy = any([node.engine.moves.is_busy for node in self.simulation.nodes.values()])
+            is_busy = any([node.coordinator.moves.is_busy for node in self.simulation.nodes.values()])
             return not (is_busy or self._cluster_map.is_moving) and self._is_well()
 
         self._until(is_settled, "the moves do not end")
 
     def _compare_maps(self) -> None:
         for node in self.simulation.nodes.values():
-            known_map = node.engine.cluster.members.table.known_map
+            known_map = node.coordinator.cluster.members.table.known_map
             if (
                 known_map.cluster_map
                 and self._maps.setdefault(known_map.cluster_map.epoch, known_map.packed) != known_map.packed
@@ -192,7 +196,7 @@ class MovingStorm(GrowingStorm):
         self._compare_maps()
         nodes = self.simulation.nodes.values()
         self._until(
-            lambda: all([node.engine.repair.handoff.is_done for node in nodes]), "handoff does not end"
+            lambda: all([node.coordinator.repair.handoff.is_done for node in nodes]), "handoff does not end"
         )
         for rack in self._cluster_map.racks().values():
             if 0 in self._cluster_map.slot_counts(rack, OWNED).values():

@@ -171,7 +171,7 @@ class PipelinedStorm(Storm):
             if other is not node:
                 other.keep_busy(busy_s + _GAP_MAX_S)
         self.simulation.run_for(busy_s)
-        node.turn(lambda: node.engine.failover.set_state(NodeState.STANDBY))
+        node.turn(lambda: node.coordinator.failover.set_state(NodeState.STANDBY))
         self.simulation.run_for(self.rng.uniform(0.05, 0.3))
         self._crash(victim)
 

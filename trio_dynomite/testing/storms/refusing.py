@@ -169,7 +169,7 @@ class RefusingStorm(Storm):
         super()._calm()
 
     def _is_well(self) -> bool:
-        stores = [node.engine.store for node in self.simulation.nodes.values()]
+        stores = [node.coordinator.store for node in self.simulation.nodes.values()]
         return super()._is_well() and not any(
             [store.health.has_unstored or store.health.failure for store in stores]
         )

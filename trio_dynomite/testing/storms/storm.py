@@ -103,7 +103,7 @@ class Storm:
         self._skew_max_ms = max(self._skew_max_ms, *[node.skew_ms for node in nodes])
         for node in [node for node in nodes if node.is_up]:
             fastest_ms = node.wall_ms() - node.skew_ms + self._skew_max_ms
-            if (ahead_ms := milliseconds(node.engine.keyspace.clock.last) - fastest_ms) > _ROUNDING_MS:
+            if (ahead_ms := milliseconds(node.coordinator.keyspace.clock.last) - fastest_ms) > _ROUNDING_MS:
                 self.workload.fault(f"timestamps of {node.name} are {ahead_ms} ms ahead of all clocks")
 
     def _start(self) -> None:
@@ -235,12 +235,12 @@ class Storm:
 
     def _is_well(self) -> bool:
         for node in self.simulation.nodes.values():
-            peers = node.engine.roster.awake
-            if node.engine.own.state is not NodeState.NORMAL:
+            peers = node.coordinator.roster.awake
+            if node.coordinator.own.state is not NodeState.NORMAL:
                 return False
             if not all(peer.is_serving and not peer.needs_sync and not peer.hints for peer in peers):
                 return False
-            if not all(route.is_ready for route in node.engine.table.routes if route.is_primary):
+            if not all(route.is_ready for route in node.coordinator.table.routes if route.is_primary):
                 return False
         return True
 
@@ -305,8 +305,8 @@ class SuccessionStorm(Storm):
         for node in self.simulation.nodes.values():
             node.skew_ms = self.rng.randint(-3000, 3000)
         self.simulation.run_for(self.rng.uniform(0.0, 0.5))
-        engine = next(iter(self.simulation.nodes.values())).engine
-        (_, (primary, *_)), *_ = engine.table.of_key(self._key()).placement.replicas
+        coordinator = next(iter(self.simulation.nodes.values())).coordinator
+        (_, (primary, *_)), *_ = coordinator.table.of_key(self._key()).placement.replicas
         self.rng.choice((self._isolate, self._pause, self._cut_and_pause))(primary)
         self.simulation.network.heal()
         self._recover()

@@ -132,21 +132,22 @@ class Target:
         """Check that a quorum has the acknowledged state or a loan, except for nodes that crashed since."""
         racks, copies = 0, 0
         nodes = self.workload.simulation.nodes
-        home = nodes[self.home[0]].engine
-        for engine in [node.engine for node in nodes.values() if node.run_number]:
-            route = engine.table.of_key(self.key)
-            is_near = engine.node.datacenter == home.node.datacenter
-            if is_near and (route.formers or engine.table.ring.digest != home.table.ring.digest):
+        home = nodes[self.home[0]].coordinator
+        for coordinator in [node.coordinator for node in nodes.values() if node.run_number]:
+            route = coordinator.table.of_key(self.key)
+            is_near = coordinator.node.datacenter == home.node.datacenter
+            if is_near and (route.formers or coordinator.table.ring.digest != home.table.ring.digest):
                 return  # the former ring may have acknowledged it
             if is_near and route.is_replica:
-                held = self.held(record_on(engine), engine.turn.now_ms)
+                held = self.held(record_on(coordinator), coordinator.turn.now_ms)
                 # The journal has the effects of a lent key first.
-                slot = engine.store.slot_of(self.key)
+                slot = coordinator.store.slot_of(self.key)
                 racks, copies = (
                     racks + 1,
                     copies
                     + bool(
-                        self.is_allowed(held) or slot in map(engine.store.slot_of, engine.store.hidden.loans)
+                        self.is_allowed(held)
+                        or slot in map(coordinator.store.slot_of, coordinator.store.hidden.loans)
                     ),
                 )
         if copies + self.workload.simulation.crashes - crashes < quorum(racks):

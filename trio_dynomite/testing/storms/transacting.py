@@ -255,7 +255,7 @@ class TransactingStorm(Storm):
 
     def _primary(self, asked: str) -> str:
         """The primary of the keys, as a node sees it."""
-        return self.simulation.nodes[asked].engine.table.of_key(self._key()).primary_name or asked
+        return self.simulation.nodes[asked].coordinator.table.of_key(self._key()).primary_name or asked
 
     def _strike(self) -> None:
         victim = self._primary(self._datacenters()["dc1"][0])
@@ -273,7 +273,7 @@ class TransactingStorm(Storm):
 
     def _neighbours(self, victim: str) -> list[str]:
         """The other replicas of the keys in its datacenter."""
-        names = self.simulation.nodes[victim].engine.table.of_key(self._key()).local_names
+        names = self.simulation.nodes[victim].coordinator.table.of_key(self._key()).local_names
         return [name for name in names if name != victim]
 
     def _write_unheard(self, victim: str) -> None:

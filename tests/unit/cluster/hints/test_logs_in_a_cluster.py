@@ -22,7 +22,7 @@ def a_cluster() -> Simulation:
 
 
 def owed(simulation: Simulation, name: str) -> Peer:
-    return simulation.nodes[name].engine.roster.peers[AWAY]
+    return simulation.nodes[name].coordinator.roster.peers[AWAY]
 
 
 def disk(simulation: Simulation, name: str) -> SimDisk:

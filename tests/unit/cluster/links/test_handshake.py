@@ -18,11 +18,11 @@ def test_two_nodes_of_one_cluster_find_each_other() -> None:
     pair = make_pair()
     wire = pair.connect(A, B)
 
-    peer = pair.engines[A].roster.peers[B]
+    peer = pair.coordinators[A].roster.peers[B]
     assert wire.link.is_open
     assert (peer.liveness, peer.state, peer.is_serving) == (Liveness.UP, NodeState.NORMAL, True)
-    assert wire.incoming.acceptor.peer is pair.engines[B].roster.peers[A]
-    assert pair.engines[B].roster.peers[A].state is NodeState.NORMAL
+    assert wire.incoming.acceptor.peer is pair.coordinators[B].roster.peers[A]
+    assert pair.coordinators[B].roster.peers[A].state is NodeState.NORMAL
 
 
 def test_a_handshake_works_byte_by_byte() -> None:
@@ -57,14 +57,14 @@ def test_a_peer_with_other_settings_is_refused_with_the_reason(what: str) -> Non
     assert wire.near.closed_for is not None
     assert wire.near.closed_for.startswith(f"{B} said: ")
     assert what in wire.near.closed_for or "you say dc1/rack1" in wire.near.closed_for
-    assert not pair.engines[A].roster.peers[B].is_open
-    assert wire.incoming.acceptor not in pair.engines[B].roster.acceptors
+    assert not pair.coordinators[A].roster.peers[B].is_open
+    assert wire.incoming.acceptor not in pair.coordinators[B].roster.acceptors
 
 
 def hello(protocol: int = PROTOCOL, name: str = A, rack: str = "rack1") -> bytes:
-    fingerprint = make_pair().engines[B].roster.settings.fingerprint
-    cluster = make_pair().engines[B].roster.settings.cluster
-    member = encode_member(make_pair().engines[A].cluster.members.table.own) if name == A else None
+    fingerprint = make_pair().coordinators[B].roster.settings.fingerprint
+    cluster = make_pair().coordinators[B].roster.settings.cluster
+    member = encode_member(make_pair().coordinators[A].cluster.members.table.own) if name == A else None
     who = protocol, cluster, fingerprint, name, "dc1", rack
     return encode(Kind.HELLO, *who, 4, 0, 1, 0, True, member, BASELINE)
 
@@ -120,7 +120,7 @@ def test_connection_without_hello_is_closed(data: bytes) -> None:
 
     assert closed_for is not None
     assert [kind for kind, _ in frames] in ([Kind.GOODBYE], [Kind.REFUSE])
-    assert pair.engines[B].keyspace.store.key_count(0, 16383) == 0
+    assert pair.coordinators[B].keyspace.store.key_count(0, 16383) == 0
 
 
 def test_another_node_at_the_address_is_not_taken_for_the_peer() -> None:
@@ -129,4 +129,4 @@ def test_another_node_at_the_address_is_not_taken_for_the_peer() -> None:
     wire.link.received(encode(Kind.WELCOME, "d1r3n1", 4, 0, 1, 0, True))
 
     assert wire.near.closed_for == f"expected {B} there, found d1r3n1"
-    assert not pair.engines[A].roster.peers[B].is_open
+    assert not pair.coordinators[A].roster.peers[B].is_open

@@ -54,7 +54,7 @@ def test_a_gap_is_filled_with_the_record_before_anything_is_acknowledged() -> No
     key = pair.key_led_by(A)
     pair.call(A, Level.DC_QUORUM, b"SET", key, b"a")
     pair.settle()
-    store = pair.engines[B].keyspace.store
+    store = pair.coordinators[B].keyspace.store
     store.records[store.slot_of(key)].clear()
     reply = pair.call(A, Level.DC_QUORUM, b"APPEND", key, b"b")
     there.near.deliver()
@@ -65,7 +65,7 @@ def test_a_gap_is_filled_with_the_record_before_anything_is_acknowledged() -> No
 
     assert reply == [b":2\r\n"]
     assert pair.record(B, key) == pair.record(A, key)
-    assert pair.engines[A].replica.gaps_filled == 1
+    assert pair.coordinators[A].replica.gaps_filled == 1
 
 
 def test_closed_link_immediately_fails_requests_that_cannot_succeed() -> None:
@@ -86,15 +86,15 @@ def test_closed_link_immediately_fails_requests_that_cannot_succeed() -> None:
     assert answers == [LOST, LOST]
     assert digests == [None]
     assert not passed_on, "the peer may have it, and run it yet"
-    roster = pair.engines[A].roster
+    roster = pair.coordinators[A].roster
     pair.turn(
         A,
-        lambda: pair.engines[A].cluster.detector.connect_failed(
+        lambda: pair.coordinators[A].cluster.detector.connect_failed(
             roster.peers[B], "nobody listens there", refused=True
         ),
     )
     assert [reply[:8] for reply in passed_on] == [b"-UNKNOWN"]
-    assert pair.engines[A].load.in_flight == 0
+    assert pair.coordinators[A].load.in_flight == 0
 
 
 def test_request_on_a_closed_link_fails_in_the_next_loop_iteration() -> None:
@@ -113,35 +113,35 @@ def test_request_on_a_closed_link_fails_in_the_next_loop_iteration() -> None:
 
 def test_a_sync_whose_link_ends_between_two_pages_begins_again() -> None:
     pair, there, _ = acquainted()
-    roster = pair.engines[A].roster
+    roster = pair.coordinators[A].roster
     peer = roster.peers[B]
     peer.unsync()
-    pair.turn(A, pair.engines[A].cluster.syncs.tick)
+    pair.turn(A, pair.coordinators[A].cluster.syncs.tick)
     there.near.deliver()
     pair.turn(B)
     there.far.deliver()
-    assert (len(pair.engines[A].cluster.syncs), pair.engines[A].turn.has_more) == (1, True), (
+    assert (len(pair.coordinators[A].cluster.syncs), pair.coordinators[A].turn.has_more) == (1, True), (
         "the next page would follow"
     )
     there.near.close("the cable was cut")
 
     pair.connect(A, B)
-    pair.turn(A, pair.engines[A].cluster.syncs.tick)
+    pair.turn(A, pair.coordinators[A].cluster.syncs.tick)
     pair.settle()
 
     assert peer.synced
-    assert not len(pair.engines[A].cluster.syncs)
+    assert not len(pair.coordinators[A].cluster.syncs)
 
 
 def test_write_on_ended_link_is_unknown_once_it_cannot_run() -> None:
     pair, there, _ = acquainted()
     passed_on = pair.call(A, Level.DC_QUORUM, b"SET", pair.key_led_by(B), b"v")
     pair.turn(A, lambda: there.near.close("the cable was cut"))
-    pair.now_s += pair.engines[A].deadlines.request_timeout_s - 0.1
-    pair.turn(A, pair.engines[A].tick)
+    pair.now_s += pair.coordinators[A].deadlines.request_timeout_s - 0.1
+    pair.turn(A, pair.coordinators[A].tick)
     assert not passed_on
     pair.now_s += 0.2
-    pair.turn(A, pair.engines[A].tick)
+    pair.turn(A, pair.coordinators[A].tick)
     assert [reply[:8] for reply in passed_on] == [b"-UNKNOWN"]
 
 
@@ -161,7 +161,7 @@ def test_unacknowledged_effects_are_delivered_as_hints() -> None:
     pair.call(A, Level.DC_ONE, b"SET", key, b"sent")
     pair.turn(A, lambda: there.near.close("reset"))
     pair.call(A, Level.DC_ONE, b"SET", b"{%b}2" % key, b"not even sent")
-    peer = pair.engines[A].roster.peers[B]
+    peer = pair.coordinators[A].roster.peers[B]
 
     assert (peer.liveness, len(peer.hints)) == (Liveness.LIMBO, 2)
     assert pair.record(B, key)[1] is None
@@ -177,12 +177,12 @@ def test_missed_flush_is_delivered_as_a_hint() -> None:
     pair.call(A, Level.DC_QUORUM, b"SET", key, b"old")
     pair.settle()
     pair.turn(A, lambda: there.near.close("reset"))
-    keyspace = pair.engines[A].keyspace
-    route = pair.engines[A].table.of_key(key)
+    keyspace = pair.coordinators[A].keyspace
+    route = pair.coordinators[A].table.of_key(key)
 
     def flush() -> None:
         if not route.batch.effects:
-            pair.engines[A].sender.dirty.append(route)
+            pair.coordinators[A].sender.dirty.append(route)
         keyspace.effects = route.batch.effects
         slot = keyspace.store.slot_of(key)
         keyspace.flush(slot, slot)
@@ -199,9 +199,9 @@ def test_a_newer_connection_takes_the_place_of_the_old_one() -> None:
     again = pair.connect(A, B)
 
     assert there.near.closed_for == "replaced by a newer connection"
-    assert pair.engines[A].roster.peers[B].link is again.link
+    assert pair.coordinators[A].roster.peers[B].link is again.link
     assert again.link.is_open
-    assert there.incoming.acceptor not in pair.engines[B].roster.acceptors
+    assert there.incoming.acceptor not in pair.coordinators[B].roster.acceptors
 
 
 @pytest.mark.parametrize(
@@ -231,7 +231,7 @@ def test_invalid_answer_ends_the_link_and_fails_its_requests(data: bytes) -> Non
     assert there.near.closed_for is not None
     assert "broke the peer protocol" in there.near.closed_for
     assert answers == [LOST]
-    assert not pair.engines[A].roster.peers[B].is_open
+    assert not pair.coordinators[A].roster.peers[B].is_open
 
 
 @pytest.mark.parametrize(
@@ -290,13 +290,13 @@ def test_batches_are_acknowledged_in_the_order_in_which_they_were_sent() -> None
 
 def test_drained_peer_stays_connected_but_is_no_longer_primary() -> None:
     pair, _, _ = acquainted()
-    pair.turn(B, lambda: pair.engines[B].failover.set_state(NodeState.STANDBY))
+    pair.turn(B, lambda: pair.coordinators[B].failover.set_state(NodeState.STANDBY))
     pair.settle()
 
-    peer = pair.engines[A].roster.peers[B]
+    peer = pair.coordinators[A].roster.peers[B]
     assert peer.is_open
     assert not peer.is_serving
-    assert all(route.is_primary for route in pair.engines[A].table.routes)
+    assert all(route.is_primary for route in pair.coordinators[A].table.routes)
 
 
 def test_peer_that_reads_no_replies_is_refused_until_it_does() -> None:
@@ -304,14 +304,14 @@ def test_peer_that_reads_no_replies_is_refused_until_it_does() -> None:
     key = pair.key_led_by(B)
     pair.call(B, Level.DC_ONE, b"SET", key, b"x" * 1000)
     pair.settle()
-    pair.engines[B].roster.settings.peer_output_max = 3000
+    pair.coordinators[B].roster.settings.peer_output_max = 3000
     replies = [pair.call(A, Level.DC_ONE, b"APPEND", key, b"") for _ in range(3)]
     reads = [pair.call(A, Level.DC_ONE, b"GETEX", key, b"PERSIST") for _ in range(6)]
     pair.settle()
 
     assert [reply[0][:1] for reply in replies] == [b":"] * 3
     assert [reply[0][:11] for reply in reads] == [b"$1000\r\nxxxx"] * 3 + [b"-OVERLOADED"] * 3
-    assert pair.engines[B].counters.refused == 3
+    assert pair.coordinators[B].counters.refused == 3
     again = pair.call(A, Level.DC_ONE, b"GETEX", key, b"PERSIST")
     pair.settle()
     assert again[0].startswith(b"$1000")
@@ -322,11 +322,11 @@ def test_link_stays_while_a_long_frame_trickles_through_buffers(step_bytes: int)
     pair, there, back = acquainted()
     key, value = pair.key_led_by(A), b"v" * 30_000
     pair.call(A, Level.DC_ONE, b"SET", key, value)
-    pair.turn(A, pair.engines[A].sender.send_all)
+    pair.turn(A, pair.coordinators[A].sender.send_all)
     for _ in range(40):
-        pair.now_s += pair.engines[A].roster.settings.down_after_s / 10
+        pair.now_s += pair.coordinators[A].roster.settings.down_after_s / 10
         data, there.near.out = there.near.out[:step_bytes], there.near.out[step_bytes:]
-        pair.turn(A, pair.engines[A].tick)
+        pair.turn(A, pair.coordinators[A].tick)
         pair.turn(B, partial(there.incoming.received, data) if data else lambda: None)
         for end in (there.far, back.near, back.far):
             end.deliver()
@@ -338,10 +338,10 @@ def test_link_stays_while_a_long_frame_trickles_through_buffers(step_bytes: int)
 def test_link_ends_while_its_pings_wait_for_storage(monkeypatch: pytest.MonkeyPatch) -> None:
     pair, there, back = acquainted()
     monkeypatch.setattr(there.incoming._line, "_fetches", True)
-    monkeypatch.setattr(type(pair.engines[B].store), "when_here", lambda *_: False)
+    monkeypatch.setattr(type(pair.coordinators[B].store), "when_here", lambda *_: False)
     for _ in range(40):
-        pair.now_s += pair.engines[A].roster.settings.down_after_s / 10
-        pair.turn(A, pair.engines[A].tick)
+        pair.now_s += pair.coordinators[A].roster.settings.down_after_s / 10
+        pair.turn(A, pair.coordinators[A].tick)
         pair.turn(B)
         for end in (there.near, there.far, back.near, back.far):
             end.deliver()

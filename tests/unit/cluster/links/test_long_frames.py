@@ -17,14 +17,14 @@ HEARTBEAT_S, DOWN_AFTER_S = 0.3, 2.0
 def impatient() -> tuple[Pair, Link, bytes]:
     """A's link to B, with little room for what is not acknowledged, and a key that A leads."""
     pair, there, _ = acquainted()
-    pair.engines[A].roster.settings.peer_output_max = LIMIT
+    pair.coordinators[A].roster.settings.peer_output_max = LIMIT
     return pair, there.link, pair.key_led_by(A)
 
 
 def ticks(pair: Pair, count: int) -> None:
     for _ in range(count):
         pair.now_s += HEARTBEAT_S
-        pair.turn(A, pair.engines[A].tick)
+        pair.turn(A, pair.coordinators[A].tick)
 
 
 @pytest.mark.parametrize("short_frames", [0, 1])
@@ -33,7 +33,7 @@ def test_one_frame_above_the_limit_of_unacknowledged_bytes_keeps_the_link_open(s
     pair, link, key = impatient()
     for _ in range(short_frames):
         pair.call(A, Level.DC_ONE, b"SET", key, b"v")
-        pair.turn(A, pair.engines[A].sender.send_all)
+        pair.turn(A, pair.coordinators[A].sender.send_all)
     pair.call(A, Level.DC_ONE, b"SET", key, b"v" * 5 * LIMIT)
     ticks(pair, 2)
     assert not link.is_closed
@@ -47,7 +47,7 @@ def test_second_frame_above_the_limit_of_unacknowledged_bytes_closes_the_link() 
     pair, link, key = impatient()
     for at in range(2):
         pair.call(A, Level.DC_ONE, b"SET", key, b"%d" % at * 2 * LIMIT)
-        pair.turn(A, pair.engines[A].sender.send_all)
+        pair.turn(A, pair.coordinators[A].sender.send_all)
     ticks(pair, 2)
 
     assert link.is_closed
@@ -67,11 +67,13 @@ def test_a_peer_that_takes_a_long_frame_bit_by_bit_is_not_silent() -> None:
 def test_a_page_of_a_sync_ends_behind_a_long_record(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sync_pages, "PAGE_BYTES", LIMIT)
     pair, _, _ = acquainted()
-    engine = pair.engines[A]
+    coordinator = pair.coordinators[A]
     for at in range(5):
-        pair.turn(A, lambda at=at: engine.keyspace.put(b"%d" % at, b"v" * LIMIT))  # type: ignore[misc]
-    slots = engine.replica.slots_shared_with(engine.roster.peers[B])
-    page = sync_pages.SyncPage(engine.store, engine.own, SyncSlots(1, slots, [0] * len(slots))).answer()
+        pair.turn(A, lambda at=at: coordinator.keyspace.put(b"%d" % at, b"v" * LIMIT))  # type: ignore[misc]
+    slots = coordinator.replica.slots_shared_with(coordinator.roster.peers[B])
+    page = sync_pages.SyncPage(
+        coordinator.store, coordinator.own, SyncSlots(1, slots, [0] * len(slots))
+    ).answer()
     looked, effects = page.compared, page.effects
 
     assert len(effects) == FIELDS

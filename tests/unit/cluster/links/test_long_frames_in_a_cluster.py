@@ -59,7 +59,7 @@ def restore(key: bytes, kind: str) -> list[bytes]:
 def assert_equal(simulation: Simulation, key: bytes, kind: str | None = None) -> None:
     digests = set()
     for node in simulation.nodes.values():
-        payload, store = payload_of(node.engine.keyspace, key), node.engine.store
+        payload, store = payload_of(node.coordinator.keyspace, key), node.coordinator.store
         assert payload is not None
         assert kind is None or in_order(decode(payload)) == in_order(value(kind))
         digests.add((len(payload), *store.slot_digests([store.slot_of(key)])))
@@ -69,7 +69,7 @@ def assert_equal(simulation: Simulation, key: bytes, kind: str | None = None) ->
 def roles(simulation: Simulation) -> list[str]:
     """The names of the nodes, with the primary of `k` first."""
     nodes = simulation.nodes
-    return sorted(nodes, key=lambda name: not nodes[name].engine.table.of_key(b"k").is_primary)
+    return sorted(nodes, key=lambda name: not nodes[name].coordinator.table.of_key(b"k").is_primary)
 
 
 def test_restored_and_copied_values_reach_all_datacenters_in_steps(
@@ -130,9 +130,9 @@ def test_writes_wait_while_a_replica_builds_a_large_value_but_heartbeats_do_not(
     replies = sent(simulation, primary, restore(b"k", "list"), [b"RPOP", b"k", b"0"], [b"SET", b"{k}2", b"v"])
     simulation.run_for(1.5 * Timeouts().down_after)
 
-    keyspace = simulation.nodes[replica].engine.keyspace
+    keyspace = simulation.nodes[replica].coordinator.keyspace
     assert (keyspace.get(b"k"), keyspace.get(b"{k}2"), replies) == (b"old", None, [])
-    assert simulation.nodes[primary].engine.roster.peers[replica].is_open
+    assert simulation.nodes[primary].coordinator.roster.peers[replica].is_open
     blocks.clear()
     simulation.run_for(0.5)
     assert replies == [b"OK", [], b"OK"]
@@ -158,7 +158,7 @@ def test_acknowledged_writes_that_have_arrived_outlast_their_connection(
 
     assert replies == [b"+OK\r\n"] * 2
     for name in replicas:
-        keyspace = simulation.nodes[name].engine.keyspace
+        keyspace = simulation.nodes[name].coordinator.keyspace
         assert in_order(decode(payload_of(keyspace, b"k") or b"")) == in_order(value("list"))
         assert keyspace.get(b"{k}2") == b"v"
 
@@ -175,4 +175,7 @@ def test_unacknowledged_quorum_write_ends_with_its_connection(
     blocks.clear()
     simulation.run_for(0.5)
 
-    assert [payload_of(simulation.nodes[name].engine.keyspace, b"k") for name in replicas] == [None, None]
+    assert [payload_of(simulation.nodes[name].coordinator.keyspace, b"k") for name in replicas] == [
+        None,
+        None,
+    ]

@@ -39,32 +39,32 @@ def pair() -> Pair:
 def come(pair: Pair) -> Silent:
     pipe = Silent()
     as_pipe: Pipe = pipe
-    pipe.incoming = pair.engines[B].cluster.callers.accept(as_pipe)
+    pipe.incoming = pair.coordinators[B].cluster.callers.accept(as_pipe)
     return pipe
 
 
 def pass_time(pair: Pair, seconds: float, step_s: float = 0.05) -> None:
-    engine = pair.engines[B]
+    coordinator = pair.coordinators[B]
     for _ in range(round(seconds / step_s)):
-        engine.begin(engine.turn.now_ms + round(step_s * 1000), engine.turn.mono_s + step_s)
+        coordinator.begin(coordinator.turn.now_ms + round(step_s * 1000), coordinator.turn.mono_s + step_s)
         if step_s > LATE_S:
-            engine.was_late(step_s)
-        engine.cluster.tick()
+            coordinator.was_late(step_s)
+        coordinator.cluster.tick()
 
 
 def test_silent_connection_is_closed_after_down_after(pair: Pair) -> None:
-    patience_s = pair.engines[B].roster.settings.down_after_s
+    patience_s = pair.coordinators[B].roster.settings.down_after_s
     pass_time(pair, 0.1)
     silent = come(pair)
     pass_time(pair, patience_s - 0.2)
     assert silent.closed_for is None
     pass_time(pair, 0.4)
     assert silent.closed_for == "it did not say HELLO"
-    assert pair.engines[B].cluster.strangers.closed == 1
+    assert pair.coordinators[B].cluster.strangers.closed == 1
 
 
 def test_pause_of_this_node_does_not_time_out_a_connection_without_hello(pair: Pair) -> None:
-    patience_s = pair.engines[B].roster.settings.down_after_s
+    patience_s = pair.coordinators[B].roster.settings.down_after_s
     pass_time(pair, 0.1)
     silent = come(pair)
     pass_time(pair, 10 * patience_s, step_s=10 * patience_s)
@@ -72,14 +72,14 @@ def test_pause_of_this_node_does_not_time_out_a_connection_without_hello(pair: P
 
 
 def test_the_oldest_unidentified_connection_is_closed_at_the_limit(pair: Pair) -> None:
-    pair.engines[B].cluster.strangers.most = 3
+    pair.coordinators[B].cluster.strangers.most = 3
     pipes = [come(pair) for _ in range(5)]
     assert [pipe.closed_for is not None for pipe in pipes] == [True, True, False, False, False]
 
 
 def test_a_peer_that_has_sent_hello_is_not_closed_as_a_stranger(pair: Pair) -> None:
     pair.connect(A, B)
-    roster = pair.engines[B].roster
+    roster = pair.coordinators[B].roster
     assert len(roster.acceptors) == 1
     pass_time(pair, 2 * roster.settings.down_after_s)
-    assert pair.engines[B].cluster.strangers.closed == 0
+    assert pair.coordinators[B].cluster.strangers.closed == 0

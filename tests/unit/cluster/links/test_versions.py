@@ -17,14 +17,17 @@ def test_older_peer_is_refused_in_both_directions(flags: int) -> None:
     cluster.kill("c1")
 
     cluster.start("c1")
-    cluster._node("c1").engine.own.flags = flags
+    cluster._node("c1").coordinator.own.flags = flags
     cluster.wait(3)
 
     assert WAY in cluster.why_not_ready("c1")
-    roster = cluster._node("a1").engine.roster
+    roster = cluster._node("a1").coordinator.roster
     assert not roster.peers["c1"].is_up
     assert "c1" not in [acceptor.peer.name for acceptor in roster.acceptors]
-    assert "c1 runs a version before 0.3.0" in cluster._node("a1").engine.cluster.recognition.refusals()["c1"]
+    assert (
+        "c1 runs a version before 0.3.0"
+        in cluster._node("a1").coordinator.cluster.recognition.refusals()["c1"]
+    )
     assert cluster.ask("a1", "SET k v") == "OK"
 
 
@@ -42,7 +45,7 @@ def test_questions_of_the_last_release_and_of_check_are_answered() -> None:
 
 
 def test_report_has_the_bits_that_the_last_release_tests() -> None:
-    flags = SimCluster.started()._node("a1").engine.roster.peers["b1"].flags
+    flags = SimCluster.started()._node("a1").coordinator.roster.peers["b1"].flags
     expected = 0x3180_9443 | 1 << 13 | 1 << 21 | 1 << 22
 
     assert flags & expected == expected

@@ -20,26 +20,26 @@ DOWN_AFTER_S = 1.0
 def gossiping() -> tuple[Pair, Wire, Wire, Gossip]:
     """Two connected nodes, and the gossip of the first."""
     pair, there, back = acquainted()
-    engine = pair.engines[A]
-    others = [Member.of(peer.node, 1) for peer in engine.roster.peers.values()]
-    me = Member.of(engine.node, 1)
+    coordinator = pair.coordinators[A]
+    others = [Member.of(peer.node, 1) for peer in coordinator.roster.peers.values()]
+    me = Member.of(coordinator.node, 1)
     gossip = make_gossip(me, others, GossipSettings(), ("c", "f"), Random(1), pair.now_s)
-    engine.cluster.detector.gossip_view = GossipView(
-        engine.roster, engine.cluster.identity, engine.cluster.members.table.known, gossip
+    coordinator.cluster.detector.gossip_view = GossipView(
+        coordinator.roster, coordinator.cluster.identity, coordinator.cluster.members.table.known, gossip
     )
-    assert engine.roster.settings.down_after_s == DOWN_AFTER_S
+    assert coordinator.roster.settings.down_after_s == DOWN_AFTER_S
     return pair, there, back, gossip
 
 
 def peer_of(pair: Pair) -> Peer:
-    return pair.engines[A].roster.peers[B]
+    return pair.coordinators[A].roster.peers[B]
 
 
 def wait(pair: Pair, gossip: Gossip, for_s: float, *, answers: bool) -> None:
     """Time passes for A, to which nothing comes from B but answers to datagrams, if that."""
     for _ in range(round(for_s / STEP_S)):
         pair.now_s += STEP_S
-        pair.turn(A, pair.engines[A].tick)
+        pair.turn(A, pair.coordinators[A].tick)
         asked = [address for address, _ in gossip.take_datagrams()]
         if answers and (peer_of(pair).node.host, peer_of(pair).node.peer_port) in asked:
             gossip.table.records[B].acked_s = pair.now_s
@@ -49,7 +49,7 @@ def put(pair: Pair, gossip: Gossip, **changes: object) -> None:
     """Gossip learns something of B."""
     known = gossip.table.records[B].member
     gossip.table.put(evolve(known, incarnation=2, **changes), pair.now_s)
-    gossip_view = pair.engines[A].cluster.detector.gossip_view
+    gossip_view = pair.coordinators[A].cluster.detector.gossip_view
     assert isinstance(gossip_view, GossipView)
     pair.turn(A, lambda: gossip_view.hear(gossip.take_events()))
 
@@ -110,7 +110,7 @@ def test_peer_that_left_and_reconnected_is_not_down_before_down_after() -> None:
 def test_peer_with_a_new_address_in_gossip_is_reconnected_there() -> None:
     pair, there, _, gossip = gossiping()
     called: list[Peer] = []
-    pair.engines[A].roster.on_called = called.append
+    pair.coordinators[A].roster.on_called = called.append
     put(pair, gossip, host="elsewhere", peer_port=99)
     assert (peer_of(pair).node.host, peer_of(pair).node.peer_port) == ("elsewhere", 99)
     assert there.link.is_closed
@@ -124,7 +124,7 @@ def test_peer_with_a_new_address_in_gossip_is_reconnected_there() -> None:
 @pytest.mark.parametrize("happening", set(EventKind) - {EventKind.CHANGED})
 def test_gossip_events_are_logged(happening: EventKind) -> None:
     pair, _, _, gossip = gossiping()
-    gossip_view = pair.engines[A].cluster.detector.gossip_view
+    gossip_view = pair.coordinators[A].cluster.detector.gossip_view
     assert isinstance(gossip_view, GossipView)
     gossip_view.hear([Event(happening, evolve(gossip.table.my, name="stranger"), "there:1")])
     assert pair.notes[-1] == (f"gossip.{happening.value}", {"member": "stranger", "at": "there:1"})
@@ -140,7 +140,7 @@ def test_a_peer_that_gossip_does_not_know_becomes_a_member() -> None:
 def test_info_counts_members_by_status() -> None:
     pair, _, _, gossip = gossiping()
     put(pair, gossip, status=Status.DEAD)
-    gossip_view = pair.engines[A].cluster.detector.gossip_view
+    gossip_view = pair.coordinators[A].cluster.detector.gossip_view
     assert isinstance(gossip_view, GossipView)
     facts = {name: value() for name, value in gossip_view.facts().items()}
     assert (facts["gossip_members"], facts["gossip_alive"], facts["gossip_dead"]) == (2, 1, 1)
@@ -148,7 +148,7 @@ def test_info_counts_members_by_status() -> None:
 
 def test_remembered_address_does_not_replace_a_newer_one() -> None:
     pair, there, _, gossip = gossiping()
-    peer, view = peer_of(pair), pair.engines[A].cluster.detector.gossip_view
+    peer, view = peer_of(pair), pair.coordinators[A].cluster.detector.gossip_view
     port = peer.node.peer_port
     pair.turn(A, lambda: there.link.close("it was killed"))
     remembered = evolve(Member.of(peer.node, 0), peer_port=port + 100)

@@ -40,16 +40,16 @@ def far_key(cluster):
 
 def test_a_peer_that_is_not_a_neighbour_causes_no_sync_and_its_death_no_new_view():
     cluster = idle()
-    engine = cluster._node("a1").engine
-    view_number = engine.own.view_number
+    coordinator = cluster._node("a1").coordinator
+    view_number = coordinator.own.view_number
     assert cluster.ask("a1", f"SET {far_key(cluster)} v") == "OK"
-    assert not engine.roster.peers["a2"].synced
+    assert not coordinator.roster.peers["a2"].synced
     cluster.wait(1.5)
 
     cluster.kill("a2")
     cluster.wait(6)
 
-    assert engine.own.view_number == view_number
+    assert coordinator.own.view_number == view_number
 
 
 def test_all_links_stay_if_no_datagram_arrives(monkeypatch):
@@ -58,16 +58,19 @@ def test_all_links_stay_if_no_datagram_arrives(monkeypatch):
 
 
 def test_second_process_cannot_take_the_name_of_a_peer_without_an_open_link():
-    engine = idle()._node("a1").engine
-    twin = evolve(engine.cluster.members.table.known["a2"], host="elsewhere")
-    assert "another node" in engine.cluster.recognition.why_refuse([encode_member(twin)], Claim(run=7)).reason
+    coordinator = idle()._node("a1").coordinator
+    twin = evolve(coordinator.cluster.members.table.known["a2"], host="elsewhere")
+    assert (
+        "another node"
+        in coordinator.cluster.recognition.why_refuse([encode_member(twin)], Claim(run=7)).reason
+    )
 
 
 def test_a_message_arrives_although_the_subscription_was_not_announced():
     cluster = idle()
     subscriber, node = cluster.connect("b1"), cluster._node("b1")
     subscriber.ask("HELLO 3")
-    node.turn(lambda: node.engine.roster.peers["a1"].link.close("reset"))
+    node.turn(lambda: node.coordinator.roster.peers["a1"].link.close("reset"))
     subscriber.send("SUBSCRIBE news")
     cluster.wait_until(lambda: subscriber.pushed, every_s=0.001)
 
@@ -89,7 +92,7 @@ def test_replicas_follow_timestamps_from_the_fast_clock_of_a_peer(nodes, lag_ms)
     for node in replicas:
         node.turn(lambda: None)
 
-    former, successor = (milliseconds(node.engine.keyspace.clock.last) for node in replicas)
+    former, successor = (milliseconds(node.coordinator.keyspace.clock.last) for node in replicas)
     assert former - successor <= lag_ms
 
 
@@ -98,12 +101,12 @@ def test_the_clocks_of_removed_nodes_do_not_vote():
     cluster.kill("c1 d1 e1")
     staying = [cluster._node(name) for name in cluster.running]
     for node in staying:
-        node.turn(partial(node.engine.adoption.adopt, [one.engine.node for one in staying]))
+        node.turn(partial(node.coordinator.adoption.adopt, [one.coordinator.node for one in staying]))
         cluster.set_clock(node.name, 60)
 
     cluster.wait(1)
 
-    assert not any([node.engine.cluster.clocks.is_off for node in staying])
+    assert not any([node.coordinator.cluster.clocks.is_off for node in staying])
 
 
 @pytest.mark.parametrize("kind", ["flushed", "spanning"])

@@ -9,16 +9,16 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 
 
 def ids(cluster):
-    return {cluster._node(node).engine.cluster.identity.cluster for node in cluster.running}
+    return {cluster._node(node).coordinator.cluster.identity.cluster for node in cluster.running}
 
 
 def test_nodes_that_wait_beside_files_of_another_engine_create_no_cluster_id():
     cluster = SimCluster()
     for node in ("a1", "b1"):
         cluster.start(node)
-        engine = cluster._node(node).engine
-        engine.cluster.identity.durable_nodes = cluster.nodes
-        engine.store.other_data = "data holds a snapshot"
+        coordinator = cluster._node(node).coordinator
+        coordinator.cluster.identity.durable_nodes = cluster.nodes
+        coordinator.store.other_data = "data holds a snapshot"
     cluster.wait(5)
     assert ids(cluster) == {0}
 
@@ -32,7 +32,7 @@ def test_a_node_with_data_says_that_its_peers_in_memory_are_another_cluster():
     cluster.wait(2.5)
     cluster.kill("c1")
     cluster.start("c1")
-    recognition = cluster._node("c1").engine.cluster.recognition
+    recognition = cluster._node("c1").coordinator.cluster.recognition
     identity = recognition.identity
     identity.durable_nodes, identity.founders = ("c1",), frozenset([2**64 - 1])
 
@@ -48,7 +48,7 @@ def test_a_node_with_data_says_that_its_peers_in_memory_are_another_cluster():
 def test_gossip_about_a_duplicate_name_is_refuted_at_a_limited_rate():
     cluster = SimCluster.started(seeds="a1 b1 c1", storage="disk")
     node = cluster._node("a1")
-    members = node.engine.cluster.members
+    members = node.coordinator.cluster.members
 
     for _ in range(100):
         node.turn(

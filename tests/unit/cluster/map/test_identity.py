@@ -17,22 +17,22 @@ RUNS = {A: 10, B: 20}
 def identified(kept: dict[str, object] | None = None) -> Pair:
     """Two nodes that have not met and tell who they are; B may have data of an earlier run."""
     pair = make_pair()
-    for engine in pair.engines.values():
-        engine.store.metadata.identity = b""
+    for coordinator in pair.coordinators.values():
+        coordinator.store.metadata.identity = b""
     if kept is not None:
-        pair.engines[B].store.metadata.identity = msgspec.msgpack.encode(kept)
+        pair.coordinators[B].store.metadata.identity = msgspec.msgpack.encode(kept)
     for name, run in RUNS.items():
         identity_of(pair, name).run = run
-        pair.engines[name].cluster.stored.read()
+        pair.coordinators[name].cluster.stored.read()
     return pair
 
 
 def identity_of(pair: Pair, name: str) -> Identity:
-    return pair.engines[name].cluster.identity
+    return pair.coordinators[name].cluster.identity
 
 
 def kept_by(pair: Pair, name: str) -> dict[str, object]:
-    kept: dict[str, object] = msgspec.msgpack.decode(pair.engines[name].store.metadata.identity)
+    kept: dict[str, object] = msgspec.msgpack.decode(pair.coordinators[name].store.metadata.identity)
     return kept
 
 
@@ -66,8 +66,8 @@ def test_two_new_nodes_agree_on_a_cluster_id_and_store_it() -> None:
         pair.connect(opener, other)
     for _ in range(10):
         pair.now_s += 0.2
-        for name, engine in pair.engines.items():
-            pair.turn(name, engine.tick)
+        for name, coordinator in pair.coordinators.items():
+            pair.turn(name, coordinator.tick)
         pair.settle()
 
     for name in (A, B):
@@ -76,7 +76,7 @@ def test_two_new_nodes_agree_on_a_cluster_id_and_store_it() -> None:
 
 
 def test_the_lower_set_of_founders_wins() -> None:
-    cluster = identified(data_of(founders=[3, 7])).engines[B].cluster
+    cluster = identified(data_of(founders=[3, 7])).coordinators[B].cluster
     for told, expected in (([7, 9], [3, 7]), ([2, 7], [2, 7]), ([], [2, 7])):
         theirs = Claim(1, 1, frozenset(told))
         assert cluster.recognition.why_foreign(theirs, is_familiar=False) is None
@@ -90,7 +90,7 @@ def test_the_lower_set_of_founders_wins() -> None:
 def test_diskless_nodes_accept_other_founders_only_from_known_addresses(
     is_familiar: bool, durable_nodes: tuple[str, ...], is_foreign: bool
 ) -> None:
-    cluster = identified(data_of()).engines[B].cluster
+    cluster = identified(data_of()).coordinators[B].cluster
     cluster.identity.durable_nodes = durable_nodes
     others = Claim(1, 1, frozenset([8, 9]))
     assert (cluster.recognition.why_foreign(others, is_familiar=is_familiar) is not None) is is_foreign
@@ -99,7 +99,7 @@ def test_diskless_nodes_accept_other_founders_only_from_known_addresses(
 
 def hello(pair: Pair, *identity: object) -> list[tuple[int, list[object]]]:
     """What B answers to somebody with A's name who says this of itself."""
-    settings, members = pair.engines[B].roster.settings, pair.engines[A].cluster.members
+    settings, members = pair.coordinators[B].roster.settings, pair.coordinators[A].cluster.members
     wire = pair.connect(A, B, settle=False)
     before = len(wire.far.said)
     report = int(NodeState.JOINING), EPOCH_MS, 1, 0, False

@@ -41,7 +41,7 @@ def stop_around_writes(cluster):
 def make_old(cluster, nodes, *, is_first_release=False):
     """Older versions stored no members, and the first one no identity."""
     for node in nodes.split():
-        store = cluster._node(node).engine.store
+        store = cluster._node(node).coordinator.store
         store.metadata.members = b""
         if is_first_release:
             store.metadata.identity = b""
@@ -157,12 +157,12 @@ def test_a_copy_under_another_cluster_name_is_refused_if_a_cluster_map_divides_a
     if not is_divided:
         cluster.admin("a1", "/api/plan", remove="a2")
         cluster.wait(8)
-    roster = cluster._node("a1").engine.roster
-    assert not cluster._node("a1").engine.cluster.members.stored.last_ring.why_no_copy()
+    roster = cluster._node("a1").coordinator.roster
+    assert not cluster._node("a1").coordinator.cluster.members.stored.last_ring.why_no_copy()
 
     roster.settings.cluster += "-copy"
 
-    assert bool(cluster._node("a1").engine.cluster.members.stored.last_ring.why_no_copy()) == is_divided
+    assert bool(cluster._node("a1").coordinator.cluster.members.stored.last_ring.why_no_copy()) == is_divided
 
 
 def test_a_renamed_node_replaces_its_former_name():
@@ -183,21 +183,21 @@ def test_a_snapshot_from_before_a_removal_waits_for_the_removed_node(was_restore
     fill(cluster, "a1")
     node = cluster._node("a1")
     backups = {name: cluster.back_up(name) for name in cluster.nodes}
-    node.engine.cluster.unsaved.save = lambda saved: saved(None)
+    node.coordinator.cluster.unsaved.save = lambda saved: saved(None)
     cluster.admin("a1", "/api/plan", remove="a2")
     cluster.wait(8)
     cluster.kill("a2")
-    cluster.wait_until(lambda: not node.engine.roster.peers)
-    node.directory = SimDirectory(members=node.engine.store.metadata.members)
+    cluster.wait_until(lambda: not node.coordinator.roster.peers)
+    node.directory = SimDirectory(members=node.coordinator.store.metadata.members)
     cluster.kill("a1")
     cluster.restore("a1", backups["a1"] if was_restored else cluster.back_up("a1"))
 
     cluster.start("a1")
-    node.engine.cluster.unsaved.save = lambda saved: saved(None)
+    node.coordinator.cluster.unsaved.save = lambda saved: saved(None)
     cluster.wait(8)
 
     if was_restored:
-        assert "older than the removal" in node.engine.cluster.initial_sync.waits_for
+        assert "older than the removal" in node.coordinator.cluster.initial_sync.waits_for
         cluster.restore("a2", backups["a2"])
         start(cluster, "a2", 8)
     assert values(cluster, "a1", ONE) == {"paid"}
@@ -213,19 +213,19 @@ def test_a_wiped_node_asks_its_seeds_also_while_it_copies_from_another_wiped_one
 
     cluster.start("b1")
 
-    roster = cluster._node("b1").engine.roster
+    roster = cluster._node("b1").coordinator.roster
     while not roster.has_served:
         cluster.wait(0.0005)
-        assert cluster._node("b1").engine.cluster.members.discovery.is_finding_members
+        assert cluster._node("b1").coordinator.cluster.members.discovery.is_finding_members
         assert cluster.now_s < 16
-    assert cluster._node("b1").engine.cluster.data_ring.is_guess
+    assert cluster._node("b1").coordinator.cluster.data_ring.is_guess
 
 
 def test_an_empty_snapshot_does_not_let_a_node_begin_a_cluster_while_its_seed_is_silent():
     cluster = SimCluster("a1 b1", seeds="b1")
     cluster.isolate("b1")
     cluster.start("a1")
-    cluster._node("a1").engine.store.is_restored = True
+    cluster._node("a1").coordinator.store.is_restored = True
 
     cluster.wait(8)
     assert cluster.why_not_ready("a1").startswith("joining")
@@ -239,21 +239,21 @@ def test_refused_nodes_with_empty_snapshots_begin_no_ring():
     cluster = SimCluster.started("a1", seeds="a1", settings={"nodes.a1.tokens": (63,)})
     cluster.add("b1 c1", settings={"cluster.seeds": "a1 b1 c1", "cluster.name": "misspelt"})
     cluster.start()
-    engines = [cluster._node(node).engine for node in ("b1", "c1")]
-    for engine in engines:
-        engine.store.is_restored = True
-        engine.cluster.members.discovery.seeds.silent = [("a1", PEER_PORT)]
+    coordinators = [cluster._node(node).coordinator for node in ("b1", "c1")]
+    for coordinator in coordinators:
+        coordinator.store.is_restored = True
+        coordinator.cluster.members.discovery.seeds.silent = [("a1", PEER_PORT)]
 
     cluster.wait(4)
 
-    assert not any([engine.cluster.members.table.is_introduced for engine in engines])
+    assert not any([coordinator.cluster.members.table.is_introduced for coordinator in coordinators])
 
 
 def test_a_node_that_has_not_asked_its_seeds_yet_begins_no_cluster(monkeypatch):
     monkeypatch.setattr("trio_dynomite.testing.sim_node.ask_seeds", lambda node, turn: None)
     cluster = SimCluster("a1", seeds="b1")
     cluster.start()
-    members = cluster._node("a1").engine.cluster.members
+    members = cluster._node("a1").coordinator.cluster.members
     members.discovery.open(
         members.discovery.wait_s
     )  # again, since a simulated node begins without silent seeds

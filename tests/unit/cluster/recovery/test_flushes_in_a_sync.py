@@ -16,7 +16,7 @@ def test_an_empty_node_learns_of_a_flush_in_few_steps(monkeypatch: pytest.Monkey
     simulation.start()
     first, second = simulation.nodes
     simulation.ask(first, Level.DC_QUORUM, b"FLUSHALL")
-    kind = type(simulation.nodes[second].engine.store)
+    kind = type(simulation.nodes[second].coordinator.store)
     flush, calls = kind.flush, []
 
     def counted(*args: Any) -> None:
@@ -28,5 +28,7 @@ def test_an_empty_node_learns_of_a_flush_in_few_steps(monkeypatch: pytest.Monkey
     simulation.restart(second)
     simulation.run_for(3)
 
-    assert simulation.nodes[second].engine.store.floors == simulation.nodes[first].engine.store.floors
+    assert (
+        simulation.nodes[second].coordinator.store.floors == simulation.nodes[first].coordinator.store.floors
+    )
     assert 0 < len(calls) < 100

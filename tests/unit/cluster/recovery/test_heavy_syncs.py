@@ -29,7 +29,7 @@ def written_without_b(*commands: list[bytes]) -> Simulation:
 
 
 def assert_copied(simulation: Simulation) -> None:
-    source, copy = simulation.nodes[A].engine, simulation.nodes[B].engine
+    source, copy = simulation.nodes[A].coordinator, simulation.nodes[B].coordinator
     slots = [source.store.slot_of(b"k")]
     assert copy.roster.own.state is NodeState.NORMAL
     assert copy.store.slot_digests(slots) == source.store.slot_digests(slots)
@@ -70,7 +70,7 @@ def test_collection_longer_than_a_short_frame_is_synced_and_copied(monkeypatch: 
 def test_sync_completes_although_a_large_value_stalls_its_sender(monkeypatch: pytest.MonkeyPatch) -> None:
     simulation = written_without_b([b"SET", b"k", VALUE])
     sender, write, busy_s = simulation.nodes[A], SimPipe.write, 1.5 * Timeouts().down_after
-    sender.engine.cluster.delivery.is_on = False
+    sender.coordinator.cluster.delivery.is_on = False
 
     def slowly(pipe: SimPipe, data: bytes) -> None:
         def send() -> None:
@@ -89,4 +89,4 @@ def test_sync_completes_although_a_large_value_stalls_its_sender(monkeypatch: py
     simulation.run_for(4 * busy_s)
 
     assert_copied(simulation)
-    assert simulation.nodes[B].engine.roster.peers[A].silent_pages == 0
+    assert simulation.nodes[B].coordinator.roster.peers[A].silent_pages == 0

@@ -22,7 +22,7 @@ def node(story: Outcome, name: str) -> SimNode:
 def from_an_older_version(story: Outcome, names: str) -> Outcome:
     """The data of these stopped nodes do not say which ranges they have."""
     for name in names.split():
-        node(story, name).engine.store.metadata.identity = b""
+        node(story, name).coordinator.store.metadata.identity = b""
     return story
 
 
@@ -52,7 +52,7 @@ def test_nodes_that_have_served_different_rings_vote_on_one() -> None:
 
 
 def test_a_member_that_last_ran_an_old_release_counts_as_durable_until_it_says_otherwise() -> None:
-    members = node(check("end", storage="memory", seeds="a1 b1 c1"), "a1").engine.cluster.members
+    members = node(check("end", storage="memory", seeds="a1 b1 c1"), "a1").coordinator.cluster.members
     member = evolve(members.table.known["c1"], shard_port=9)
     members.table.known["c1"] = passed_on = evolve(member, is_durable=None, shard_port=0)
     assert members.stored.keeps_data("c1")
@@ -66,7 +66,7 @@ def test_a_member_that_last_ran_an_old_release_counts_as_durable_until_it_says_o
 
 def test_another_port_of_a_stopped_member_is_no_change_of_the_ring() -> None:
     story = check("kill b1 c1; end", seeds="a1 b1 c1")
-    members = node(story, "a1").engine.cluster.members
+    members = node(story, "a1").coordinator.cluster.members
     known = members.table.known["c1"]
     moved = evolve(known, shard_port=9, incarnation=known.incarnation + 1, state=NodeState.NORMAL)
 
@@ -79,7 +79,7 @@ def test_another_port_of_a_stopped_member_is_no_change_of_the_ring() -> None:
 def test_a_node_with_the_files_of_another_engine_waits_for_a_replica(is_superseded: bool) -> None:
     story = check("kill; end", nodes="a1 b1")
     story.then("" if is_superseded else "change-storage a1 memory; start a1")
-    store = node(story, "a1").engine.store
+    store = node(story, "a1").coordinator.store
     store.other_data, store.is_superseded = "data holds other files", is_superseded
 
     story.then(f"""
@@ -100,22 +100,24 @@ def test_unresolvable_peer_counts_as_without_data_unless_it_connects(
             connect(caller, peer, run_number)
         elif caller.run_number == run_number:
             caller.turn(
-                partial(caller.engine.cluster.detector.connect_failed, peer, "", refused=False, unnamed=True)
+                partial(
+                    caller.coordinator.cluster.detector.connect_failed, peer, "", refused=False, unnamed=True
+                )
             )
             caller._connect_later(peer, 0.1)
 
     monkeypatch.setattr(SimNode, "_connect", find_no_host)
     story.then("start b1; wait 5")
 
-    assert node(story, "b1").engine.own.state.name == state
+    assert node(story, "b1").coordinator.own.state.name == state
 
 
 def test_keys_are_listed_without_a_replica_that_is_catching_up(monkeypatch: pytest.MonkeyPatch) -> None:
     story = check("start; wait 1; isolate c1; wait 3; write a1 constant; wait 0.2; end", is_cold=True)
-    cluster, slow, tick = story.stage.cluster, node(story, "c1").engine.cluster.syncs, Syncs.tick
+    cluster, slow, tick = story.stage.cluster, node(story, "c1").coordinator.cluster.syncs, Syncs.tick
     monkeypatch.setattr(Syncs, "tick", lambda syncs: None if syncs is slow else tick(syncs))
     for name in ("a1", "b1"):
-        node(story, name).engine.roster.peers["c1"].hints.clear()
+        node(story, name).coordinator.roster.peers["c1"].hints.clear()
 
     story.then("heal; wait 3")
 

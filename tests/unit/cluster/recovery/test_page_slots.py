@@ -14,7 +14,7 @@ def test_empty_slots_of_a_storage_server_do_not_fill_a_page() -> None:
     simulation = Simulation(layout([1]), 1)
     simulation.give_servers()
     simulation.start()
-    store, pages = simulation.nodes["d1r1n1"].engine.store, []
+    store, pages = simulation.nodes["d1r1n1"].coordinator.store, []
     slots = list(range(3 * SLOTS_OPEN))
 
     PageSlots(store, lambda: slots, 1, is_far=False).open(pages.append)

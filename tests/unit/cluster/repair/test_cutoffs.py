@@ -40,7 +40,7 @@ def do(simulation: Simulation, *requests: list[bytes]) -> list[bytes]:
 
 def dead(node: SimNode) -> int:
     """What a node keeps of what is gone, keys and elements."""
-    store = node.engine.keyspace.store
+    store = node.coordinator.keyspace.store
     bodies = [record[4] for records in store.records for record in records.values()]
     return sum(store.dead) + sum([getattr(body, "dead", 0) for body in bodies])
 
@@ -54,7 +54,7 @@ def test_dropping_the_expiry_of_an_emptied_collection_aborts_no_transaction() ->
     do(simulation, [b"SADD", b"s", b"a"], [b"EXPIRE", b"s", b"9000"], [b"SREM", b"s", b"a"])
     simulation.run_for(0.9)  # a cutoff after the WATCH would abort it
     (node,) = simulation.nodes.values()
-    client, store = Connection.open(node, Level.DC_QUORUM), node.engine.store
+    client, store = Connection.open(node, Level.DC_QUORUM), node.coordinator.store
     client.send([[b"WATCH", b"s"]], [replies.append])
 
     for _ in range(2000):
@@ -70,7 +70,7 @@ def test_replica_that_missed_the_tombstone_cutoff_adopts_it_in_anti_entropy() ->
     simulation = a_cluster([1, 1, 1])
     do(simulation, *[[b"SET", key, b"v"] for key in KEYS])
     do(simulation, *[[b"DEL", key] for key in KEYS])
-    deaf = simulation.nodes[AWAY].engine
+    deaf = simulation.nodes[AWAY].coordinator
     deaf.broadcasts.listen(RaiseCutoff, lambda call: True)
 
     simulation.timeline.run_while(lambda: not deaf.repair.horizon.collector.collected, 20.0)
@@ -87,7 +87,7 @@ def test_increments_add_up_whether_or_not_a_replica_has_collected_the_tombstone(
     do(simulation, [b"INCRBY", b"n", b"5"], [b"HINCRBY", b"h", b"f", b"5"], [b"HSET", b"h", b"g", b"1"])
     do(simulation, [b"DEL", b"n"], [b"HDEL", b"h", b"f"])
     here, there = simulation.nodes.values()
-    honest, lazy = Collector.work, there.engine.cluster.horizon.collector
+    honest, lazy = Collector.work, there.coordinator.cluster.horizon.collector
     # It has heard of the cutoff, and has not got round to it.
     monkeypatch.setattr(Collector, "work", lambda self: None if self is lazy else honest(self))
     simulation.run_for(8.0)
@@ -114,10 +114,10 @@ def test_higher_tombstone_cutoff_of_a_returning_replica_drops_no_earlier_increme
     first, ahead, third = simulation.nodes.values()
     do(simulation, [b"SET", b"{t}", b"v"], [b"DEL", b"{t}"])
     simulation.run_for(5.0)
-    slot = first.engine.store.slot_of(b"{t}")
-    assert ahead.engine.store.cutoffs[slot]
+    slot = first.coordinator.store.slot_of(b"{t}")
+    assert ahead.coordinator.store.cutoffs[slot]
     for node in (first, third):  # as if the cutoff had not arrived
-        node.engine.store.set_cutoff(slot, 0)
+        node.coordinator.store.set_cutoff(slot, 0)
     ahead.crash()
     simulation.run_for(1.5)
     do(simulation, [b"INCRBY", b"{t}n", b"100"], [b"HINCRBY", b"{t}h", b"f", b"100"])

@@ -15,7 +15,7 @@ def a_cluster(*racks: list[int], interval_s: float = 1.0) -> Simulation:
     simulation = Simulation(layout(*racks), seed=1)
     simulation.start()
     for node in simulation.nodes.values():
-        node.engine.repair.interval_s = interval_s
+        node.coordinator.repair.interval_s = interval_s
     return simulation
 
 
@@ -30,22 +30,22 @@ def test_a_comparison_brings_a_flush_to_the_replica_that_missed_it() -> None:
     simulation = a_cluster([1, 1, 1])
     fill(simulation)
     first, *others = simulation.nodes.values()
-    stamp = first.engine.keyspace.clock.next()
+    stamp = first.coordinator.keyspace.clock.next()
     for node in others:
-        node.engine.keyspace.store.flush(0, 16383, stamp)
+        node.coordinator.keyspace.store.flush(0, 16383, stamp)
     simulation.run_for(5.0)
-    assert first.engine.keyspace.store.key_count(0, 16383) == 0
+    assert first.coordinator.keyspace.store.key_count(0, 16383) == 0
 
 
 def test_a_digest_that_drifted_is_found_and_mended() -> None:
     simulation = a_cluster([1, 1, 1])
     fill(simulation)
     node = next(iter(simulation.nodes.values()))
-    store = node.engine.keyspace.store
+    store = node.coordinator.keyspace.store
     slot = store.slot_of(KEYS[0])
     right = store.sums[slot]
     store.sums[slot] += 1
-    node.engine.repair.verifier.slot = slot - 1
+    node.coordinator.repair.verifier.slot = slot - 1
     simulation.run_for(5.0)
     assert store.sums[slot] == right
-    assert node.engine.repair.drifted == 1
+    assert node.coordinator.repair.drifted == 1

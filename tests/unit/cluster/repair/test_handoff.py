@@ -21,12 +21,12 @@ def with_an_added_node() -> Outcome:
 
 def test_a_former_owner_keeps_the_keys_that_the_new_one_could_not_store() -> None:
     story = with_an_added_node()
-    store = node(story, "a3").engine.store
+    store = node(story, "a3").coordinator.store
     store.health.has_unstored = True
 
     story.then("restart a1 a2; wait 11; expect-ready a3")
 
-    handoff = node(story, "a2").engine.repair.handoff
+    handoff = node(story, "a2").coordinator.repair.handoff
     assert not handoff.is_done
     store.health.has_unstored = False
     story.then("wait 3")
@@ -36,9 +36,9 @@ def test_a_former_owner_keeps_the_keys_that_the_new_one_could_not_store() -> Non
 def test_a_former_owner_keeps_the_keys_until_the_new_one_has_synced_them() -> None:
     story, wanted = with_an_added_node(), []
     taker = node(story, "a3")
-    taker.engine.cluster.unsaved.sync = wanted.append
+    taker.coordinator.cluster.unsaved.sync = wanted.append
     story.then("restart a1 a2; wait 5")
-    handoff = node(story, "a2").engine.repair.handoff
+    handoff = node(story, "a2").coordinator.repair.handoff
 
     for failure in ("Input/output error", None):
         story.then("wait 11; expect-ready a3")
@@ -64,7 +64,7 @@ def after_a_handoff() -> Outcome:
 def test_old_hints_of_a_former_owner_delete_no_key() -> None:
     story = after_a_handoff()
     former, keys = node(story, "a1"), sorted(story.stage.cluster.stored_keys("b1"))
-    hints = former.engine.roster.peers["b1"].hints
+    hints = former.coordinator.roster.peers["b1"].hints
 
     former.turn(lambda: [hints.add_whole(key.encode()) for key in keys])  # as their files do after a kill
 
@@ -74,9 +74,9 @@ def test_old_hints_of_a_former_owner_delete_no_key() -> None:
 
 def test_tombstone_cutoffs_left_on_a_former_owner_by_an_older_version_drop_no_restored_key() -> None:
     story = after_a_handoff()
-    former, new = node(story, "a1"), node(story, "a2").engine
+    former, new = node(story, "a1"), node(story, "a2").coordinator
 
     for slot in new.roster.replica.own_slots():
-        former.turn(partial(former.engine.store.set_cutoff, slot, new.store.cutoffs[slot]))
+        former.turn(partial(former.coordinator.store.set_cutoff, slot, new.store.cutoffs[slot]))
 
     story.then("wait 6; kill a2 b1; restore old b1; start b1; wait 5; expect-ready b1")

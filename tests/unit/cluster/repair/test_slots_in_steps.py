@@ -36,7 +36,7 @@ def simulation(monkeypatch: pytest.MonkeyPatch) -> Simulation:
     simulation = Simulation(layout([1, 1]), seed=1)
     simulation.start()
     for node in simulation.nodes.values():
-        node.engine.repair.interval_s = 0.0
+        node.coordinator.repair.interval_s = 0.0
     write(simulation, b"MSET", *[word for key in KEYS for word in (key, b"v")])
     simulation.run_for(1.0)
     return simulation
@@ -68,12 +68,12 @@ def sizes(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
 def test_one_comparison_repairs_a_busy_slot(
     simulation: Simulation, sizes: list[int], lost_here: list[bytes], lost_there: list[bytes], has_parts: bool
 ) -> None:
-    here, there = (node.engine for node in simulation.nodes.values())
+    here, there = (node.coordinator for node in simulation.nodes.values())
     slot = here.store.slot_of(KEYS[0])
-    for engine, lost in ((here, lost_here), (there, lost_there)):
-        engine.own.flags &= ~0 if has_parts else ~Ability.PARTS
+    for coordinator, lost in ((here, lost_here), (there, lost_there)):
+        coordinator.own.flags &= ~0 if has_parts else ~Ability.PARTS
         for key in lost:
-            engine.store.forget(slot, key)
+            coordinator.store.forget(slot, key)
     simulation.run_for(1.0)
     compared = here.repair.compared
 
@@ -95,7 +95,7 @@ def test_one_comparison_repairs_a_busy_slot(
 def test_sync_of_a_large_slot_copies_its_parts_before_it_takes_the_tombstone_cutoff(
     simulation: Simulation, monkeypatch: pytest.MonkeyPatch, lost: list[bytes]
 ) -> None:
-    here, there = (node.engine for node in simulation.nodes.values())
+    here, there = (node.coordinator for node in simulation.nodes.values())
     slot, cutoff = here.store.slot_of(KEYS[0]), cutoff_at(here.turn.now_ms - 100)
     there.repair.horizon.adopt(slot, cutoff)
     for key in lost:
@@ -119,7 +119,7 @@ def test_sync_of_a_large_slot_copies_its_parts_before_it_takes_the_tombstone_cut
 def test_an_outdated_copy_loses_its_deleted_keys_in_steps(
     simulation: Simulation, monkeypatch: pytest.MonkeyPatch, is_left_out: bool
 ) -> None:
-    here, there = (node.engine for node in simulation.nodes.values())
+    here, there = (node.coordinator for node in simulation.nodes.values())
     slot, old_ms = here.store.slot_of(KEYS[0]), here.turn.now_ms - 100
     cutoff = partial_cutoff(old_ms, there.node.id, MAJORITY) if is_left_out else cutoff_at(old_ms)
     deleted, sizes, merge = here.replica.records_of(KEYS[::2]), list[int](), Replica.merge_records
@@ -151,7 +151,7 @@ def test_outdated_copy_keeps_live_keys_if_the_tombstone_cutoffs_of_peers_differ(
     simulation.start()
     write(simulation, b"MSET", *[word for key in KEYS for word in (key, b"v")])
     simulation.run_for(1.0)
-    here, newer, older = (node.engine for node in simulation.nodes.values())
+    here, newer, older = (node.coordinator for node in simulation.nodes.values())
     slot, syncs, peers = here.store.slot_of(KEYS[0]), here.cluster.syncs, here.roster.peers
     for there, age_ms in ((newer, 100), (older, 200)):
         for key in KEYS[::2]:
@@ -181,9 +181,9 @@ def test_former_owner_deletes_a_large_slot_in_steps(
     simulation.start()
     write(simulation, b"MSET", *[word for key in KEYS for word in (key, b"v")])
     simulation.run_for(0.2)
-    slot = simulation.nodes[min(simulation.nodes)].engine.store.slot_of(KEYS[0])
+    slot = simulation.nodes[min(simulation.nodes)].coordinator.store.slot_of(KEYS[0])
     former, owner = sorted(
-        [node.engine for node in simulation.nodes.values()], key=lambda one: len(one.store.records[slot])
+        [node.coordinator for node in simulation.nodes.values()], key=lambda one: len(one.store.records[slot])
     )
     former.replica.merge_records(owner.replica.records_of(KEYS))
     owner.store.forget(slot, KEYS[0])
@@ -205,9 +205,9 @@ def test_a_former_owner_keeps_the_keys_whose_hints_were_dropped(is_budget_spent:
     simulation, keys = Simulation(layout([2]), seed=1), KEYS[:STEP]
     simulation.start()
     write(simulation, b"MSET", *sorted(keys * 2))
-    slot = simulation.nodes[min(simulation.nodes)].engine.store.slot_of(keys[0])
+    slot = simulation.nodes[min(simulation.nodes)].coordinator.store.slot_of(keys[0])
     former, owner = sorted(
-        [node.engine for node in simulation.nodes.values()], key=lambda one: len(one.store.records[slot])
+        [node.coordinator for node in simulation.nodes.values()], key=lambda one: len(one.store.records[slot])
     )
     former.replica.merge_records(owner.replica.records_of(keys))
     for key in keys:
@@ -225,28 +225,28 @@ def test_a_former_owner_keeps_the_keys_whose_hints_were_dropped(is_budget_spent:
 def test_tombstones_go_in_steps_and_newer_writes_stay(simulation: Simulation) -> None:
     write(simulation, b"DEL", *KEYS[1:])
     simulation.run_for(1.0)
-    engine = simulation.nodes[min(simulation.nodes)].engine
-    slot, collection = engine.store.slot_of(KEYS[0]), engine.cluster.horizon.collector
+    coordinator = simulation.nodes[min(simulation.nodes)].coordinator
+    slot, collection = coordinator.store.slot_of(KEYS[0]), coordinator.cluster.horizon.collector
 
-    engine.cluster.horizon.adopt(slot, cutoff_at(engine.turn.now_ms - 100))
+    coordinator.cluster.horizon.adopt(slot, cutoff_at(coordinator.turn.now_ms - 100))
     collection.work()
     assert 0 < collection.collected <= STEP
     write(simulation, b"MSET", *[word for key in KEYS[-STEP:] for word in (key, b"new")])
     simulation.run_for(5.0)
 
     assert not collection.is_busy
-    assert set(engine.store.records[slot]) == {KEYS[0], *KEYS[-STEP:]}
-    assert verify.verify(engine.store, slot)
+    assert set(coordinator.store.records[slot]) == {KEYS[0], *KEYS[-STEP:]}
+    assert verify.verify(coordinator.store, slot)
 
 
 @pytest.mark.parametrize("drift", [0, 1])
 def test_the_verifier_ends_on_a_slot_that_changes_at_every_step(simulation: Simulation, drift: int) -> None:
     node = simulation.nodes[min(simulation.nodes)]
-    engine = node.engine
-    slot = engine.store.slot_of(KEYS[0])
-    engine.repair.verifier._next_s = inf
-    check, ends = verify.Check(engine.store, slot), [False]
-    engine.store.sums[slot] += drift
+    coordinator = node.coordinator
+    slot = coordinator.store.slot_of(KEYS[0])
+    coordinator.repair.verifier._next_s = inf
+    check, ends = verify.Check(coordinator.store, slot), [False]
+    coordinator.store.sums[slot] += drift
     requests = ["DEL $", "SET $new v", "HSET {queue}h $ v", "INCR {queue}n", "PEXPIRE $ 1", "APPEND $ v"]
 
     while not ends[-1]:
@@ -256,11 +256,11 @@ def test_the_verifier_ends_on_a_slot_that_changes_at_every_step(simulation: Simu
         write(simulation, *request.replace(b"$", KEYS[len(ends) * 37 % len(KEYS)]).split())
         simulation.run_for(0.1)
         if not len(ends) % 15:
-            cutoff = cutoff_at(engine.turn.now_ms - 500)
-            node.turn(partial(engine.repair.horizon.collector.collect, [slot], cutoff))
+            cutoff = cutoff_at(coordinator.turn.now_ms - 500)
+            node.turn(partial(coordinator.repair.horizon.collector.collect, [slot], cutoff))
 
     assert check.is_right == (not drift)
     assert len(ends) < 50 * (1 + drift)  # a second recount only confirms a drift
-    total, dead = engine.store.counted(slot)
-    assert (total & SUM_MASK, dead) == (engine.store.sums[slot] & SUM_MASK, engine.store.dead[slot])
-    assert engine.store.watched.recount is None
+    total, dead = coordinator.store.counted(slot)
+    assert (total & SUM_MASK, dead) == (coordinator.store.sums[slot] & SUM_MASK, coordinator.store.dead[slot])
+    assert coordinator.store.watched.recount is None

@@ -24,7 +24,7 @@ def restart(cluster: SimCluster, nodes: str = "") -> None:
 
 
 def cutoffs(cluster: SimCluster, key: str) -> dict[str, int]:
-    stores = {name: cluster._node(name).engine.store for name in cluster.running}
+    stores = {name: cluster._node(name).coordinator.store for name in cluster.running}
     return {name: store.cutoffs[store.slot_of(key.encode())] for name, store in stores.items()}
 
 
@@ -145,7 +145,7 @@ def test_empty_node_takes_no_tombstone_cutoff_of_a_divided_slot_from_an_older_ve
     cluster.wipe("a2")
 
     cluster.start("a2")
-    while not cluster._node("a2").engine.own.has_all_data:
+    while not cluster._node("a2").coordinator.own.has_all_data:
         cluster.wait(0.005)
 
     assert set(HIGH) <= cluster.stored_keys("a2")

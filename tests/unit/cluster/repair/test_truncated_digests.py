@@ -45,7 +45,7 @@ def write(simulation: Simulation, names: list[str], type_: str, value: bytes, cl
     kind, payload, _ = TYPES[type_]
 
     def apply(node: SimNode) -> None:
-        store = node.engine.store
+        store = node.coordinator.store
         effects: Flat = [kind, store.slot_of(KEY), KEY, clock, payload(value), 0]
         if store.when_here([KEY], lambda: apply(node)):
             store.apply(7, effects)
@@ -57,7 +57,7 @@ def write(simulation: Simulation, names: list[str], type_: str, value: bytes, cl
 
 
 def a_while_ago(simulation: Simulation) -> int:
-    return (simulation.nodes[STALE].engine.keyspace.clock.last >> NODE_BITS) - 2 * BLIND
+    return (simulation.nodes[STALE].coordinator.keyspace.clock.last >> NODE_BITS) - 2 * BLIND
 
 
 def miss_a_write(simulation: Simulation, type_: str) -> None:
@@ -73,7 +73,7 @@ def sync(simulation: Simulation, type_: str) -> None:
 
 
 def compare(simulation: Simulation, type_: str) -> None:
-    simulation.nodes[STALE].engine.repair.repair(None)
+    simulation.nodes[STALE].coordinator.repair.repair(None)
     simulation.run_for(4.0)
 
 
@@ -101,7 +101,7 @@ def test_peers_that_still_recompute_their_sums_are_compared_by_truncated_digests
     simulation = a_cluster()
     monkeypatch.setattr(AntiEntropy, "_complete_sums", lambda self: None)
     for node in simulation.nodes.values():
-        node.engine.own.flags |= Condition.SHORT_SUMS
+        node.coordinator.own.flags |= Condition.SHORT_SUMS
     simulation.run_for(1.0)
     miss_a_write(simulation, "string")
     way(simulation, "string")
@@ -136,7 +136,7 @@ def test_node_with_truncated_digests_serves_first_and_recomputes_them_later() ->
     for number in range(50):
         simulation.ask(STALE, Level.DC_QUORUM, b"SET", b"key:%d" % number, b"v")
     miss_a_write(simulation, "string")
-    node, store = simulation.nodes[STALE], simulation.nodes[STALE].engine.store
+    node, store = simulation.nodes[STALE], simulation.nodes[STALE].coordinator.store
     simulation.crash(STALE)
     store.short_sums.update(store.filled(range(len(store.sums))))
     for slot in store.short_sums:
@@ -150,8 +150,8 @@ def test_node_with_truncated_digests_serves_first_and_recomputes_them_later() ->
     served = max(at for at, note in enumerate(events) if "node.state" in note and "NORMAL" in note)
     assert [note for note in events[served:] if "digest.upgraded" in note]
     assert not store.short_sums
-    assert not node.engine.repair.drifted
+    assert not node.coordinator.repair.drifted
     assert [total & SUM_MASK for total in store.sums] == [
-        total & SUM_MASK for total in simulation.nodes[OTHERS[0]].engine.store.sums
+        total & SUM_MASK for total in simulation.nodes[OTHERS[0]].coordinator.store.sums
     ]
     assert simulation.ask(STALE, Level.DC_ONE, b"GET", KEY) == NEW

@@ -22,13 +22,13 @@ def test_undo_steps_are_kept_from_the_start_if_writes_can_be_rolled_back(racks: 
         evolve(settings, consistency=evolve(settings.consistency, write=Level.DC_QUORUM)), 1
     )
     simulation.start()
-    assert {node.engine.store.rewinds.is_on for node in simulation.nodes.values()} == {racks == 3}
+    assert {node.coordinator.store.rewinds.is_on for node in simulation.nodes.values()} == {racks == 3}
 
 
 def test_undo_steps_are_dropped_after_a_rollback() -> None:
     cluster = SimCluster.started()
     cluster.ask("a1", ["RPUSH", "k", *ELEMENTS])
-    rewinds = cluster._node("a1").engine.store.rewinds
+    rewinds = cluster._node("a1").coordinator.store.rewinds
     cluster.isolate("a1")
     cluster.connect("a1").send("LPOP k")
     cluster.wait(3.0)

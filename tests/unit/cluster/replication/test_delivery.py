@@ -16,9 +16,9 @@ def missed(count: int) -> tuple[Pair, Peer, Delivery, list[bytes]]:
     keys = [b"{%b}%d" % (key, at) for at in range(count)]
     for name in keys:
         pair.call(A, Level.DC_ONE, b"SET", name, b"v" * 100)
-    roster = pair.engines[A].roster
+    roster = pair.coordinators[A].roster
     assert len(roster.peers[B].hints) == count
-    return pair, roster.peers[B], pair.engines[A].cluster.delivery, keys
+    return pair, roster.peers[B], pair.coordinators[A].cluster.delivery, keys
 
 
 def exchange(pair: Pair, wire: Wire) -> None:
@@ -61,7 +61,7 @@ def test_hint_delivery_keeps_to_its_rate() -> None:
         pair.now_s += 0.05
         for wire in pair.wires:
             wire.link.heard_s = pair.now_s
-        pair.turn(A, pair.engines[A].tick)
+        pair.turn(A, pair.coordinators[A].tick)
         pair.settle()
         assert pair.now_s < began_s + 60
     assert (delivery.sent_bytes - began_bytes) / (pair.now_s - began_s) < 150_000
@@ -70,12 +70,12 @@ def test_hint_delivery_keeps_to_its_rate() -> None:
 def test_stopping_node_keeps_hint_files_for_its_next_start() -> None:
     pair, peer, _, _ = missed(10)
     peer.hints.is_logged = True
-    pair.engines[A].cluster.identity.durable_nodes = {A}
-    pair.turn(A, lambda: pair.engines[A].failover.set_state(NodeState.STANDBY))
+    pair.coordinators[A].cluster.identity.durable_nodes = {A}
+    pair.turn(A, lambda: pair.coordinators[A].failover.set_state(NodeState.STANDBY))
     pair.connect(A, B)
     assert len(peer.hints) == 10
     peer.hints.is_logged = False
-    pair.turn(A, pair.engines[A].tick)
+    pair.turn(A, pair.coordinators[A].tick)
     pair.settle()
     assert len(peer.hints) == 0
 
@@ -83,7 +83,7 @@ def test_stopping_node_keeps_hint_files_for_its_next_start() -> None:
 @pytest.mark.parametrize("state", [NodeState.JOINING, NodeState.WRITES_ONLY, NodeState.RESUMING])
 def test_a_syncing_node_delivers_no_hints(state: NodeState) -> None:
     pair, peer, _, _ = missed(10)
-    pair.turn(A, lambda: pair.engines[A].failover.set_state(state))
+    pair.turn(A, lambda: pair.coordinators[A].failover.set_state(state))
     pair.connect(A, B)
     assert len(peer.hints) == 10
 
@@ -99,21 +99,21 @@ def test_hint_delivery_yields_to_heavy_live_traffic() -> None:
     pair.turn(A)
     assert (delivery.yielded, peer.is_delivering) == (1, False)
     wire.link.unacked_bytes -= 1001
-    pair.turn(A, pair.engines[A].tick)
+    pair.turn(A, pair.coordinators[A].tick)
     pair.settle()
     assert len(peer.hints) == 0
 
 
 def test_hints_expire_while_the_peer_is_down() -> None:
     pair, peer, _, keys = missed(10)
-    roster = pair.engines[A].roster
+    roster = pair.coordinators[A].roster
     roster.hints.window_ms = 5000
-    pair.turn(A, pair.engines[A].tick)
+    pair.turn(A, pair.coordinators[A].tick)
     assert len(peer.hints) == len(keys)
     pair.now_s += 5.1
-    pair.turn(A, pair.engines[A].tick)
+    pair.turn(A, pair.coordinators[A].tick)
     assert (len(peer.hints), peer.hints.expired, peer.hints.is_incomplete) == (0, len(keys), True)
     assert [facts["hints"] for event, facts in pair.notes if event == "hints.expired"] == [len(keys)]
     pair.connect(A, B)
     assert not peer.hints.is_over
-    assert pair.engines[A].repair.urgent[B].peer is peer
+    assert pair.coordinators[A].repair.urgent[B].peer is peer

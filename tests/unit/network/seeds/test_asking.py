@@ -48,7 +48,7 @@ class Everybody:
     is_introduced: bool = False
     needs_no_seeds: bool = False
     is_finding_members: bool = True
-    engine: Any = None
+    coordinator: Any = None
     table = discovery = property(lambda self: self)
 
     def to_ask(self, seeds: list[tuple[str, int]]) -> list[tuple[str, int]]:

@@ -106,7 +106,7 @@ def test_node_whose_server_is_full_is_not_primary() -> None:
 
     set_full(simulation, NAMES[0], is_full=False)
     simulation.run_for(6.0)
-    assert any(route.is_ready for route in simulation.nodes[NAMES[0]].engine.table.routes)
+    assert any(route.is_ready for route in simulation.nodes[NAMES[0]].coordinator.table.routes)
 
 
 def test_servers_that_are_all_full_refuse_writes_but_take_deletes() -> None:
@@ -140,7 +140,7 @@ def test_an_acknowledgement_waits_for_the_server() -> None:
         assert isinstance(server, TinyServer)
         server.later = lambda act: None
     replies: list[bytes] = []
-    leader = simulation.nodes[NAMES[0]].engine
+    leader = simulation.nodes[NAMES[0]].coordinator
     key = next(key for key in KEYS if leader.table.of_key(key).is_primary)
     simulation.call(NAMES[0], Level.DC_QUORUM, [b"SET", key, b"1"], replies.append)
     simulation.run_for(0.5)
@@ -169,7 +169,7 @@ def test_cache_node_that_was_cut_off_has_no_stale_value_afterwards(seed: int) ->
 def test_a_node_that_is_cut_off_deletes_every_key_of_a_missed_write() -> None:
     simulation, keys = cluster(5), [b"{t}1", b"{t}2"]
     primary, away = sorted(
-        NAMES, key=lambda name: not simulation.nodes[name].engine.table.of_key(keys[0]).is_primary
+        NAMES, key=lambda name: not simulation.nodes[name].coordinator.table.of_key(keys[0]).is_primary
     )[:2]
     for key in keys:
         simulation.ask(primary, Level.DC_ONE, b"SET", key, b"old")
@@ -189,7 +189,7 @@ def test_a_returning_primary_serves_no_old_value_while_its_hints_arrive(
 ) -> None:
     simulation, key = cluster(seed, racks), tag + b"n"
     away, other = sorted(
-        NAMES[:racks], key=lambda name: not simulation.nodes[name].engine.table.of_key(key).is_primary
+        NAMES[:racks], key=lambda name: not simulation.nodes[name].coordinator.table.of_key(key).is_primary
     )[:2]
     simulation.ask(other, Level.DC_ONE, b"SET", key, b"5")
     simulation.run_for(0.1)
@@ -206,7 +206,7 @@ def test_a_returning_primary_serves_no_old_value_while_its_hints_arrive(
     for number in range(600):
         simulation.call(other, Level.DC_ONE, [b"INCR", key], replies.append)
         simulation.run_for(0.004 if number < 400 else 0.022)
-    assert simulation.nodes[away].engine.table.of_key(key).is_ready
+    assert simulation.nodes[away].coordinator.table.of_key(key).is_ready
     assert b":6\r\n" not in replies[: replies.index(b":1\r\n")]
 
 
@@ -243,7 +243,9 @@ def test_a_returning_primary_waits_a_moment_for_the_link_that_brings_its_hints(l
     simulation, key = cluster(1), b"{t}n"
 
     def primary_first(names: list[str]) -> list[str]:
-        return sorted(names, key=lambda name: not simulation.nodes[name].engine.table.of_key(key).is_primary)
+        return sorted(
+            names, key=lambda name: not simulation.nodes[name].coordinator.table.of_key(key).is_primary
+        )
 
     away, *others = primary_first([*NAMES])
     simulation.ask(away, Level.DC_ONE, b"SET", key, b"5")
@@ -257,7 +259,7 @@ def test_a_returning_primary_waits_a_moment_for_the_link_that_brings_its_hints(l
         simulation.network.cut(holder, away)
     if late != "to it":
         simulation.network.cut(away, holder)
-    while not simulation.nodes[away].engine.roster.peers[third].is_open:
+    while not simulation.nodes[away].coordinator.roster.peers[third].is_open:
         simulation.run_for(0.01)
     replies: list[bytes] = []
     for number in range(200):
@@ -265,7 +267,7 @@ def test_a_returning_primary_waits_a_moment_for_the_link_that_brings_its_hints(l
             simulation.network.heal()
         simulation.call(third, Level.DC_ONE, [b"INCR", key], replies.append)
         simulation.run_for(0.02)
-    assert simulation.nodes[away].engine.table.of_key(key).is_ready
+    assert simulation.nodes[away].coordinator.table.of_key(key).is_ready
     assert late == "never" or b":6\r\n" not in replies[: replies.index(b":1\r\n")]
 
 
@@ -274,7 +276,7 @@ def test_a_returning_primary_waits_for_the_hints_of_a_drained_peer() -> None:
 
     def primary_first(names: list[str]) -> list[str]:
         nodes = simulation.nodes
-        return sorted(names, key=lambda name: not nodes[name].engine.table.of_key(keys[0]).is_primary)
+        return sorted(names, key=lambda name: not nodes[name].coordinator.table.of_key(keys[0]).is_primary)
 
     away, *others = primary_first([*NAMES])
     for name in NAMES:
@@ -286,7 +288,7 @@ def test_a_returning_primary_waits_for_the_hints_of_a_drained_peer() -> None:
         simulation.call(holder, Level.DC_ONE, [b"SET", key, b"1000"], lambda reply: None)
     simulation.run_for(1)
     drained = simulation.nodes[holder]
-    drained.turn(lambda: drained.engine.failover.set_state(NodeState.STANDBY))
+    drained.turn(lambda: drained.coordinator.failover.set_state(NodeState.STANDBY))
     simulation.run_for(1)
     simulation.network.heal()
     replies: list[bytes] = []
@@ -304,7 +306,7 @@ def test_a_node_with_incomplete_hints_flushes_its_cache() -> None:
     simulation.isolate([NAMES[2]])
     simulation.run_for(3)
     for name in NAMES[:2]:
-        simulation.nodes[name].engine.roster.peers[NAMES[2]].hints.bytes_max = 0
+        simulation.nodes[name].coordinator.roster.peers[NAMES[2]].hints.bytes_max = 0
     simulation.ask(NAMES[0], Level.DC_ONE, b"SET", KEYS[0], b"new")
     assert len(held(simulation, NAMES[2])) == len(KEYS)
     simulation.network.heal()
@@ -315,7 +317,7 @@ def test_a_node_with_incomplete_hints_flushes_its_cache() -> None:
 def test_replicas_run_a_write_of_several_keys_while_a_peer_is_drained() -> None:
     simulation = cluster(5)
     drained = simulation.nodes[NAMES[2]]
-    drained.turn(lambda: drained.engine.failover.set_state(NodeState.STANDBY))
+    drained.turn(lambda: drained.coordinator.failover.set_state(NodeState.STANDBY))
     simulation.run_for(3)
     simulation.ask(NAMES[0], Level.DC_ONE, b"SET", b"{t}1", b"v")
     assert simulation.ask(NAMES[0], Level.DC_QUORUM, b"RENAME", b"{t}1", b"{t}2") == b"+OK\r\n"
@@ -326,13 +328,13 @@ def test_replicas_run_a_write_of_several_keys_while_a_peer_is_drained() -> None:
 def test_flush_removes_earlier_writes_in_flight_on_all_replicas() -> None:
     simulation, said = cluster(6), list[bytes]()
     node = simulation.nodes[NAMES[0]]
-    table = node.engine.table
+    table = node.coordinator.table
     key = next(key for key in KEYS if table.of_key(key).is_primary)
     range_ = next(each for each in table.ring.ranges if table.of_position(each.first).is_primary)
     simulation.call(NAMES[0], Level.DC_ONE, [b"SET", key, b"1"], said.append)
     node.turn(
         lambda: perform(
-            node.engine.walker.surveyor, Flush(range_.first, range_.last, Level.DC_ONE), said.append
+            node.coordinator.walker.surveyor, Flush(range_.first, range_.last, Level.DC_ONE), said.append
         )
     )
     simulation.run_for(0.5)
@@ -353,7 +355,7 @@ def test_flushall_during_writes_leaves_no_stale_value() -> None:
 
 def test_write_on_a_missing_value_makes_no_partial_one() -> None:
     simulation = cluster(8)
-    leader = simulation.nodes[NAMES[0]].engine
+    leader = simulation.nodes[NAMES[0]].coordinator
     key = next(key for key in KEYS if leader.table.of_key(key).is_primary)
     for _ in range(3):
         simulation.ask(NAMES[0], Level.DC_ONE, b"INCR", key)
@@ -372,12 +374,12 @@ def test_old_keys_of_regained_slots_are_deleted() -> None:
     simulation = cluster(9)
     simulation.ask(NAMES[0], Level.DC_ONE, b"SET", KEYS[0], b"old")
     simulation.run_for(0.1)
-    engine = simulation.nodes[NAMES[1]].engine
-    simulation.nodes[NAMES[1]].turn(engine.repair.ring_changed)
+    coordinator = simulation.nodes[NAMES[1]].coordinator
+    simulation.nodes[NAMES[1]].turn(coordinator.repair.ring_changed)
     simulation.run_for(0.1)
     assert held(simulation, NAMES[1]) == {KEYS[0]: b"old"}
-    engine.own.data = engine.own.data.outdated({1})
-    simulation.nodes[NAMES[1]].turn(engine.repair.ring_changed)
+    coordinator.own.data = coordinator.own.data.outdated({1})
+    simulation.nodes[NAMES[1]].turn(coordinator.repair.ring_changed)
     simulation.run_for(0.1)
     assert held(simulation, NAMES[1]) == {}
 
@@ -400,11 +402,11 @@ def test_crashed_node_is_empty_and_primary_again() -> None:
 
 
 def test_plain_cache_has_only_one_repair() -> None:
-    engine = cluster(1).nodes[NAMES[0]].engine
-    assert engine.moves.handoff is engine.repair.handoff
+    coordinator = cluster(1).nodes[NAMES[0]].coordinator
+    assert coordinator.moves.handoff is coordinator.repair.handoff
 
 
 def test_a_plain_cache_has_neither_loans_nor_doubts() -> None:
-    engine = cluster(1).nodes[NAMES[0]].engine
-    assert engine.router.loans is None
-    assert type(engine.unsettled) is WriteGate
+    coordinator = cluster(1).nodes[NAMES[0]].coordinator
+    assert coordinator.router.loans is None
+    assert type(coordinator.unsettled) is WriteGate

@@ -75,5 +75,5 @@ def test_a_server_that_reloads_an_old_dump_gets_back_what_it_has_lost() -> None:
     node.server.restore(dump)
     simulation.run_for(3.0)
 
-    assert (node.run_number, node.engine.store.start.has_lost_data, node.is_serving) == (2, True, True)
+    assert (node.run_number, node.coordinator.store.start.has_lost_data, node.is_serving) == (2, True, True)
     assert node.server.held.keys() == set(KEYS)

@@ -23,7 +23,7 @@ def a_cluster(racks: list[int], has_core: bool) -> Simulation:
 
 
 def store_of(simulation: Simulation, name: str = HOME) -> RocksStore:
-    store = simulation.nodes[name].engine.store
+    store = simulation.nodes[name].coordinator.store
     assert isinstance(store, RocksStore)
     return store
 

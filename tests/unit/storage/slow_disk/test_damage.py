@@ -38,7 +38,7 @@ def told(replies: list[Any]) -> list[Any]:
 
 
 def key_of_home(simulation: Simulation) -> str:
-    table = simulation.nodes[HOME].engine.table
+    table = simulation.nodes[HOME].coordinator.table
     return next(key for key in map("bad{}".format, range(99)) if table.of_key(key.encode()).is_ready)
 
 
@@ -84,7 +84,7 @@ def test_quorum_read_succeeds_although_one_replica_cannot_read_the_record(
         sent(simulation, f"SET {key} v", level=Level.DC_QUORUM)
         simulation.run_for(1)
         make_unreadable(monkeypatch, store_of(simulation, damaged), key.encode())
-        link = simulation.nodes[HOME].engine.roster.peers[damaged].link
+        link = simulation.nodes[HOME].coordinator.roster.peers[damaged].link
 
         replies = sent(simulation, f"GET {key}", f"SETNX {key} w", level=Level.DC_QUORUM)
         simulation.run_for(1)
@@ -126,8 +126,8 @@ def test_peer_frame_that_hits_disk_damage_after_a_fetch_closes_the_connection() 
 def test_disk_damage_while_merging_synced_records_stops_the_node() -> None:
     """A handler's exception only closes its connection, and the sync would wait for ever."""
     simulation = a_cluster([1, 1], has_core=True)
-    engine = simulation.nodes[HOME].engine
-    link = engine.roster.peers["d1r2n1"].link
+    coordinator = simulation.nodes[HOME].coordinator
+    link = coordinator.roster.peers["d1r2n1"].link
     assert link is not None
     link.fetch([b"k"], Mock(side_effect=UnreadableError("Corruption")))
 
@@ -150,7 +150,7 @@ def test_a_write_that_damage_interrupts_is_neither_stored_nor_sent(
     simulation.run_for(1)
     store, get = store_of(simulation), Area.get
     keys = [f"{tag}{name}".encode() for name in ("list", "set", "small", "ok")]
-    others = [node.engine.replica for name, node in simulation.nodes.items() if name != HOME]
+    others = [node.coordinator.replica for name, node in simulation.nodes.items() if name != HOME]
     digests = [replica.digest_of(keys) for replica in others]
 
     def get_or_fail(area: Area, key: bytes) -> bytes | None:
@@ -227,7 +227,7 @@ def test_replica_comparison_is_aborted_when_it_hits_disk_damage_after_a_fetch(
     simulation = a_cluster([1, 1], has_core)
     sent(simulation, *[f"SET {{t}}{number} v" for number in range(5)], level=Level.DC_QUORUM)
     simulation.run_for(1)
-    here, there = (node.engine for node in simulation.nodes.values())
+    here, there = (node.coordinator for node in simulation.nodes.values())
     slot, peer = here.store.slot_of(b"{t}"), here.roster.peers[there.node.name]
     here.store.forget(slot, b"{t}0")
     disk, failures = store_of(simulation, [*simulation.nodes][damaged]).disk, []

@@ -101,7 +101,7 @@ def test_elements_named_in_commands_are_prefetched_off_the_event_loop(
     has_core: bool, waited_for: list[bytes], racks: list[int], form: str
 ) -> None:
     simulation, select = a_cluster(racks, has_core), f"SELECT {int(form == 'numbered')}"
-    primary = simulation.nodes[HOME].engine.table.of_key(b"{t}").primary_name
+    primary = simulation.nodes[HOME].coordinator.table.of_key(b"{t}").primary_name
     entrance = next((name for name in simulation.nodes if name != primary), HOME)
     connection = Connection.open(simulation.nodes[entrance], Level.DC_QUORUM)
     fill_large(simulation, select)
@@ -255,7 +255,7 @@ def test_request_that_finds_its_keys_at_run_time_waits_for_the_disk_in_order(
     simulation = a_cluster([1] if is_primary else [1, 1], has_core)
     fill_large(simulation, "MSET {t}w1 8 {t}w2 3 {t}v2 b", "RPUSH {t}ids 1 2")
     (primary,) = [
-        name for name, node in simulation.nodes.items() if node.engine.table.of_key(b"t").is_primary
+        name for name, node in simulation.nodes.items() if node.coordinator.table.of_key(b"t").is_primary
     ]
     store, home = store_of(simulation, primary), min(simulation.nodes, key=lambda name: name == primary)
     stored = Book.stored
@@ -302,8 +302,8 @@ def test_long_running_script_is_not_restarted_to_prefetch_its_data(monkeypatch: 
     fill_large(simulation)
     monkeypatch.setattr(slow_disk, "_READS_S", [5])
     store_of(simulation).fetcher.careful = 1
-    engine, spent_s = simulation.nodes[HOME].engine, iter(range(1000))
-    engine.read_mono_s = lambda: engine.turn.mono_s + next(spent_s) / 10
+    coordinator, spent_s = simulation.nodes[HOME].coordinator, iter(range(1000))
+    coordinator.read_mono_s = lambda: coordinator.turn.mono_s + next(spent_s) / 10
 
     replies = sent(simulation, "EVAL return(redis.call('LPOP','{t}l')) 0")
     simulation.run_for(0.1)
@@ -319,11 +319,11 @@ def test_script_waiting_for_the_disk_does_not_time_out_while_the_node_is_busy(
     monkeypatch.setattr(slow_disk, "_READS_S", [0.2])
     store_of(simulation).fetcher.careful = 1
     node = simulation.nodes[HOME]
-    long_s = 2 * node.engine.deadlines.request_timeout_s
+    long_s = 2 * node.coordinator.deadlines.request_timeout_s
 
     replies = sent(simulation, "EVAL return(redis.call('LPOP','{t}l')) 0")
     simulation.run_for(0.1)
-    node.engine.roster.busy.say_busy(node.engine.turn.mono_s + long_s)
+    node.coordinator.roster.busy.say_busy(node.coordinator.turn.mono_s + long_s)
     node.keep_busy(long_s)
     simulation.run_for(2 * long_s)
 

@@ -219,7 +219,7 @@ def test_replicas_read_ahead_what_they_compare_and_copy(
     simulation, keys = a_cluster([1, 1], has_core), [b"{%d}%d" % divmod(number, 4) for number in range(100)]
     fill_large(simulation, *[f"SET {key.decode()} v" for key in keys])
     simulation.run_for(2)
-    here, there = (node.engine for node in simulation.nodes.values())
+    here, there = (node.coordinator for node in simulation.nodes.values())
     lost, peer = [*keys[::3], b"{t}h"], here.roster.peers[there.node.name]
     slots = sorted({here.store.slot_of(key) for key in lost})
     for key in lost:
@@ -281,7 +281,7 @@ def test_a_huge_slot_is_repaired_and_copied_with_its_names_in_a_file(
     simulation, keys = a_cluster([1, 1], has_core), [b"{t}%d" % number for number in range(300)]
     sent(simulation, *[f"SET {key.decode()} v" for key in keys], level=Level.DC_QUORUM)
     simulation.run_for(3)
-    here, there = (node.engine for node in simulation.nodes.values())
+    here, there = (node.coordinator for node in simulation.nodes.values())
     slot, peer = here.store.slot_of(keys[0]), here.roster.peers[there.node.name]
 
     for mend in (here.repair.hurry, lambda peer: here.cluster.syncs.copy_again(peer, [slot])):

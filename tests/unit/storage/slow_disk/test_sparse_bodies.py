@@ -22,7 +22,7 @@ def large_cache(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize("members", [20, 200])
 def test_spop_does_not_rescan_a_set_that_is_mostly_tombstones(members: int) -> None:
     cluster = started([1], prepare=Simulation.give_slow_disks)
-    client, store = cluster.client("d1r1n1"), cluster.simulation.nodes["d1r1n1"].engine.store
+    client, store = cluster.client("d1r1n1"), cluster.simulation.nodes["d1r1n1"].coordinator.store
     jobs = {b"%d" % number for number in range(members)}
     client(f"SADD jobs {GONE} " + b" ".join(jobs).decode(), f"SREM jobs {GONE}")
     client("SMEMBERS jobs")
@@ -39,7 +39,7 @@ def test_spop_does_not_rescan_a_set_that_is_mostly_tombstones(members: int) -> N
 def test_hgetall_of_a_hash_of_mostly_tombstones_reflects_every_kind_of_write() -> None:
     cluster, rng = started([1], prepare=Simulation.give_slow_disks), Random(1)
     client, model = cluster.client("d1r1n1"), {b"stays": b"0"}
-    cluster.simulation.nodes["d1r1n1"].engine.keyspace.scripts.time_max_s = 0.001
+    cluster.simulation.nodes["d1r1n1"].coordinator.keyspace.scripts.time_max_s = 0.001
     client("HSET h stays 0 " + " x ".join(GONE.split()) + " x", f"HDEL h {GONE}")
 
     for step in range(200):

@@ -16,7 +16,7 @@ def test_a_stall_delays_writes_but_neither_reads_nor_heartbeats(
     keys = [f"k{number}" for number in range(9)]
     sent(simulation, *[f"SET {key} old" for key in keys], level=Level.DC_QUORUM)
     simulation.run_for(0.5)
-    store, route_of = store_of(simulation), simulation.nodes[HOME].engine.table.of_key
+    store, route_of = store_of(simulation), simulation.nodes[HOME].coordinator.table.of_key
     own = next(key for key in keys if route_of(key.encode()).is_primary)
     foreign = next(key for key in keys if not route_of(key.encode()).is_primary)
     stalled, notes = {store.disk}, len(simulation.notes)

@@ -115,10 +115,10 @@ def client_unblock(session: Session, args: list[bytes]) -> bytes:
     """CLIENT UNBLOCK id [TIMEOUT|ERROR]: 1 when that client was blocked by its command."""
     as_error = len(args) > 3 and _is_error(args[3])
     target = session.server.sessions.get(integer_argument(args[2]))
-    engine = session.server.engine
+    coordinator = session.server.coordinator
     is_unblocked = target is not None and (
-        engine.blocking.unblock(target, as_error=as_error)
-        or engine.acknowledgements.end(target, UNBLOCKED if as_error else None)
+        coordinator.blocking.unblock(target, as_error=as_error)
+        or coordinator.acknowledgements.end(target, UNBLOCKED if as_error else None)
     )
     if target is not None and is_unblocked and as_error:
         session.server.statistics.tallies.failed(target.last_command, "UNBLOCKED")

@@ -141,12 +141,12 @@ def _seconds(value: bytes, what: str) -> int:
 
 
 def _by_age(server: Server, values: list[bytes]) -> Filter:
-    born_s = server.engine.turn.mono_s - _seconds(values[0], "maxage")
+    born_s = server.coordinator.turn.mono_s - _seconds(values[0], "maxage")
     return lambda session: session.created_s <= born_s
 
 
 def _by_idleness(server: Server, values: list[bytes]) -> Filter:
-    last_s = server.engine.turn.mono_s - _seconds(values[0], "idle")
+    last_s = server.coordinator.turn.mono_s - _seconds(values[0], "idle")
     return lambda session: session.last_active_s <= last_s
 
 

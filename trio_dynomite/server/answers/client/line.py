@@ -36,7 +36,7 @@ def flags(session: Paced) -> str:
 
 def client_line(session: Paced) -> str:
     """Describe a connection. Memory that is not measured is 0."""
-    now_s = session.server.engine.turn.mono_s
+    now_s = session.server.coordinator.turn.mono_s
     unsent = session.pipe.unsent
     fields: dict[str, object] = {
         "id": session.id,

@@ -30,8 +30,8 @@ def listen(server: Server) -> None:
         except CommandError:
             return []
 
-    server.engine.broadcasts.listen(ListClients, lambda call: _lines(matching(call.filters)))
-    server.engine.broadcasts.listen(KillClients, lambda call: _kill(matching(call.filters)))
+    server.coordinator.broadcasts.listen(ListClients, lambda call: _lines(matching(call.filters)))
+    server.coordinator.broadcasts.listen(KillClients, lambda call: _kill(matching(call.filters)))
 
 
 def client_list(session: Session, args: list[bytes]) -> bytes | None:
@@ -42,7 +42,7 @@ def client_list(session: Session, args: list[bytes]) -> bytes | None:
     own = _lines(found)
     if session.is_at_shard_port or filters.are_all_in(found):
         return verbatim(own, resp)
-    send, call = server.engine.broadcasts.send_all, ListClients(args[2:])
+    send, call = server.coordinator.broadcasts.send_all, ListClients(args[2:])
     return ask_peers(session, send, call, lambda others: verbatim(b"".join([own, *others]), resp))
 
 
@@ -58,7 +58,7 @@ def client_kill(session: Session, args: list[bytes]) -> bytes | None:
     own = _kill(found, session)
     if not filters.ids or filters.are_all_in(found):
         return integer(own)
-    send, call = server.engine.broadcasts.send_all, KillClients(args[2:])
+    send, call = server.coordinator.broadcasts.send_all, KillClients(args[2:])
     return ask_peers(session, send, call, lambda others: integer(own + sum(others)))
 
 

@@ -44,18 +44,18 @@ from trio_dynomite.server.answers.cluster.slots import count_keys, get_keys, slo
 from trio_dynomite.topology.partitioner import SLOT_COUNT, redis_slot
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.server.session import Session
 
 
 def slots(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER SLOTS: for each range of slots, the primary and then the other live replicas."""
-    engine = session.server.engine
+    coordinator = session.server.coordinator
     encoded = cache(lambda endpoint: _slots_node(endpoint, session))
     return array(
         [
-            array([integer(first), integer(last), *map(encoded, endpoints(nodes, engine.roster))])
-            for first, last, nodes in slot_map(engine.table, engine.roster)
+            array([integer(first), integer(last), *map(encoded, endpoints(nodes, coordinator.roster))])
+            for first, last, nodes in slot_map(coordinator.table, coordinator.roster)
         ]
     )
 
@@ -87,19 +87,19 @@ def answer_shards(session: Session, args: list[bytes]) -> bytes:
     A node with two endpoints is a replica of only one shard, as in CLUSTER NODES, because clients that find
     it in several use the last one.
     """
-    engine = session.server.engine
-    found = shards(engine.table, engine.roster)
-    followed = primaries_of_replicas(found, engine.roster)
+    coordinator = session.server.coordinator
+    found = shards(coordinator.table, coordinator.roster)
+    followed = primaries_of_replicas(found, coordinator.roster)
     return array([_shard(shard, followed, session) for shard in found])
 
 
 def _shard(shard: Shard, followed: dict[str, Endpoint], session: Session) -> bytes:
-    engine, resp = session.server.engine, session.resp
+    coordinator, resp = session.server.coordinator, session.resp
     bounds = [integer(bound) for run in shard.slots for bound in run]
-    primary, *replicas = endpoints([shard.primary, *shard.replicas.values()], engine.roster)
+    primary, *replicas = endpoints([shard.primary, *shard.replicas.values()], coordinator.roster)
     replicas = [one for one in replicas if followed.get(one.node.name, primary) == primary]
-    nodes = [_shard_node(primary, b"master", engine, resp)]
-    nodes += [_shard_node(replica, b"replica", engine, resp) for replica in replicas]
+    nodes = [_shard_node(primary, b"master", coordinator, resp)]
+    nodes += [_shard_node(replica, b"replica", coordinator, resp) for replica in replicas]
     pairs = [
         (bulk(b"slots"), array(bounds)),
         (bulk(b"nodes"), array(nodes)),
@@ -108,7 +108,7 @@ def _shard(shard: Shard, followed: dict[str, Endpoint], session: Session) -> byt
     return mapping(pairs, resp)
 
 
-def _shard_node(endpoint: Endpoint, role: bytes, engine: Engine, resp: int) -> bytes:
+def _shard_node(endpoint: Endpoint, role: bytes, coordinator: Coordinator, resp: int) -> bytes:
     node = endpoint.node
     host = bulk(node.host.encode())
     facts = [
@@ -119,8 +119,8 @@ def _shard_node(endpoint: Endpoint, role: bytes, engine: Engine, resp: int) -> b
         (b"endpoint", host),
         *([] if _is_address(node.host) else [(b"hostname", host)]),
         (b"role", bulk(role)),
-        (b"replication-offset", integer(replication_offset(engine.roster))),
-        (b"health", bulk(health_of(node, engine.roster).encode())),
+        (b"replication-offset", integer(replication_offset(coordinator.roster))),
+        (b"health", bulk(health_of(node, coordinator.roster).encode())),
         (b"availability-zone", bulk(node.rack.encode())),
     ]
     return mapping([(bulk(name), value) for name, value in facts], resp)
@@ -161,7 +161,7 @@ class _Listed(NamedTuple):
 
 
 def _listed(session: Session) -> list[_Listed]:
-    roster, table = session.server.engine.roster, session.server.engine.table
+    roster, table = session.server.coordinator.roster, session.server.coordinator.table
     found, members = shards(table, roster), table.ring.nodes
     led = {shard.primary.name: shard.slots for shard in found}
     followed = primaries_of_replicas(found, roster)
@@ -173,39 +173,44 @@ def _listed(session: Session) -> list[_Listed]:
 
 def _endpoint(session: Session) -> Endpoint:
     """Return the endpoint of this node that the client is connected to."""
-    engine = session.server.engine
-    return as_primary(engine.node, engine.roster) if session.is_at_shard_port else as_replica(engine.node)
+    coordinator = session.server.coordinator
+    return (
+        as_primary(coordinator.node, coordinator.roster)
+        if session.is_at_shard_port
+        else as_replica(coordinator.node)
+    )
 
 
 def _node_line(listed: _Listed, session: Session) -> str:
     (endpoint, primary, led), me = listed, _endpoint(session)
-    node, engine = endpoint.node, session.server.engine
-    peer, flag = peer_of(node, engine.roster), flag_of(node, engine.roster)
+    node, coordinator = endpoint.node, session.server.coordinator
+    peer, flag = peer_of(node, coordinator.roster), flag_of(node, coordinator.roster)
     hostname = "" if _is_address(node.host) else f",{node.host}"
     role = "master" if primary is None else "slave"
     words = [
         endpoint.id,
         f"{node.host}:{endpoint.reached(with_tls=session.is_secure)}@{node.peer_port}{hostname}",
         ",".join(filter(None, ["myself" if endpoint.id == me.id else "", role, flag])),
-        f"{'-' if primary is None else primary.id} 0 {_heard_ms(peer, engine)} {engine.table.ring.generation}",
+        f"{'-' if primary is None else primary.id} 0 {_heard_ms(peer, coordinator)}",
+        str(coordinator.table.ring.generation),
         "connected" if peer is None or peer.is_up else "disconnected",
         *(str(first) if first == last else f"{first}-{last}" for first, last in led),
     ]
     return " ".join(words)
 
 
-def _heard_ms(peer: Peer | None, engine: Engine) -> int:
+def _heard_ms(peer: Peer | None, coordinator: Coordinator) -> int:
     """Return when a peer was last heard, in Unix milliseconds; 0 if it is disconnected."""
     if peer is None or peer.link is None or not peer.is_open:
         return 0
-    return engine.turn.now_ms - round((engine.turn.mono_s - peer.link.heard_s) * 1000)
+    return coordinator.turn.now_ms - round((coordinator.turn.mono_s - peer.link.heard_s) * 1000)
 
 
 def info(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER INFO: the state is ok while every slot has a live replica in this datacenter."""
-    engine = session.server.engine
-    ring, served = engine.table.ring, slots_served(engine.table)
-    flags = [flag_of(node, engine.roster) for node in ring.nodes.values()]
+    coordinator = session.server.coordinator
+    ring, served = coordinator.table.ring, slots_served(coordinator.table)
+    flags = [flag_of(node, coordinator.roster) for node in ring.nodes.values()]
     facts = {
         "cluster_state": "ok" if served == SLOT_COUNT else "fail",
         "cluster_slots_assigned": SLOT_COUNT,
@@ -215,7 +220,7 @@ def info(session: Session, args: list[bytes]) -> bytes:
         "cluster_nodes_pfail": flags.count("fail?"),
         "cluster_nodes_fail": flags.count("fail"),
         "cluster_known_nodes": len(ring.nodes),
-        "cluster_size": len(shards(engine.table, engine.roster)),
+        "cluster_size": len(shards(coordinator.table, coordinator.roster)),
         "cluster_current_epoch": ring.generation,
         "cluster_my_epoch": ring.generation,
     }
@@ -230,7 +235,7 @@ def my_id(session: Session, args: list[bytes]) -> bytes:
 
 def my_shard_id(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER MYSHARDID: the shard of which this node is the preferred primary."""
-    return bulk(shard_id(session.server.engine.node).encode())
+    return bulk(shard_id(session.server.coordinator.node).encode())
 
 
 def key_slot(session: Session, args: list[bytes]) -> bytes:
@@ -240,28 +245,32 @@ def key_slot(session: Session, args: list[bytes]) -> bytes:
 
 def failure_reports(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER COUNT-FAILURE-REPORTS node-id. Every node judges for itself: 1 when this one has, else 0."""
-    engine = session.server.engine
-    for node in engine.table.ring.nodes.values():
+    coordinator = session.server.coordinator
+    for node in coordinator.table.ring.nodes.values():
         if args[2] in (node.cluster_id.encode(), node.primary_id.encode()):
-            return integer(is_down(node, engine.roster))
+            return integer(is_down(node, coordinator.roster))
     raise CommandError(f"ERR Unknown node {quoted(args[2])}")
 
 
 def links(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER LINKS: the connections that this node opened to its peers, and they to it."""
-    engine, resp = session.server.engine, session.resp
-    peers = [peer for peer in engine.roster.peers.values() if peer.is_open]
-    out = [_link(b"to", peer, peer.link.pipe.unsent, engine, resp) for peer in peers if peer.link is not None]
+    coordinator, resp = session.server.coordinator, session.resp
+    peers = [peer for peer in coordinator.roster.peers.values() if peer.is_open]
+    out = [
+        _link(b"to", peer, peer.link.pipe.unsent, coordinator, resp)
+        for peer in peers
+        if peer.link is not None
+    ]
     into = [
-        _link(b"from", acceptor.peer, acceptor.pipe.unsent, engine, resp)
-        for acceptor in engine.roster.acceptors
+        _link(b"from", acceptor.peer, acceptor.pipe.unsent, coordinator, resp)
+        for acceptor in coordinator.roster.acceptors
         if acceptor.peer is not None
     ]
     return array([*out, *into])
 
 
-def _link(direction: bytes, peer: Peer, unsent: int, engine: Engine, resp: int) -> bytes:
-    created_ms = engine.turn.now_ms - round((engine.turn.mono_s - peer.since_s) * 1000)
+def _link(direction: bytes, peer: Peer, unsent: int, coordinator: Coordinator, resp: int) -> bytes:
+    created_ms = coordinator.turn.now_ms - round((coordinator.turn.mono_s - peer.since_s) * 1000)
     facts = [
         (b"direction", bulk(direction)),
         (b"node", bulk(peer.node.cluster_id.encode())),

@@ -43,7 +43,7 @@ def forget(session: Session, args: list[bytes]) -> bytes | None:
     reason = members.admission.why_keep(member.name)
     if reason is not None:
         raise CommandError(f"ERR {reason}")
-    lost, name = session.server.engine.moves.lost, member.name
+    lost, name = session.server.coordinator.moves.lost, member.name
 
     def ask(done: Callable[[bytes], None]) -> None:
         lost.forget(name, lambda why: done(error(f"ERR {why}") if why else OK), accepts_loss=is_forced)
@@ -52,7 +52,7 @@ def forget(session: Session, args: list[bytes]) -> bytes | None:
 
 
 def _open_members(session: Session) -> Members:
-    members = session.server.engine.cluster.members
+    members = session.server.coordinator.cluster.members
     if not members.table.has_seeds:
         raise CommandError(_FIXED)
     return members

@@ -33,19 +33,19 @@ def repair(session: Session, args: list[bytes]) -> bytes | None:
         raise CommandError(
             f"ERR CLUSTER REPAIR NOW [first-slot last-slot], or STATUS, not {shown} with {len(args) - 3} more"
         )
-    if not session.server.engine.store.capabilities.is_scannable:
+    if not session.server.coordinator.store.capabilities.is_scannable:
         raise CommandError("ERR replicas are not compared with memcached as storage, or in a plain cache")
     slots = [integer_argument(arg) for arg in args[3:]]
     if slots and not 0 <= slots[0] <= slots[1] < SLOT_COUNT:
         raise CommandError(f"ERR Invalid slots: 0 <= first <= last <= {SLOT_COUNT - 1}")
-    own = session.server.engine.repair.repair(range(slots[0], slots[1] + 1) if slots else None)
-    send_all = session.server.engine.broadcasts.send_all
+    own = session.server.coordinator.repair.repair(range(slots[0], slots[1] + 1) if slots else None)
+    send_all = session.server.coordinator.broadcasts.send_all
     return ask_peers(session, send_all, Repair(*slots), lambda counts: integer(own + sum(counts)))
 
 
 def _status(session: Session) -> list[tuple[bytes, bytes]]:
     """Return the progress on this node."""
-    whole: AntiEntropy = session.server.engine.repair
+    whole: AntiEntropy = session.server.coordinator.repair
     now = whole.comparison
     return [
         (b"comparing-with", bulk(b"" if now is None else now.peer.name.encode())),

@@ -22,9 +22,9 @@ _ORDERED_BY_DEFAULT = 16
 
 
 def _refuse_missing(session: Session, slot: int) -> None:
-    engine = session.server.engine
-    if engine.table.of_slot(slot).lacks_keys:
-        reason = engine.cluster.initial_sync.waits_for or f"this node is still copying slot {slot}"
+    coordinator = session.server.coordinator
+    if coordinator.table.of_slot(slot).lacks_keys:
+        reason = coordinator.cluster.initial_sync.waits_for or f"this node is still copying slot {slot}"
         raise CommandError(f"NOREPLICAS {reason}")
 
 
@@ -34,12 +34,14 @@ def count_keys(session: Session, args: list[bytes]) -> bytes | None:
     if not 0 <= slot < SLOT_COUNT:
         raise CommandError("ERR Invalid slot")
     _refuse_missing(session, slot)
-    engine = session.server.engine
+    coordinator = session.server.coordinator
 
     def count(again: Callable[[], None]) -> bytes | None:
-        if engine.store.is_numbered and not engine.store.when_open([slot], again, is_full=False):
+        if coordinator.store.is_numbered and not coordinator.store.when_open([slot], again, is_full=False):
             return None
-        return integer(engine.store.count_in(session.database, range(slot, slot + 1), engine.turn.present_ms))
+        return integer(
+            coordinator.store.count_in(session.database, range(slot, slot + 1), coordinator.turn.present_ms)
+        )
 
     return in_steps(session, count)
 
@@ -50,10 +52,10 @@ def get_keys(session: Session, args: list[bytes]) -> bytes | None:
     if not 0 <= slot < SLOT_COUNT or count < 0:
         raise CommandError("ERR Invalid slot or number of keys")
     _refuse_missing(session, slot)
-    engine = session.server.engine
+    coordinator = session.server.coordinator
 
     def keys(again: Callable[[], None]) -> bytes | None:
-        store, now_ms = engine.store, engine.turn.present_ms
+        store, now_ms = coordinator.store, coordinator.turn.present_ms
         if not store.when_open([slot], again, is_full=False):
             return None
         living = (
@@ -68,14 +70,14 @@ def slot_stats(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER SLOT-STATS SLOTSRANGE first last, or ORDERBY KEY-COUNT [LIMIT count] [ASC|DESC].
 
     It covers the slots of this node's copy; at `shard_port`, those of which it is primary."""
-    engine = session.server.engine
+    coordinator = session.server.coordinator
     has = session.server.shares.has if session.is_at_shard_port else lambda route: route.is_replica
-    ranges = [(part, engine.table.of_position(part.first)) for part in engine.table.ring.ranges]
+    ranges = [(part, coordinator.table.of_position(part.first)) for part in coordinator.table.ring.ranges]
     parts = [part for part, route in ranges if has(route) and not route.lacks_keys]
     slots = [slot for part in parts for slot in range(part.first, part.last + 1)]
 
     def count(slot: int) -> int:
-        return engine.store.key_count(slot, slot)
+        return coordinator.store.key_count(slot, slot)
 
     if args[2].lower() == b"slotsrange" and len(args) == 5:
         first, last = slot_argument(args[3]), slot_argument(args[4])

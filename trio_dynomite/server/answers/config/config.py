@@ -69,12 +69,12 @@ def config_set(session: Session, args: list[bytes]) -> bytes | None:
 
 def config_resetstat(session: Session, args: list[bytes]) -> bytes:
     """CONFIG RESETSTAT: reset the counters, except that of connections, which gives clients their ids."""
-    server, engine = session.server, session.server.engine
+    server, coordinator = session.server, session.server.coordinator
     server.statistics.reset()
-    engine.keyspace.hits = engine.keyspace.misses = 0
-    engine.eviction.evicted = engine.expiry.expired = 0
-    engine.counters.reset()
-    engine.replica.gaps_filled = 0
+    coordinator.keyspace.hits = coordinator.keyspace.misses = 0
+    coordinator.eviction.evicted = coordinator.expiry.expired = 0
+    coordinator.counters.reset()
+    coordinator.replica.gaps_filled = 0
     return OK
 
 

@@ -25,7 +25,7 @@ def _limit(server: Server, value: bytes) -> int:
     size = parse_size(value.decode("latin-1"))
     if size is None:
         raise ValueError("argument must be a memory value")
-    if size and not server.engine.store.capabilities.is_in_memory:
+    if size and not server.coordinator.store.capabilities.is_in_memory:
         raise ValueError("this storage engine keeps data elsewhere, where maxmemory has no meaning")
     return size
 
@@ -54,13 +54,15 @@ Redis's text."""
 
 def memory_parameters(server: Server) -> dict[str, str]:
     """Return the current values."""
-    return {name: str(getattr(server.engine.eviction, where)) for name, (where, _) in _ATTRIBUTES.items()}
+    return {
+        name: str(getattr(server.coordinator.eviction, where)) for name, (where, _) in _ATTRIBUTES.items()
+    }
 
 
 def _setter(where: str, read: Read) -> Callable[[Server, bytes], Act]:
     def prepare(server: Server, value: bytes) -> Act:
         new = read(server, value)
-        return lambda: server.engine.eviction.configure(**{where: new})
+        return lambda: server.coordinator.eviction.configure(**{where: new})
 
     return prepare
 

@@ -85,7 +85,7 @@ def _set_write_level(server: Server, value: bytes) -> Act:
 
 def _set_request_timeout(server: Server, value: bytes) -> Act:
     timeout_ms = number_within(value, 1, 3_600_000)
-    return lambda: setattr(server.engine.deadlines, "request_timeout_s", timeout_ms / 1000)
+    return lambda: setattr(server.coordinator.deadlines, "request_timeout_s", timeout_ms / 1000)
 
 
 def _set_timeout(server: Server, value: bytes) -> Act:
@@ -210,8 +210,8 @@ it."""
 
 def _live(server: Server) -> dict[str, str]:
     """Return the values from this node's settings and state. Sizes are in bytes, times in milliseconds."""
-    engine, limits, timeouts = server.engine, server.settings.limits, server.settings.timeouts
-    node = engine.node
+    coordinator, limits, timeouts = server.coordinator, server.settings.limits, server.settings.timeouts
+    node = coordinator.node
     return {
         "availability-zone": node.rack,
         "bind": server.settings.node(node.name).host,
@@ -237,9 +237,9 @@ def _live(server: Server) -> dict[str, str]:
         "port": str(node.client_port),
         "proto-max-bulk-len": str(server.limits.bulk),
         "read-consistency": server.read_level.name,
-        "request-timeout": str(round(engine.deadlines.request_timeout_s * 1000)),
+        "request-timeout": str(round(coordinator.deadlines.request_timeout_s * 1000)),
         "requirepass": default_password(server).decode(),
-        "requests-in-flight": str(engine.load.in_flight_max),
+        "requests-in-flight": str(coordinator.load.in_flight_max),
         "slowlog-log-slower-than": str(server.statistics.slowlog.threshold_usec),
         "slowlog-max-len": str(server.statistics.slowlog.max_entries),
         "tcp-keepalive": str(server.keepalive_s),
@@ -257,9 +257,9 @@ _ASKED = {"none": "no", "optional": "optional", "required": "yes"}
 
 
 def _tls_parameters(server: Server) -> dict[str, str]:
-    settings, port = server.settings, server.engine.node.client_tls_port
+    settings, port = server.settings, server.coordinator.node.client_tls_port
     tls = settings.tls
-    files = (tls.cert, tls.key, tls.ca) if settings.uses_tls(server.engine.node.name) else ("", "", "")
+    files = (tls.cert, tls.key, tls.ca) if settings.uses_tls(server.coordinator.node.name) else ("", "", "")
     return {
         "tls-auth-clients": _ASKED[tls.client_certificates],
         "tls-cluster": "no" if settings.peers.tls == "none" else "yes",

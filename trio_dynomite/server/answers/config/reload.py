@@ -64,7 +64,7 @@ def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[
             admin = evolve(server.settings.admin, **{name: change.now})
             server.settings, why = evolve(server.settings, admin=admin), ""
         elif change.setting == EVENTS:
-            server.notifications.want(parse_classes(change.now.encode()), _stamp(server.engine.cluster))
+            server.notifications.want(parse_classes(change.now.encode()), _stamp(server.coordinator.cluster))
             server.notifications.share(lambda: None)
             why = ""
         elif change.setting in PARAMETERS:
@@ -90,7 +90,7 @@ def _set_parameter(server: Server, change: Change) -> str:
 def _change_access(server: Server, now: Access) -> None:
     """Apply the file's users if they have changed."""
     if server.users.have_changed(now.definitions):
-        after_change(server, server.users.reconfigure(now.definitions, _stamp(server.engine.cluster)))
+        after_change(server, server.users.reconfigure(now.definitions, _stamp(server.coordinator.cluster)))
         server.share_users(lambda: None)
 
 

@@ -27,7 +27,7 @@ def edits(server: Server, settings: Settings) -> list[AnyEdit]:
 
 def written(server: Server, settings: Settings, then: Callable[[], None]) -> None:
     """Let all nodes know which changes of users are in the file now, so that its next edit replaces them."""
-    server.users.saved(settings.access.definitions, server.engine.keyspace.clock.next())
+    server.users.saved(settings.access.definitions, server.coordinator.keyspace.clock.next())
     server.share_users(then)
 
 

@@ -77,7 +77,7 @@ def _set_sync(server: Server, value: bytes) -> Act:
     def act() -> None:
         server.config[APPENDFSYNC] = word.encode()
         if at_start not in (None, ALWAYS):
-            server.engine.store.sync_each_write(is_on=word == ALWAYS)
+            server.coordinator.store.sync_each_write(is_on=word == ALWAYS)
 
     return act
 
@@ -94,5 +94,5 @@ def without_effect(server: Server) -> list[str]:
     values = {name: value.decode(errors="replace") for name, value in server.config.items()}
     if PROMISES.isdisjoint(values):
         return []
-    racks = min([len(route.order) for route in server.engine.table.routes], default=1)
+    racks = min([len(route.order) for route in server.coordinator.table.routes], default=1)
     return unkept(values, Setup(server.settings, server.read_level, server.write_level, racks))

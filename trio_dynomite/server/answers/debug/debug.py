@@ -99,10 +99,10 @@ def _sleep(session: Session, args: list[bytes]) -> bytes | None:
         seconds = 0.0
     if not 0 < seconds < 86_400:
         return OK
-    place, server, started_s = session.stall(), session.server, session.server.engine.turn.mono_s
+    place, server, started_s = session.stall(), session.server, session.server.coordinator.turn.mono_s
 
     def wake() -> None:
-        server.statistics.tallies.waited(session, "debug", args, server.engine.turn.mono_s - started_s)
+        server.statistics.tallies.waited(session, "debug", args, server.coordinator.turn.mono_s - started_s)
         place.done(OK)
 
     server.after(seconds, wake)
@@ -110,7 +110,7 @@ def _sleep(session: Session, args: list[bytes]) -> bytes | None:
 
 
 def _log(session: Session, args: list[bytes]) -> bytes:
-    session.server.engine.log("debug.log", message=args[2][:1024].decode("utf-8", "replace"))
+    session.server.coordinator.log("debug.log", message=args[2][:1024].decode("utf-8", "replace"))
     return OK
 
 
@@ -123,7 +123,7 @@ def _protocol(session: Session, args: list[bytes]) -> bytes:
 
 
 def _set_active_expire(session: Session, args: list[bytes]) -> bytes:
-    session.server.engine.store.expires_actively = integer_argument(args[2]) != 0
+    session.server.coordinator.store.expires_actively = integer_argument(args[2]) != 0
     return OK
 
 
@@ -147,10 +147,10 @@ def _asked_of_keys(
         return reply if is_error(reply) else finish(elements(reply))
 
     wanted = [for_nodes(session, lookup(request), request, session.database) for request in requests]
-    engine = session.server.engine
+    coordinator = session.server.coordinator
     reply = intercept(
         session,
-        lambda: atomic.submit_transaction(engine.router, [*wanted], [], session),
+        lambda: atomic.submit_transaction(coordinator.router, [*wanted], [], session),
         lambda reply: place.done(made(reply)),
     )
     if reply is not None:
@@ -169,7 +169,7 @@ def _object(session: Session, args: list[bytes]) -> bytes | None:
         size = max(0, len(dumped) - 20)
         name = encoding.split(b"\r\n")[1].decode()
         idle_s = int(idle[1:-2])
-        lru = (session.server.engine.turn.now_ms // 1000 - idle_s) & 0xFFFFFF
+        lru = (session.server.coordinator.turn.now_ms // 1000 - idle_s) & 0xFFFFFF
         form = f"refcount:1 encoding:{name} serializedlength:{size}"
         return simple(f"Value at:0x0 {form} lru:{lru} lru_seconds_idle:{idle_s}")
 
@@ -195,7 +195,7 @@ def _populate(session: Session, args: list[bytes]) -> bytes | None:
     if count < 0 or not 0 <= size <= session.server.limits.bulk:
         raise CommandError("ERR value is out of range, must be positive")
     place = session.stall()
-    Population(session.server.engine, session.write_level, count, prefix, size, place).go_on()
+    Population(session.server.coordinator, session.write_level, count, prefix, size, place).go_on()
     return None
 
 

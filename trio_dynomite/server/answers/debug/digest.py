@@ -19,7 +19,7 @@ from trio_dynomite.protocol.replies import is_error, simple
 from trio_dynomite.server.answers.steps import in_steps
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.server.session import Session
 
 _UNORDERED = frozenset(["hash", "set", "zset"])
@@ -36,7 +36,7 @@ def canonical(dumped: bytes) -> bytes:
 class Digest:
     """DEBUG DIGEST under way: of this node's copy, slot by slot."""
 
-    engine: Engine
+    coordinator: Coordinator
     _slot: int = 0
     _keys: list[bytes] | None = None
     """The remaining keys of the slot; None: not read yet."""
@@ -44,10 +44,10 @@ class Digest:
 
     def go_on(self, again: Callable[[], None]) -> bytes | None:
         """Return the reply, or None if `again` continues in a later turn."""
-        store, left = self.engine.store, _A_TURN
+        store, left = self.coordinator.store, _A_TURN
         while self._slot < len(store.records):
             if not left:
-                self.engine.turn.soon(again)
+                self.coordinator.turn.soon(again)
                 return None
             if len(store.records[self._slot]):
                 if not store.when_open([self._slot], again):
@@ -68,9 +68,9 @@ class Digest:
 
     def _add(self, keys: list[bytes]) -> bytes | None:
         """Add keys to the checksum. Return the error of one that cannot be read."""
-        row, records = lookup([b"DUMP", b""]), self.engine.store.records[self._slot]
+        row, records = lookup([b"DUMP", b""]), self.coordinator.store.records[self._slot]
         for key in keys:
-            dumped = self.engine.executor.execute(row, [b"DUMP", key], 2)
+            dumped = self.coordinator.executor.execute(row, [b"DUMP", key], 2)
             if is_error(dumped):
                 return dumped
             if dumped != b"$-1\r\n":
@@ -81,4 +81,4 @@ class Digest:
 
 def digest(session: Session, args: list[bytes]) -> bytes | None:
     """DEBUG DIGEST."""
-    return in_steps(session, Digest(session.server.engine).go_on)
+    return in_steps(session, Digest(session.server.coordinator).go_on)

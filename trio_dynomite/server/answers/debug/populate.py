@@ -11,7 +11,7 @@ from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.protocol.replies import OK, is_error
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.model import Level
     from trio_dynomite.server.outbox import Place
 
@@ -23,7 +23,7 @@ _VALUE = b"value:%d"
 class Population:
     """The progress of creating keys."""
 
-    engine: Engine
+    coordinator: Coordinator
     write_level: Level
     count: int
     prefix: bytes
@@ -42,7 +42,7 @@ class Population:
         for number in range(self.made, end):
             value = (_VALUE % number).ljust(self.size, b"\0")
             args = [b"SETNX", b"%b:%d" % (self.prefix, number), value]
-            ask(self.engine.router, row, args, (self.write_level, self.write_level), self)
+            ask(self.coordinator.router, row, args, (self.write_level, self.write_level), self)
         self.made = end
         self.done(OK)
 
@@ -54,6 +54,6 @@ class Population:
         if self.unanswered:
             return
         if self.made < self.count and self.failure is None:
-            self.engine.turn.soon(self.go_on)
+            self.coordinator.turn.soon(self.go_on)
         else:
             self.place.done(self.failure or OK)

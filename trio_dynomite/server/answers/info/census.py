@@ -17,7 +17,7 @@ from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.listing import NOTHING, Tally
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
 
 _A_TURN = 20_000
 """Keys that are looked at."""
@@ -32,7 +32,7 @@ _PATIENCE_S = 1.0
 class Census:
     """The counts of one node."""
 
-    engine: Engine
+    coordinator: Coordinator
     _tallies: Mapping[int, Mapping[int, Tally]] = field(factory=dict)
     """The latest counts by database, for each range of the ring by its first slot."""
     _counted: dict[int, Mapping[int, Tally]] = field(factory=dict)
@@ -52,7 +52,7 @@ class Census:
 
     def ask(self, then: Callable[[], None]) -> None:
         """Call `then` when `tallies` are up to date: immediately, if counting is quick."""
-        store, ring = self.engine.store, self.engine.table.ring
+        store, ring = self.coordinator.store, self.coordinator.table.ring
         if not store.is_numbered or perf_counter() < self._good_until_s:
             then()
             return
@@ -65,7 +65,7 @@ class Census:
             self._go_on()
 
     def _go_on(self) -> None:
-        store, room = self.engine.store, _A_TURN
+        store, room = self.coordinator.store, _A_TURN
         while self._left and room > 0:
             (start, left), slots = self._left[0], list[int]()
             most = store.slots_at_once(len(left))
@@ -78,14 +78,14 @@ class Census:
             if read and not store.when_open(read, self._go_on, is_full=False):
                 break
             with store.beside_damage():
-                more = store.tally(slots, self.engine.turn.now_ms)
+                more = store.tally(slots, self.coordinator.turn.now_ms)
                 self._counted[start] = _added([self._counted.get(start, {}), more])
             for _ in slots:
                 left.popleft()
             if not left:
                 self._left.popleft()
             if self._left and room <= 0:
-                self.engine.turn.soon(self._go_on)
+                self.coordinator.turn.soon(self._go_on)
         self._answer()
 
     def _answer(self) -> None:

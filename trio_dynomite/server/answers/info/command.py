@@ -67,6 +67,6 @@ def _fields(session: Session, title: str) -> node.Fields:
         return node.keyspace_fields(server, server.shares.has)
     found = SECTIONS[title](server)
     if title == "Server":
-        own, mode = server.engine.node, mode_of(session)
+        own, mode = server.coordinator.node, mode_of(session)
         found |= {"redis_mode": mode, "server_mode": mode, "tcp_port": own.shard_port, "shard_of": own.name}
     return found

@@ -9,7 +9,7 @@ from trio_dynomite.access.denial import Reason
 from trio_dynomite.server.answers.info.node import Fields
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.statistics.tallies import Tally
 
@@ -24,7 +24,7 @@ _DENIALS = {
 
 def count_fields(server: Server) -> Fields:
     """# Stats."""
-    engine, denied = server.engine, server.users.log.counts
+    coordinator, denied = server.coordinator, server.users.log.counts
     in_core = server.statistics.native_commands
     own: Fields = {
         "total_connections_received": server.statistics.connections,
@@ -34,12 +34,12 @@ def count_fields(server: Server) -> Fields:
         **_traffic_fields(server),
         "rejected_connections": server.statistics.rejected,
         "protocol_errors": server.statistics.protocol_errors,
-        "peer_connections_closed": engine.cluster.strangers.closed,
-        "expired_keys": engine.expiry.expired,
-        "evicted_keys": engine.eviction.evicted,
+        "peer_connections_closed": coordinator.cluster.strangers.closed,
+        "expired_keys": coordinator.expiry.expired,
+        "evicted_keys": coordinator.eviction.evicted,
         "evicted_clients": 0,
-        "keyspace_hits": engine.keyspace.hits,
-        "keyspace_misses": engine.keyspace.misses,
+        "keyspace_hits": coordinator.keyspace.hits,
+        "keyspace_misses": coordinator.keyspace.misses,
         "sync_full": 0,
         "sync_partial_ok": 0,
         "sync_partial_err": 0,
@@ -56,43 +56,43 @@ def count_fields(server: Server) -> Fields:
         **{f"acl_access_denied_{name}": denied[reason] for name, reason in _DENIALS.items()},
         "client_query_buffer_limit_disconnections": server.statistics.too_much_input,
         "client_output_buffer_limit_disconnections": server.statistics.cut_off,
-        "requests_in_flight": engine.load.in_flight,
-        "requests_parked": len(engine.parking),
-        "request_bytes": engine.load.waiting_bytes,
-        "requests_forwarded": engine.counters.forwarded,
-        "requests_refused": engine.counters.refused,
-        **_loan_fields(engine),
-        "internal_errors": engine.counters.internal_errors,
-        "read_repairs": engine.counters.read_repairs,
+        "requests_in_flight": coordinator.load.in_flight,
+        "requests_parked": len(coordinator.parking),
+        "request_bytes": coordinator.load.waiting_bytes,
+        "requests_forwarded": coordinator.counters.forwarded,
+        "requests_refused": coordinator.counters.refused,
+        **_loan_fields(coordinator),
+        "internal_errors": coordinator.counters.internal_errors,
+        "read_repairs": coordinator.counters.read_repairs,
         "background_read_repairs": 0
-        if engine.router.read_repair is None
-        else engine.router.read_repair.compared,
-        "gaps_filled": engine.replica.gaps_filled,
-        "repair_comparisons": engine.repair.compared,
-        "repair_records": engine.repair.repaired,
-        "digests_drifted": engine.repair.drifted,
-        "warm_up_slots_left": sum([sync.slots_left for sync in engine.cluster.syncs]),
-        "warm_up_records": sum([sync.records for sync in engine.cluster.syncs]),
-        "clock_ahead_ms": engine.cluster.clocks.beyond_ms,
-        "clock_is_off": int(engine.cluster.clocks.is_off),
-        "tombstones": sum(engine.store.dead),
-        "tombstones_collected": engine.repair.horizon.collector.collected,
-        "tombstone_rounds": engine.repair.tombstones.rounds,
-        "tombstones_held_by": ",".join(engine.repair.tombstones.held_by),
+        if coordinator.router.read_repair is None
+        else coordinator.router.read_repair.compared,
+        "gaps_filled": coordinator.replica.gaps_filled,
+        "repair_comparisons": coordinator.repair.compared,
+        "repair_records": coordinator.repair.repaired,
+        "digests_drifted": coordinator.repair.drifted,
+        "warm_up_slots_left": sum([sync.slots_left for sync in coordinator.cluster.syncs]),
+        "warm_up_records": sum([sync.records for sync in coordinator.cluster.syncs]),
+        "clock_ahead_ms": coordinator.cluster.clocks.beyond_ms,
+        "clock_is_off": int(coordinator.cluster.clocks.is_off),
+        "tombstones": sum(coordinator.store.dead),
+        "tombstones_collected": coordinator.repair.horizon.collector.collected,
+        "tombstone_rounds": coordinator.repair.tombstones.rounds,
+        "tombstones_held_by": ",".join(coordinator.repair.tombstones.held_by),
         **hint_fields(server),
     }
     more = {name: value() if callable(value) else value for name, value in server.statistics.more.items()}
     return {**own, **more}
 
 
-def _loan_fields(engine: Engine) -> dict[str, object]:
-    counters = engine.counters
+def _loan_fields(coordinator: Coordinator) -> dict[str, object]:
+    counters = coordinator.counters
     return {
         "spanning_requests": counters.spanning,
         "spanning_usec": round(counters.spanning_s * 1e6),
         "spanning_trials": counters.trials,
         "keys_borrowed": counters.borrowed,
-        "keys_on_loan": len(engine.store.hidden.loans),
+        "keys_on_loan": len(coordinator.store.hidden.loans),
         "loan_waits": counters.loan_waits,
         "loan_wait_usec": round(counters.loan_wait_s * 1e6),
     }
@@ -121,17 +121,17 @@ def _kbps(per_s: Mapping[str, float], name: str) -> str:
 
 def hint_fields(server: Server) -> Fields:
     """Return the hints for peers that are down."""
-    engine = server.engine
-    hints = list(engine.roster.hint_queues().values())
+    coordinator = server.coordinator
+    hints = list(coordinator.roster.hint_queues().values())
     return {
         "hints": sum(map(len, hints)),
-        "hints_bytes": engine.roster.hints.used,
+        "hints_bytes": coordinator.roster.hints.used,
         "hints_oldest_s": max([queue.age_s for queue in hints], default=0),
         "hints_refused": sum([queue.refused for queue in hints]),
         "hints_expired": sum([queue.expired for queue in hints]),
         "hints_delivered": sum([queue.delivered for queue in hints]),
-        "hints_delivered_bytes": engine.cluster.delivery.sent_bytes,
-        "hints_yielded": engine.cluster.delivery.yielded,
+        "hints_delivered_bytes": coordinator.cluster.delivery.sent_bytes,
+        "hints_yielded": coordinator.cluster.delivery.yielded,
     }
 
 

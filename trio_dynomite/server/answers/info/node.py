@@ -29,8 +29,8 @@ Fields = dict[str, object]
 
 def server_fields(server: Server) -> Fields:
     """# Server."""
-    node = server.engine.node
-    uptime_s = max(0, server.engine.turn.now_ms - server.started_ms) // 1000
+    node = server.coordinator.node
+    uptime_s = max(0, server.coordinator.turn.now_ms - server.started_ms) // 1000
     return {
         "redis_version": REDIS_VERSION,
         "server_name": "trio-dynomite",
@@ -49,12 +49,12 @@ def server_fields(server: Server) -> Fields:
         "process_supervised": "no",
         "run_id": server.run_id,
         "tcp_port": node.client_port,
-        "server_time_usec": server.engine.turn.now_ms * 1000,
+        "server_time_usec": server.coordinator.turn.now_ms * 1000,
         "uptime_in_seconds": uptime_s,
         "uptime_in_days": uptime_s // 86400,
         "hz": 20,
         "configured_hz": 20,
-        "lru_clock": server.engine.turn.now_ms // 1000 & 0xFFFFFF,
+        "lru_clock": server.coordinator.turn.now_ms // 1000 & 0xFFFFFF,
         "executable": sys.executable,
         "config_file": "",
         "availability_zone": node.rack,
@@ -67,7 +67,7 @@ def client_fields(server: Server) -> Fields:
     pause = server.pause
     return {
         "connected_clients": len(clients),
-        "cluster_connections": len(server.engine.roster.acceptors),
+        "cluster_connections": len(server.coordinator.roster.acceptors),
         "maxclients": server.settings.limits.clients,
         "client_recent_max_input_buffer": max([client.backlog_bytes for client in clients], default=0),
         "client_recent_max_output_buffer": max([client.pipe.unsent for client in clients], default=0),
@@ -76,10 +76,10 @@ def client_fields(server: Server) -> Fields:
         "pubsub_clients": sum([bool(session.modes & SUBSCRIBED) for session in sessions]),
         "watching_clients": sum([bool(session.watched) for session in sessions]),
         "total_watched_keys": sum([len(session.watched) for session in sessions]),
-        "total_blocking_keys": len(server.engine.blocking.room.queues),
+        "total_blocking_keys": len(server.coordinator.blocking.room.queues),
         "paused_reason": "client_pause" if pause.is_on else "none",
         "paused_actions": ("all" if pause.is_for_all else "write") if pause.is_on else "none",
-        "paused_timeout_milliseconds": max(0, round((pause.until_s - server.engine.turn.mono_s) * 1000))
+        "paused_timeout_milliseconds": max(0, round((pause.until_s - server.coordinator.turn.mono_s) * 1000))
         if pause.is_on
         else 0,
     }
@@ -87,7 +87,7 @@ def client_fields(server: Server) -> Fields:
 
 def memory_fields(server: Server) -> Fields:
     """# Memory: the system's figures, and the sum of all keys, which `maxmemory` limits."""
-    used, peak, eviction = resident_bytes(), peak_bytes(), server.engine.eviction
+    used, peak, eviction = resident_bytes(), peak_bytes(), server.coordinator.eviction
     startup = server.statistics.startup_bytes
     total = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     unsent = sum([client.pipe.unsent for client in server.clients.values()])
@@ -181,9 +181,9 @@ def persistence_fields(server: Server) -> Fields:
         "aof_last_write_status": "ok",
         "module_fork_in_progress": 0,
         "storage_engine": server.settings.storage.engine,
-        "storage_failure": server.engine.store.health.refusal or "",
-        "storage_writes_refused": server.engine.disk.refused,
-        **server.engine.store.figures(),
+        "storage_failure": server.coordinator.store.health.refusal or "",
+        "storage_writes_refused": server.coordinator.disk.refused,
+        **server.coordinator.store.figures(),
     }
 
 
@@ -197,7 +197,7 @@ def _snapshot_fields(server: Server) -> Fields:
         "rdb_last_save_time": (saved_ms or server.started_ms) // 1000,
         "rdb_last_bgsave_status": "ok" if snapshots is None or snapshots.failure is None else "err",
         "rdb_last_bgsave_time_sec": -1 if snapshots is None else int(snapshots.took_s),
-        "rdb_current_bgsave_time_sec": int(server.engine.turn.mono_s - snapshots.began_s)
+        "rdb_current_bgsave_time_sec": int(server.coordinator.turn.mono_s - snapshots.began_s)
         if snapshots is not None and snapshots.is_running
         else (0 if is_busy else -1),
         "rdb_saves": 0 if snapshots is None else snapshots.saves,
@@ -207,10 +207,10 @@ def _snapshot_fields(server: Server) -> Fields:
 
 def replication_fields(server: Server) -> Fields:
     """# Replication: every node is a master. Redisson sends WAIT for as many replicas as it finds here."""
-    offset = replication_offset(server.engine.roster)
+    offset = replication_offset(server.coordinator.roster)
     replicas = {
         f"slave{at}": f"ip={node.host},port={node.client_port},state=online,offset={offset},lag=0"
-        for at, node in enumerate(counted_replicas(server.engine.table, server.engine.turn.mono_s))
+        for at, node in enumerate(counted_replicas(server.coordinator.table, server.coordinator.turn.mono_s))
     }
     return {
         "role": "master",
@@ -250,15 +250,19 @@ def cluster_fields(server: Server) -> Fields:
 
 def keyspace_fields(server: Server, share: Callable[[Route], bool] | None = None) -> Fields:
     """# Keyspace: this node's own copy, or a share of it. Expired keys count until they are swept."""
-    engine, store = server.engine, server.engine.store
+    coordinator, store = server.coordinator, server.coordinator.store
     slots = [(0, SLOTS - 1)]
     if share is not None:
-        ranges = engine.table.ring.ranges
-        slots = [(part.first, part.last) for part in ranges if share(engine.table.of_position(part.first))]
+        ranges = coordinator.table.ring.ranges
+        slots = [
+            (part.first, part.last) for part in ranges if share(coordinator.table.of_position(part.first))
+        ]
     numbered = server.census.tallies(slots)
     keys = sum([store.key_count(first, last) for first, last in slots])
     on_disk = store.capabilities.is_on_disk
-    expires, left_ms = (len(store.expiry_index), 0) if on_disk else store.expiring(slots, engine.turn.now_ms)
+    expires, left_ms = (
+        (len(store.expiry_index), 0) if on_disk else store.expiring(slots, coordinator.turn.now_ms)
+    )
     keys -= sum([tally[0] for tally in numbered.values()])
     expires = max(0, min(keys, expires - sum([tally[1] for tally in numbered.values()])))
     lines: Fields = {"db0": f"keys={keys},expires={expires},avg_ttl={left_ms}"} if keys > 0 else {}
@@ -270,8 +274,8 @@ def keyspace_fields(server: Server, share: Callable[[Route], bool] | None = None
 
 def _is_changing(server: Server, route: Route) -> bool:
     """Whether a route's replicas change, or a node copies it because a file says so, or is about to."""
-    cluster_map = server.engine.cluster.members.table.known_map.cluster_map
-    from_file = server.engine.moves.from_file
+    cluster_map = server.coordinator.cluster.members.table.known_map.cluster_map
+    from_file = server.coordinator.moves.from_file
     is_copied = cluster_map and cluster_map.follows_files and (route.learners or route.is_learned)
     is_asked_for = from_file.is_waiting and from_file.is_wanted
     return bool(route.formers or route.unsynced or is_copied or is_asked_for)
@@ -279,33 +283,35 @@ def _is_changing(server: Server, route: Route) -> bool:
 
 def dynomite_fields(server: Server) -> Fields:
     """# Dynomite: fields that Redis does not have."""
-    engine, identity = server.engine, server.engine.cluster.identity
+    coordinator, identity = server.coordinator, server.coordinator.cluster.identity
     fields: Fields = {
         "cluster_name": server.settings.cluster.name,
         "cluster_id": f"{identity.cluster:016x}" if identity.cluster else "",
         "data_id": f"{identity.data:016x}",
-        "loss_id": f"{engine.cluster.stored.last_loss:016x}" if engine.cluster.stored.last_loss else "",
-        "partitioner": engine.table.ring.partitioner.fingerprint,
-        "node": engine.node.name,
-        "datacenter": engine.node.datacenter,
-        "rack": engine.node.rack,
-        "state": engine.own.state.name,
+        "loss_id": f"{coordinator.cluster.stored.last_loss:016x}"
+        if coordinator.cluster.stored.last_loss
+        else "",
+        "partitioner": coordinator.table.ring.partitioner.fingerprint,
+        "node": coordinator.node.name,
+        "datacenter": coordinator.node.datacenter,
+        "rack": coordinator.node.rack,
+        "state": coordinator.own.state.name,
         "read_consistency": server.read_level.name,
         "write_consistency": server.write_level.name,
-        "members": len(engine.table.ring.nodes),
-        "epoch": engine.table.ring.generation,
-        "ring": f"{engine.table.ring.digest:016x}",
-        "is_warm": int(engine.own.has_all_data),
-        "ranges_changing": sum([_is_changing(server, route) for route in engine.table.routes]),
+        "members": len(coordinator.table.ring.nodes),
+        "epoch": coordinator.table.ring.generation,
+        "ring": f"{coordinator.table.ring.digest:016x}",
+        "is_warm": int(coordinator.own.has_all_data),
+        "ranges_changing": sum([_is_changing(server, route) for route in coordinator.table.routes]),
         "ranges_led": sum(
-            [engine.table.of_position(part.first).is_primary for part in engine.table.ring.ranges]
+            [coordinator.table.of_position(part.first).is_primary for part in coordinator.table.ring.ranges]
         ),
     }
-    for name, peer in sorted(engine.roster.peers.items()):
+    for name, peer in sorted(coordinator.roster.peers.items()):
         place = f"datacenter={peer.node.datacenter},rack={peer.node.rack}"
         health = f"liveness={peer.liveness.value},state={peer.state.name}"
-        agreed_s = engine.repair.agreed_s.get(name)
-        agreed = "never" if agreed_s is None else f"{engine.turn.mono_s - agreed_s:.1f}"
+        agreed_s = coordinator.repair.agreed_s.get(name)
+        agreed = "never" if agreed_s is None else f"{coordinator.turn.mono_s - agreed_s:.1f}"
         hints = peer.hints
         missed = f"hints={len(hints)},hints_bytes={hints.used},hints_oldest_s={hints.age_s}"
         missed += (

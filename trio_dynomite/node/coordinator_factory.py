@@ -1,4 +1,4 @@
-"""Make the engine of a node from the settings, with its peers and members, but without sockets."""
+"""Make the coordinator of a node from the settings, with its peers and members, but without sockets."""
 
 from collections.abc import Callable
 from functools import partial
@@ -19,7 +19,7 @@ from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.config import Gossip, Settings
 from trio_dynomite.config.kinds import PRIMARIES
 from trio_dynomite.coordinator.assembly import assemble_engine
-from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.limits.deadlines import Deadlines
 from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.replication.read_repair import ReadRepair
@@ -53,15 +53,15 @@ def fingerprint_of(settings: Settings, partitioner: Partitioner, able: Capabilit
     return fingerprint
 
 
-def build_engine(
+def build_coordinator(
     settings: Settings,
     name: str,
     now_ms: int,
     log: Callable[..., None],
     rng: Chance,
     make_store: Callable[[Partitioner], Store] = in_memory,
-) -> Engine:
-    """Make the engine of node `name`, with everything that belongs to it."""
+) -> Coordinator:
+    """Make the coordinator of node `name`, with everything that belongs to it."""
     replies.bulk_strings = compiled("buffers", "bulk_strings", replies.bulk_strings)
     members = settings.members
     node = next(member for member in members if member.name == name)
@@ -99,26 +99,30 @@ def build_engine(
     )
     known = {member.name: Member.of(member, 0) for member in members}
     known[name] = Member.of(node, now_ms)
-    engine = _make_engine(roster, known, settings)
-    engine.common.topics[LATECOMERS] = Topic(engine.cluster.horizon.latecomers, engine.cluster.horizon.hear)
-    engine.moves.learning.rate = settings.repair.move_rate
-    engine.moves.proposals.weights = {one.name: one.weight for one in settings.nodes}
+    coordinator = _make_coordinator(roster, known, settings)
+    coordinator.common.topics[LATECOMERS] = Topic(
+        coordinator.cluster.horizon.latecomers, coordinator.cluster.horizon.hear
+    )
+    coordinator.moves.learning.rate = settings.repair.move_rate
+    coordinator.moves.proposals.weights = {one.name: one.weight for one in settings.nodes}
     if settings.cluster.seeds is not None:
-        engine.cluster.members.discovery.open(settings.timeouts.warm_up)
+        coordinator.cluster.members.discovery.open(settings.timeouts.warm_up)
     if store.capabilities.is_scannable:  # otherwise replicas cannot be compared
-        engine.repair.interval_s, engine.repair.repairing.rate = (
+        coordinator.repair.interval_s, coordinator.repair.repairing.rate = (
             settings.repair.interval,
             settings.repair.rate,
         )
-        engine.repair.tombstones.grace_s = settings.repair.tombstone_grace
+        coordinator.repair.tombstones.grace_s = settings.repair.tombstone_grace
     if settings.repair.read_chance and not store.capabilities.is_remote:
-        engine.router.read_repair = ReadRepair(engine.quorums.comparing, rng, settings.repair.read_chance)
-    engine.eviction.configure(limit=settings.limits.max_memory, policy=settings.limits.max_memory_policy)
-    return engine
+        coordinator.router.read_repair = ReadRepair(
+            coordinator.quorums.comparing, rng, settings.repair.read_chance
+        )
+    coordinator.eviction.configure(limit=settings.limits.max_memory, policy=settings.limits.max_memory_policy)
+    return coordinator
 
 
-def _make_engine(roster: Roster, known: dict[str, Member], settings: Settings) -> Engine:
-    """Make the engine, with the backend for its store. Each backend is imported only if it is needed."""
+def _make_coordinator(roster: Roster, known: dict[str, Member], settings: Settings) -> Coordinator:
+    """Make the coordinator, with the backend for its store. Each backend is imported only if it is needed."""
     store, able = roster.store, roster.store.capabilities
     make = partial(
         assemble_engine,
@@ -130,21 +134,23 @@ def _make_engine(roster: Roster, known: dict[str, Member], settings: Settings) -
         from trio_dynomite.node.passthrough.store import PassthroughStore
 
         assert isinstance(store, PassthroughStore)
-        engine = make(Cluster(roster, known, NoRepair))
-        engine.router.use(PlainCache(engine.router, engine, store))
-        return engine
-    engine = make(Cluster(roster, known))
+        coordinator = make(Cluster(roster, known, NoRepair))
+        coordinator.router.use(PlainCache(coordinator.router, coordinator, store))
+        return coordinator
+    coordinator = make(Cluster(roster, known))
     if able.is_remote:
         from trio_dynomite.coordinator.remote.backend import ServerBackend
         from trio_dynomite.storage.remote.store import RemoteStore
 
         assert isinstance(store, RemoteStore)
-        engine.router.use(ServerBackend(engine.router, engine, store, settings.memcached.warm_up))
+        coordinator.router.use(
+            ServerBackend(coordinator.router, coordinator, store, settings.memcached.warm_up)
+        )
     elif not able.is_in_memory:
         from trio_dynomite.coordinator.disk_backend import DiskBackend
 
-        engine.router.use(DiskBackend(engine.router, engine))
-    return engine
+        coordinator.router.use(DiskBackend(coordinator.router, coordinator))
+    return coordinator
 
 
 def _roster_settings(

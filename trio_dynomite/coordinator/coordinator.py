@@ -1,4 +1,4 @@
-"""The engine of a node: it runs the turns of the coordinator's parts, which `assembly.py` makes.
+"""The coordinator of a node: it runs the turns of the coordinator's parts, which `assembly.py` makes.
 
 It has no sockets, tasks or clock. The hub (or the simulator) calls `begin` with the time, passes commands and
 frames to the parts, and calls `end` when a turn is over.
@@ -63,7 +63,7 @@ notified."""
 
 
 @define(eq=False, repr=False)
-class Engine:
+class Coordinator:
     """The parts of one node's coordinator, and the order of their work in a turn."""
 
     roster: Roster

@@ -130,7 +130,7 @@ class RecordGate(Protocol):
         """A link has ended when only so many replicas had acknowledged these writes at `DC_ONE`."""
 
 
-class Coordinator(Protocol):
+class Upcalls(Protocol):
     """Has a part for each of these jobs."""
 
     @property
