@@ -8,4 +8,4 @@ def serve_at_once(coordinator: Coordinator) -> None:
     """Let a node serve its empty ranges without asking its peers for them."""
     coordinator.failover.set_state(NodeState.NORMAL)
     coordinator.own.data = coordinator.own.data.lacking(())
-    coordinator.failover.routes_changed()
+    coordinator.failover.replica_sets_changed()

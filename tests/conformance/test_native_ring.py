@@ -25,7 +25,9 @@ NAMES = st.builds(name_of, st.sampled_from([0, 0, 3]), st.lists(PIECES, max_size
 )
 @settings(deadline=None, max_examples=10)
 @given(names=st.lists(NAMES, min_size=10, max_size=30))
-def test_keys_have_the_slot_and_route_of_their_position(name: str, tag: str, names: list[bytes]) -> None:
+def test_keys_have_the_slot_and_replica_set_of_their_position(
+    name: str, tag: str, names: list[bytes]
+) -> None:
     partitioner = make(name, tag)
     names = [*names, journal_of("dc1"), *[hidden_prefix("dc1") + key for key in names]]
     # Tokens at and just before the keys, which also cut slots in two.

@@ -1,12 +1,12 @@
 """An exhaustive model of loans: is every transaction whole, in one order with all reads and single writes?
 
-It has the rules of `coordinator/loans/`: two transactions append to lists on different routes, and a single
-command appends to the first. Every record is a register in which the later timestamp wins. A write is either
-acknowledged by a majority, or its primary is replaced: then each of its records may appear at any later time,
-or never. So the model needs no guard, and holds for any number of racks. The other faults: the borrower is
-replaced, and goes on calling; a call is delayed for any time. Keys are borrowed and returned any number of
-times. Majorities, leases and the order of timestamps are taken for granted; `test_term_model.py` checks
-that a borrower knows when it may have been replaced.
+It has the rules of `coordinator/loans/`: two transactions append to lists on different replica sets, and a
+single command appends to the first. Every record is a register in which the later timestamp wins. A write is
+either acknowledged by a majority, or its primary is replaced: then each of its records may appear at any
+later time, or never. So the model needs no guard, and holds for any number of racks. The other faults: the
+borrower is replaced, and goes on calling; a call is delayed for any time. Keys are borrowed and returned any
+number of times. Majorities, leases and the order of timestamps are taken for granted; `test_term_model.py`
+checks that a borrower knows when it may have been replaced.
 
 `MODEL_SIZE=3` searches two lists with faults; the default is two lists without, and one with two.
 """

@@ -127,7 +127,7 @@ class Node(NamedTuple):
 
     @property
     def has_left(self) -> bool:
-        """As `Route.has_left`."""
+        """As `ReplicaSet.has_left`."""
         return self.has_read_formers or not self.formers
 
     def is_new(self, name: str) -> bool:
@@ -167,7 +167,7 @@ class State(NamedTuple):
         return [node] if node.name == self.away else self.up()
 
     def looked_back(self) -> "State":
-        """As `Route._look_back`, as early as possible."""
+        """As `ReplicaSet._look_back`, as early as possible."""
         state = self
         for node in [one for one in self.nodes if one.formers]:
             synced = [one.name for one in self.nodes if one.ring_digest == node.ring and one.data.is_complete]

@@ -14,7 +14,7 @@ from attrs import define
 
 from trio_dynomite.coordinator.routing.term import Term
 
-ROUTE = 0
+REPLICA_SET = 0
 
 
 class Replica(NamedTuple):
@@ -34,7 +34,7 @@ class Replica(NamedTuple):
 @define(eq=False)
 class Peer:
     replica: Replica
-    agreed = (ROUTE,)
+    agreed = (REPLICA_SET,)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.replica, name)
@@ -53,7 +53,7 @@ class State(NamedTuple):
     """The fields of the term."""
     view: int = 1
     is_new_term: bool = False
-    """Whether the route has stopped being ready since the term noted its number."""
+    """Whether the replica set has stopped being ready since the term noted its number."""
     has_changed: bool = False
     was_replaced: bool = False
 
@@ -63,15 +63,15 @@ class Search:
         self.racks, self.majority = racks, racks // 2 + 1
         self.peers = [Peer(Replica()) for _ in range(racks - 1)]
         self.own: Any = SimpleNamespace(view_number=1)
-        self.route: Any = SimpleNamespace(
-            number=ROUTE,
+        self.replica_set: Any = SimpleNamespace(
+            number=REPLICA_SET,
             succession=SimpleNamespace(term=0),
             copies=self.peers,
             others_needed=self.majority - 1,
             is_primary=True,
         )
-        self.route.is_retired = self.route.is_changing = False
-        self.term = Term(self.route, self.own)
+        self.replica_set.is_retired = self.replica_set.is_changing = False
+        self.term = Term(self.replica_set, self.own)
         self.outlasted = 0
 
     def run(self) -> None:
@@ -117,16 +117,16 @@ class Search:
 
     def looked(self, state: State) -> Iterator[State]:
         """Ask the term. If it has ended, so has the search."""
-        term, route = self.term, self.route
+        term, replica_set = self.term, self.replica_set
         for peer, replica in zip(self.peers, state.replicas, strict=True):
             peer.replica = replica
-        self.own.view_number, route.is_ready = state.view, self.is_ready(state)
-        term._number, route.succession.term = 0, int(state.is_new_term)
+        self.own.view_number, replica_set.is_ready = state.view, self.is_ready(state)
+        term._number, replica_set.succession.term = 0, int(state.is_new_term)
         term._view, term._agreements, term._has_lapsed = state.noted
         if term.goes_on():
-            assert not (route.is_ready and state.was_replaced), state
-            self.outlasted += route.is_ready and state.is_new_term
-            yield state._replace(noted=self.noted(), is_new_term=route.succession.term != term._number)
+            assert not (replica_set.is_ready and state.was_replaced), state
+            self.outlasted += replica_set.is_ready and state.is_new_term
+            yield state._replace(noted=self.noted(), is_new_term=replica_set.succession.term != term._number)
 
 
 @pytest.mark.parametrize("racks", [3, 4])

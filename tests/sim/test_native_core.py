@@ -43,7 +43,7 @@ def in_python(cluster: SimCluster) -> int:
 @pytest.mark.parametrize("others_have_core", [True, False])
 @pytest.mark.parametrize("level", [ONE, QUORUM])
 @pytest.mark.parametrize("others", ["b1 c1", "a2 b1 b2"])
-def test_pipeline_runs_in_order_on_every_route(others: str, level: str, others_have_core: bool) -> None:
+def test_pipeline_runs_in_order_on_every_replica_set(others: str, level: str, others_have_core: bool) -> None:
     cluster = SimCluster("a1")
     cluster.add(others, has_core=others_have_core)
     cluster.edit(f"a1 {others}")

@@ -19,13 +19,15 @@ TRANSFER = ["EVAL", "redis.call('DECR', KEYS[1]) return redis.call('INCR', ARGV[
 SORT = ["{a}list", "GET", "{a}w*"]
 SORT_IN_SCRIPT = "return redis.call('SORT_RO', KEYS[1], 'GET', '{a}w*')"
 FOLLOW = "return redis.call('GET', redis.call('GET', ARGV[1]))"
-ONE_ROUTE = {"cluster.primaries": "one rack"}
+ONE_REPLICA_SET = {"cluster.primaries": "one rack"}
 
 
-@pytest.mark.parametrize("has_one_route", [False, True])
-def test_sort_reads_no_old_value_of_a_key_locked_by_a_transaction(has_one_route: bool) -> None:
+@pytest.mark.parametrize("has_one_replica_set", [False, True])
+def test_sort_reads_no_old_value_of_a_key_locked_by_a_transaction(has_one_replica_set: bool) -> None:
     cluster = (
-        SimCluster.started("a1 b1 c1 d1 e1", settings=ONE_ROUTE) if has_one_route else SimCluster.started(SIX)
+        SimCluster.started("a1 b1 c1 d1 e1", settings=ONE_REPLICA_SET)
+        if has_one_replica_set
+        else SimCluster.started(SIX)
     )
     writer, value = cluster.connect(cluster.replicas("a1", "cocoa")[0]), 0
     writer.ask("RPUSH {a}list 1")
@@ -46,9 +48,9 @@ def test_sort_reads_no_old_value_of_a_key_locked_by_a_transaction(has_one_route:
                 assert found in ([str(value)], [[str(value)]]), (name, level, read)
 
 
-@pytest.mark.parametrize("has_one_route", [False, True])
-def test_quorum_read_at_a_lagging_replica_compares_every_key(has_one_route: bool) -> None:
-    cluster = SimCluster.started(settings=ONE_ROUTE if has_one_route else {})
+@pytest.mark.parametrize("has_one_replica_set", [False, True])
+def test_quorum_read_at_a_lagging_replica_compares_every_key(has_one_replica_set: bool) -> None:
+    cluster = SimCluster.started(settings=ONE_REPLICA_SET if has_one_replica_set else {})
     primary, _, lagging = cluster.replicas("a1", "{a}")
     writer, reader = cluster.connect(primary), cluster.connect(lagging)
     writer.ask("RPUSH {a}list 1", "SET {a}w1 old", "SET {a}next {a}w1")

@@ -1,7 +1,7 @@
 """The replicas of each part of the ring, and whether it can be read and written.
 
-For its own datacenter, a node uses its routes. For another one, it uses the report of a node there, or, until
-one arrives, its own view of which nodes are up.
+For its own datacenter, a node uses its replica sets. For another one, it uses the report of a node there, or,
+until one arrives, its own view of which nodes are up.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from trio_dynomite.server.report.report import NO_PRIMARY, Report, Standing, sta
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.coordinator import Coordinator
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.topology.ring import Range
 
 
@@ -38,7 +38,7 @@ class Availability:
     datacenter: str
     levels: Levels
     standings: Mapping[int, Standing]
-    """By number of the route."""
+    """By number of the replica set."""
     full: frozenset[str] = frozenset()
     """The nodes that would refuse writes as primaries."""
     passed_over: frozenset[str] = frozenset()
@@ -51,9 +51,9 @@ class Availability:
         """Copies here that `level` needs."""
         return needed(level, racks, self.datacenter).get(self.datacenter, 0)
 
-    def state_of(self, part: Range, route: Route) -> dict[str, Any]:
+    def state_of(self, part: Range, replica_set: ReplicaSet) -> dict[str, Any]:
         """The fields of a range, except its position."""
-        replicas, now = part.placement.in_datacenter(self.datacenter), self.standings[route.number]
+        replicas, now = part.placement.in_datacenter(self.datacenter), self.standings[replica_set.number]
         state = self._states.get((replicas, now))
         if state is None:
             state = self._states[replicas, now] = {
@@ -73,13 +73,13 @@ class Availability:
 
     def at(self, position: int) -> dict[str, Any]:
         """The datacenter with the one range that has a position."""
-        ring, route = self.coordinator.table.ring, self.coordinator.table.of_position(position)
+        ring, replica_set = self.coordinator.table.ring, self.coordinator.table.of_position(position)
         part = ring.range_at(position)
         return {
             "name": self.datacenter,
-            "read_replicas_needed": self.needed(self.levels.read, route.racks),
-            "write_replicas_needed": self.needed(self.levels.write, route.racks),
-            "ranges": [{"first": part.first, "last": part.last, **self.state_of(part, route)}],
+            "read_replicas_needed": self.needed(self.levels.read, replica_set.racks),
+            "write_replicas_needed": self.needed(self.levels.write, replica_set.racks),
+            "ranges": [{"first": part.first, "last": part.last, **self.state_of(part, replica_set)}],
         }
 
     def ranges(self) -> list[dict[str, Any]]:
@@ -97,8 +97,8 @@ class Availability:
 
     def all(self) -> dict[str, Any]:
         """The datacenter's entry in the document."""
-        ring, routes = self.coordinator.table.ring, self.coordinator.table.routes
-        racks = [dict(each) for each in {tuple(route.racks.items()) for route in routes}]
+        ring, replica_sets = self.coordinator.table.ring, self.coordinator.table.replica_sets
+        racks = [dict(each) for each in {tuple(replica_set.racks.items()) for replica_set in replica_sets}]
         read_needed, write_needed = (
             max([self.needed(level, each) for each in racks], default=0)
             for level in (self.levels.read, self.levels.write)
@@ -139,26 +139,33 @@ def availability_of(
         Level(max([report.write_level for report in local], default=default.write)),
     )
     kin = [report for report in local if report.ring_digest == table.ring.digest]
-    others = next((report.standings for report in kin if len(report.standings) == len(table.routes)), None)
+    others = next(
+        (report.standings for report in kin if len(report.standings) == len(table.replica_sets)), None
+    )
     if datacenter == own:
-        found: Sequence[Standing] = [_for_own_clients(coordinator, route, reports) for route in table.routes]
+        found: Sequence[Standing] = [
+            _for_own_clients(coordinator, replica_set, reports) for replica_set in table.replica_sets
+        ]
     else:
         found = others or list(_seen_from_here(coordinator, datacenter))
     unready = {number for report in kin for number in report.unready}
-    # The routes of another ring have other numbers, so all routes of such a primary count.
+    # The replica sets of another ring have other numbers, so all replica sets of such a primary count.
     unable = {
         name for name, report in reports.items() if report.unready and report.ring_digest != table.ring.digest
     }
-    for route, now in zip(table.routes, found, strict=True):
-        if now.primary != NO_PRIMARY and route.placement.in_datacenter(datacenter)[now.primary] in unable:
-            unready.add(route.number)
+    for replica_set, now in zip(table.replica_sets, found, strict=True):
+        if (
+            now.primary != NO_PRIMARY
+            and replica_set.placement.in_datacenter(datacenter)[now.primary] in unable
+        ):
+            unready.add(replica_set.number)
     return Availability(
         coordinator,
         datacenter,
         levels,
         {
-            route.number: _stopped(now) if route.number in unready else now
-            for route, now in zip(table.routes, found, strict=True)
+            replica_set.number: _stopped(now) if replica_set.number in unready else now
+            for replica_set, now in zip(table.replica_sets, found, strict=True)
         },
         frozenset([name for name, report in reports.items() if report.has_full_storage]),
         frozenset(_passed_over(coordinator)),
@@ -179,40 +186,47 @@ def _is_in(coordinator: Coordinator, name: str, datacenter: str) -> bool:
 
 
 def _stopped(now: Standing) -> Standing:
-    """Mark a route as not writable, because its primary is not ready."""
+    """Mark a replica set as not writable, because its primary is not ready."""
     return Standing(now.primary, now.serving, now.readable, 0)
 
 
-def _for_own_clients(coordinator: Coordinator, route: Route, reports: Mapping[str, Report]) -> Standing:
+def _for_own_clients(
+    coordinator: Coordinator, replica_set: ReplicaSet, reports: Mapping[str, Report]
+) -> Standing:
     """Without a copy, reads depend on the replica that gets them. Only that knows of its former replicas."""
-    now = standing(route, coordinator.own)
-    reader = None if route.is_replica else route.nearest_reader(coordinator.node.rack)
+    now = standing(replica_set, coordinator.own)
+    reader = None if replica_set.is_replica else replica_set.nearest_reader(coordinator.node.rack)
     report = None if reader is None else reports.get(reader.name)
     if report is None or report.ring_digest != coordinator.table.ring.digest:
         return now
-    if route.number in report.without_keys:  # it would have copied them from another replica
+    if replica_set.number in report.without_keys:  # it would have copied them from another replica
         return Standing(now.primary, 0, 0, 0)
-    if route.number not in report.without_formers:
+    if replica_set.number not in report.without_formers:
         return now
     return Standing(now.primary, now.serving, now.readable & 1 << Level.DC_ONE, now.writable)
 
 
 def _seen_from_here(coordinator: Coordinator, datacenter: str) -> Iterator[Standing]:
-    """Estimate each route's primary and reachable levels there, from this node's connections."""
+    """Estimate each replica set's primary and reachable levels there, from this node's connections."""
     known: dict[Any, int] = {}
 
-    def reachable(route: Route, there: Mapping[str, int]) -> int:
-        key = (*route.racks.items(), *there.items())
+    def reachable(replica_set: ReplicaSet, there: Mapping[str, int]) -> int:
+        key = (*replica_set.racks.items(), *there.items())
         if key not in known:
-            short = [shortfall(level, route.racks, datacenter, there) for level in Level]
+            short = [shortfall(level, replica_set.racks, datacenter, there) for level in Level]
             known[key] = sum([1 << level for level in Level if short[level] is None])
         return known[key]
 
-    for route in coordinator.table.routes:
-        peers, own = route.remote.get(datacenter, []), {coordinator.node.datacenter: len(route.order)}
+    for replica_set in coordinator.table.replica_sets:
+        peers = replica_set.remote.get(datacenter, [])
+        own = {coordinator.node.datacenter: len(replica_set.order)}
         primary = next((at for at, peer in enumerate(peers) if peer.may_be_primary), NO_PRIMARY)
-        alive = own | {name: sum([peer.is_up for peer in others]) for name, others in route.remote.items()}
-        serving = own | {name: sum(map(route.may_know, others)) for name, others in route.remote.items()}
+        alive = own | {
+            name: sum([peer.is_up for peer in others]) for name, others in replica_set.remote.items()
+        }
+        serving = own | {
+            name: sum(map(replica_set.may_know, others)) for name, others in replica_set.remote.items()
+        }
         has_primary = primary != NO_PRIMARY and peers[primary].is_up
-        writable = reachable(route, alive) if has_primary else 0
-        yield Standing(primary, serving.get(datacenter, 0), reachable(route, serving), writable)
+        writable = reachable(replica_set, alive) if has_primary else 0
+        yield Standing(primary, serving.get(datacenter, 0), reachable(replica_set, serving), writable)

@@ -149,7 +149,7 @@ def left_behind(coordinator: Coordinator, before_s: float = inf) -> list[str]:
 
 
 def _cut_off(coordinator: Coordinator) -> Iterator[Peer]:
-    """Yield the replicas of the routes on which all that may be running are unreachable and lack writes.
+    """Yield the nodes of the replica sets on which all that may be running are unreachable and lack writes.
 
     Functions are on all nodes, so for them, all peers are the replicas."""
     if coordinator.cluster.identity.is_durable:
@@ -159,10 +159,10 @@ def _cut_off(coordinator: Coordinator) -> Iterator[Peer]:
     )
     if all([peer.lacks_libraries for peer in running]):
         yield from running
-    for route in coordinator.table.routes:
-        peers = [peer for peer in route.everywhere() if peer in running]
+    for replica_set in coordinator.table.replica_sets:
+        peers = [peer for peer in replica_set.everywhere() if peer in running]
         behind = [peer for peer in peers if not peer.is_open and (peer.hints or peer.hints.is_incomplete)]
-        if route.is_replica and behind == peers:
+        if replica_set.is_replica and behind == peers:
             yield from peers
 
 
@@ -171,15 +171,15 @@ def _has_ended(peer: Peer) -> bool:
 
 
 def _successors(coordinator: Coordinator, lacks: Callable[[Peer], bool]) -> list[Peer]:
-    """Return the peers that lack something, of the routes on which no connected replica has everything."""
+    """Return the peers that lack something, of replica sets in which no connected node has everything."""
     roster, here = coordinator.roster, coordinator.node.datacenter
     if coordinator.cluster.identity.is_durable:
         return []
     behind = [peer for peer in roster.peers.values() if peer.is_open and lacks(peer)]
     found: set[Peer] = set()
-    for route in coordinator.table.routes if behind else ():
-        if coordinator.node.name in route.holders:  # a new owner copies from the former ones
-            peers = [peer for peer in route.everywhere() if peer.is_open]
+    for replica_set in coordinator.table.replica_sets if behind else ():
+        if coordinator.node.name in replica_set.holders:  # a new owner copies from the former ones
+            peers = [peer for peer in replica_set.everywhere() if peer.is_open]
             # Another datacenter gets its writes through one of its nodes.
             far = {
                 peer.node.datacenter for peer in peers if _awaits_writes(coordinator, peer) and peer in behind
@@ -219,9 +219,11 @@ def _takes_over(coordinator: Coordinator, peer: Peer) -> bool:
     if not (coordinator.roster.has_served and peer.is_serving) or (peer.has_same_ring and peer.has_all_data):
         return False
     given = [
-        one for one in coordinator.table.routes if not one.is_replica and coordinator.node.name in one.holders
+        one
+        for one in coordinator.table.replica_sets
+        if not one.is_replica and coordinator.node.name in one.holders
     ]
-    return any([peer.name in route.unsynced for route in given])
+    return any([peer.name in replica_set.unsynced for replica_set in given])
 
 
 def _lost_hints(coordinator: Coordinator, peer: Peer) -> bool:

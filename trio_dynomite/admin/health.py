@@ -47,7 +47,7 @@ def why_not_ready(coordinator: Coordinator) -> str:
     if state is NodeState.NORMAL and coordinator.moves.awaits_rack:
         return "its rack has no copy of the keys yet"
     if state is NodeState.NORMAL:
-        return "" if coordinator.table.routes[0].order else "its datacenter has no copy of the keys yet"
+        return "" if coordinator.table.replica_sets[0].order else "its datacenter has no copy of the keys yet"
     if state is NodeState.INIT:
         return "starting: the node is opening its storage"
     if state is NodeState.JOINING and coordinator.cluster.recognition.is_refused:

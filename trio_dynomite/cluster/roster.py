@@ -118,7 +118,7 @@ class Roster:
             self.log("peer.state", peer=peer.name, state=state.name)
 
     def disagree(self, peer: Peer, unchanged: Iterable[int] = ()) -> None:
-        """Sync again with a peer whose view of the primaries has changed, except for these routes."""
+        """Sync again with a peer whose view of the primaries has changed, except for these replica sets."""
         peer.unsync(unchanged)
         self.coordinator.failover.synced()
 
@@ -127,7 +127,7 @@ class Roster:
         own = self.own
         if (handicap, is_copying) != (own.handicap, own.is_copying):
             own.handicap, own.is_copying = handicap, is_copying
-            self.coordinator.failover.routes_changed()
+            self.coordinator.failover.replica_sets_changed()
             self.report_state()
 
     def report_state(self) -> None:

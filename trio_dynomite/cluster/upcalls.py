@@ -33,8 +33,8 @@ class Ring(Protocol):
 class Primaries(Protocol):
     """Chooses the primaries, and decides when they are ready (`coordinator/failover.py`)."""
 
-    def routes_changed(self, peer: Peer | None = None) -> None:
-        """Update all routes; or those of a peer that connected, disconnected or changed its state."""
+    def replica_sets_changed(self, peer: Peer | None = None) -> None:
+        """Update all replica sets; or those of a peer that connected, disconnected or changed its state."""
 
     def set_state(self, state: NodeState) -> None:
         """Change this node's state."""
@@ -46,7 +46,7 @@ class Primaries(Protocol):
         """Return where this node serves as a replica of `peer`, and since when."""
 
     def synced(self) -> None:
-        """Check which routes are ready, after this node has learned all that a peer knows."""
+        """Check which replica sets are ready, after this node has learned all that a peer knows."""
 
 
 class LinkListener(Protocol):

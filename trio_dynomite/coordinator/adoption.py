@@ -1,11 +1,12 @@
-"""Adopt a ring: replace a node's peers and routes when the cluster map has changed.
+"""Adopt a ring: replace a node's peers and replica sets when the cluster map has changed.
 
 The invariants:
 
 1. It takes one turn, so no request sees two rings.
 2. Effects go to the replicas of the ring in which they were written.
-3. A route whose keys and replicas stay is kept. Any other is retired, and its requests are routed again.
-4. A new route remembers its former replicas, which its quorums need, too (`routing/joint_quorum.py`).
+3. A replica set whose keys and replicas stay is kept. Any other is retired, and its requests are routed
+   again.
+4. A new replica set remembers its former replicas, which its quorums need, too (`routing/joint_quorum.py`).
 5. Another ring ends all agreements, so each primary takes the steps of `failover.py` again.
 
 `moves/` decides when the ring changes.
@@ -23,7 +24,7 @@ from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.coordinator.failover import Failover
 from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
 from trio_dynomite.coordinator.replication.sending import Sender
-from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
+from trio_dynomite.coordinator.routing.table import RoutingTable, make_replica_sets
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.topology.cluster_map import FORMER
 from trio_dynomite.topology.ring import Ring
@@ -39,7 +40,7 @@ class Adoption:
 
     roster: Roster
     cluster: Cluster
-    table: RouteTable
+    table: RoutingTable
     sender: Sender
     failover: Failover
     unsettled: WriteGate
@@ -64,7 +65,9 @@ class Adoption:
                 roster.peers[node.name].node = node
         roster.neighbours.members_changed()
         ring = self._ring(nodes, self.table.ring.generation + 1)
-        self._set_table(make_routes(ring, roster.node, roster.peers, roster.keyspace, self._before(ring)))
+        self._set_table(
+            make_replica_sets(ring, roster.node, roster.peers, roster.keyspace, self._before(ring))
+        )
         changes = {"joined": [peer.name for peer in joined], "left": [peer.name for peer in left]}
         roster.log(
             "ring.adopted", epoch=ring.generation, members=len(nodes), ring=f"{ring.digest:x}", **changes
@@ -77,8 +80,8 @@ class Adoption:
     def _ring(self, nodes: list[Node], generation: int) -> Ring:
         return Ring.of(nodes, self.table.ring.partitioner, generation, spread=self.roster.settings.spreads)
 
-    def _before(self, ring: Ring) -> RouteTable | None:
-        """Return the route table of the former ring."""
+    def _before(self, ring: Ring) -> RoutingTable | None:
+        """Return the routing table of the former ring."""
         roster = self.roster
         if roster.has_served:
             return self.table
@@ -101,10 +104,10 @@ class Adoption:
                 serving.append(ring.nodes[roster.node.name])  # it is upgraded, and no new replica
         if not any(node.tokens for node in serving):
             return None
-        return make_routes(self._ring(serving, 0), roster.node, roster.peers, roster.keyspace)
+        return make_replica_sets(self._ring(serving, 0), roster.node, roster.peers, roster.keyspace)
 
-    def _set_table(self, table: RouteTable) -> None:
-        """Use this route table from now on.
+    def _set_table(self, table: RoutingTable) -> None:
+        """Use this routing table from now on.
 
         Effects that were written before go to the former replicas. If the ring is another one, all agreements
         between replicas are void, and whatever waits is routed again."""
@@ -112,23 +115,23 @@ class Adoption:
         self.sender.send_all()
         held = roster.replica.own_slots()
         is_same = table.ring.digest == self.table.ring.digest
-        kept = set(table.routes)
-        ending = [route for route in self.table.routes if route not in kept]
-        primaries = [route.primary for route in ending if route.primary is not None and route.is_shared]
-        for route in ending:
-            route.retire()
+        kept = set(table.replica_sets)
+        ending = [replica_set for replica_set in self.table.replica_sets if replica_set not in kept]
+        primaries = [one.primary for one in ending if one.primary is not None and one.is_shared]
+        for replica_set in ending:
+            replica_set.retire()
         self.table.become(table)
         roster.own.ring = table.ring
         roster.replica.forget_shared()
         if not is_same:
-            has_new_replicas = any([route.is_replica and route.formers for route in table.routes])
+            has_new_replicas = any([one.is_replica and one.formers for one in table.replica_sets])
             self.cluster.initial_sync.ring_changed(held, has_new_replicas=has_new_replicas)
             self.read_your_writes.forget()
             self.cluster.repair.ring_changed()
             roster.own.primaries = []
             roster.report_ring()
             self.cluster.syncs.let_finish(primaries)
-        self.failover.routes_changed()
+        self.failover.replica_sets_changed()
         self.unsettled.ring_changed()
         self.on_adopted(held)
 

@@ -49,8 +49,8 @@ from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.replication.verdicts import Verdicts
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
-from trio_dynomite.coordinator.routing.routes import Route
-from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
+from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+from trio_dynomite.coordinator.routing.table import RoutingTable, make_replica_sets
 from trio_dynomite.protocol.calls import CheckToken
 from trio_dynomite.protocol.frames import LOANS_IN_USE, Ability
 
@@ -58,13 +58,13 @@ from trio_dynomite.protocol.frames import LOANS_IN_USE, Ability
 def assemble_engine(cluster: Cluster, deadlines: Deadlines, load: Load) -> Coordinator:
     """Make a coordinator whose records are in memory. `Dispatcher.use` gives it another backend."""
     roster = cluster.roster
-    table = make_routes(roster.own.ring, roster.node, roster.peers, roster.keyspace)
+    table = make_replica_sets(roster.own.ring, roster.node, roster.peers, roster.keyspace)
     coordinator = roster.coordinator = Coordinator(roster, cluster, table, deadlines, load, cluster.repair)
     coordinator.common = Common(roster.broadcasts, roster.keyspace.clock)
     able = roster.store.capabilities
     unsettled = _make_unsettled(cluster, table, coordinator.common) if able.has_stamps else None
     coordinator.unsettled = unsettled or WriteGate(roster)
-    _add_writing(coordinator, unsettled.doubts.terms.overrule if unsettled else lambda route: None)
+    _add_writing(coordinator, unsettled.doubts.terms.overrule if unsettled else lambda replica_set: None)
     _add_requests(coordinator)
     _add_all_keys(coordinator)
     _add_changes(coordinator)
@@ -74,7 +74,7 @@ def assemble_engine(cluster: Cluster, deadlines: Deadlines, load: Load) -> Coord
     return coordinator
 
 
-def _make_unsettled(cluster: Cluster, table: RouteTable, common: Common) -> Unsettled:
+def _make_unsettled(cluster: Cluster, table: RoutingTable, common: Common) -> Unsettled:
     """Make what keeps a quorum write whole if its primary fails."""
     roster = cluster.roster
     terms = Terms(roster, cluster.syncs)
@@ -85,7 +85,7 @@ def _make_unsettled(cluster: Cluster, table: RouteTable, common: Common) -> Unse
     return unsettled
 
 
-def _add_writing(coordinator: Coordinator, overrule: Callable[[Route], None]) -> None:
+def _add_writing(coordinator: Coordinator, overrule: Callable[[ReplicaSet], None]) -> None:
     """Add what runs commands, sends their effects, and makes room for them."""
     roster, table = coordinator.roster, coordinator.table
     turn, keyspace = coordinator.turn, coordinator.keyspace

@@ -42,7 +42,7 @@ from trio_dynomite.coordinator.replication.receiving import Receiver
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
-from trio_dynomite.coordinator.routing.table import RouteTable
+from trio_dynomite.coordinator.routing.table import RoutingTable
 from trio_dynomite.model import Node
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
@@ -68,7 +68,7 @@ class Coordinator:
 
     roster: Roster
     cluster: Cluster
-    table: RouteTable
+    table: RoutingTable
     deadlines: Deadlines
     load: Load
     """Counts the requests that wait."""

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.requests.request import Caller
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.storage.rocksdb.fetching import Fetcher
 
@@ -112,7 +112,7 @@ class DiskBackend(Backend):
         return self.may_hold_for_more(row, args)
 
     def may_hold_for_more(self, row: Row, args: list[bytes]) -> bool:
-        """As in `Backend`. If SORT needs several routes, `multi_key/gather.py` fetches its keys."""
+        """As in `Backend`. If SORT needs several replica sets, `multi_key/gather.py` fetches its keys."""
         if row.has_one_key or not self._fetcher.careful:
             return False
         if row.more_keys is None:
@@ -122,51 +122,55 @@ class DiskBackend(Backend):
             coordinator.router, row, args
         )
 
-    def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        """Route a command to `route`, and hold it if it lacks something there."""
+    def submit_to(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Route a command to `replica_set`, and hold it if it lacks something there."""
         if row.has_one_key:
-            return self.router.dispatch_to(route, row, args, caller)
-        if not (self.may_hold_for_more(row, args) and self._can_wait(route, row, caller)):
-            return self._submit_now(route, row, args, caller)
+            return self.router.dispatch_to(replica_set, row, args, caller)
+        if not (self.may_hold_for_more(row, args) and self._can_wait(replica_set, row, caller)):
+            return self._submit_now(replica_set, row, args, caller)
         passed = caller.steps if isinstance(caller, Forward) and caller.args is args else 0
         self._fetcher.careful -= not passed
         coordinator = self.coordinator
         until_s = coordinator.read_mono_s() + _RUN_MAX_S if row.more_keys is None else inf
         run = _Run(coordinator.keyspace, self._go_on, passed, lambda: coordinator.read_mono_s() > until_s)
         if row.more_keys is None:
-            reply = self._try_script(run, route, row, args, caller)
+            reply = self._try_script(run, replica_set, row, args, caller)
             if not run.is_stopped:
                 return reply
         elif run.has_lookups(row, args):
-            return self._submit_now(route, row, args, caller)
-        self._held[run] = request = coordinator.forwarder.hold(route, row, args, caller, goes_first=True)
+            return self._submit_now(replica_set, row, args, caller)
+        self._held[run] = request = coordinator.forwarder.hold(
+            replica_set, row, args, caller, goes_first=True
+        )
         request.steps = run.steps
         return None
 
-    def _submit_now(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def _submit_now(
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
+    ) -> bytes | None:
         before, self._is_sorting = self._is_sorting, row.more_keys is not None
         try:
-            return self.router.dispatch_to(route, row, args, caller)
+            return self.router.dispatch_to(replica_set, row, args, caller)
         finally:
             self._is_sorting = before
 
     def _try_script(
-        self, run: _Run, route: Route, row: Row, args: list[bytes], caller: Caller
+        self, run: _Run, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
     ) -> bytes | None:
         self.coordinator.keyspace.scripts.must_stop = run.must_stop
         try:
-            return self.router.dispatch_to(route, row, args, caller)
+            return self.router.dispatch_to(replica_set, row, args, caller)
         finally:
             self.coordinator.keyspace.scripts.must_stop = None
 
-    def _can_wait(self, route: Route, row: Row, caller: Caller) -> bool:
+    def _can_wait(self, replica_set: ReplicaSet, row: Row, caller: Caller) -> bool:
         """Whether a request would run here now, and could wait without losing its place or its time."""
         lanes = caller.lanes
         if row.write:
-            is_next = route.is_ready and lanes is not None
+            is_next = replica_set.is_ready and lanes is not None
         else:  # a quorum read cannot be stopped once it has begun
-            is_next = route.serves and (row.more_keys is not None or not caller.read_level)
-        is_next = is_next and not (lanes and lanes.hold_command(route, row))
+            is_next = replica_set.serves and (row.more_keys is not None or not caller.read_level)
+        is_next = is_next and not (lanes and lanes.hold_command(replica_set, row))
         has_deadline = lanes is not None and row.write and lanes.until_ms != inf
         is_late = isinstance(caller, Request) and self._is_late(caller)
         return is_next and not (has_deadline or is_late or self.coordinator.load.is_high)

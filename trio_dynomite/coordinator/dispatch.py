@@ -36,8 +36,8 @@ from trio_dynomite.coordinator.requests.backend import Backend
 from trio_dynomite.coordinator.requests.internal_commands import SPAN, script_of
 from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.coordinator.routing.levels import VERIFIED
-from trio_dynomite.coordinator.routing.routes import Route
-from trio_dynomite.coordinator.routing.table import RouteTable
+from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+from trio_dynomite.coordinator.routing.table import RoutingTable
 from trio_dynomite.protocol import replies
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
@@ -53,7 +53,7 @@ if TYPE_CHECKING:
 class Dispatcher:
     """The `Router` of one node. The parts that submit requests to it are set after it is made."""
 
-    table: RouteTable
+    table: RoutingTable
     keyspace: StoreKeyspace
     turn: Turn
     deadlines: Deadlines
@@ -78,7 +78,7 @@ class Dispatcher:
     """Empty unless keys are on loan."""
     backend: Backend = field(init=False)
     submit: Callable[[Row, list[bytes], Caller], bytes | None] = field(init=False)
-    submit_to: Callable[[Route, Row, list[bytes], Caller], bytes | None] = field(init=False)
+    submit_to: Callable[[ReplicaSet, Row, list[bytes], Caller], bytes | None] = field(init=False)
     """Both as in `Router`. They are the backend's; with records in memory, a request saves that call."""
 
     def __attrs_post_init__(self) -> None:
@@ -102,22 +102,24 @@ class Dispatcher:
             return keyspace_commands.submit(self.walker, row, args, caller)
         return scatter.submit(self, row, args, caller)
 
-    def dispatch_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        """Run or forward a command whose keys all belong to `route`, and whose records are here."""
+    def dispatch_to(
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
+    ) -> bytes | None:
+        """Run or forward a command whose keys all belong to `replica_set`, and whose records are here."""
         if row.write:
             if row.waits_if is not None and row.waits_if(args):
-                return self.long_restores.submit(route, row, args, caller)
-            if route.is_ready and not ((lanes := caller.lanes) and lanes.hold(route)):
-                if self.lent and self.loans and self.loans.recalls.holds(route, row, args, caller):
+                return self.long_restores.submit(replica_set, row, args, caller)
+            if replica_set.is_ready and not ((lanes := caller.lanes) and lanes.hold(replica_set)):
+                if self.lent and self.loans and self.loans.recalls.holds(replica_set, row, args, caller):
                     return None
                 if self.eviction.is_limited and (refusal := self.disk.refusal(row, args)) is not None:
                     return refusal
-                need = route.acks[caller.write_level]
+                need = replica_set.acks[caller.write_level]
                 if need < 0:
-                    return self._write_rarely(route, row, args, caller, need)
-                batch = route.batch
+                    return self._write_rarely(replica_set, row, args, caller, need)
+                batch = replica_set.batch
                 first = need and len(batch.effects)
-                reply = self.executor.execute(row, args, caller.resp, route, batch)
+                reply = self.executor.execute(row, args, caller.resp, replica_set, batch)
                 if need:
                     self.unsettled.guard(batch, first)
                 if self.store.written:
@@ -125,50 +127,54 @@ class Dispatcher:
                 if need == 0 or not reply:
                     return reply
                 if not batch.effects:
-                    return self.quorums.confirm(route, row, args, caller, reply)
+                    return self.quorums.confirm(replica_set, row, args, caller, reply)
                 caller.wait_for(batch, need, reply)
                 return None
-        elif route.serves and not ((lanes := caller.lanes) and lanes.hold_read(route)):
-            if self.lent and self.loans and self.loans.recalls.holds(route, row, args, caller):
+        elif replica_set.serves and not ((lanes := caller.lanes) and lanes.hold_read(replica_set)):
+            if self.lent and self.loans and self.loans.recalls.holds(replica_set, row, args, caller):
                 return None
             if not caller.read_level:
                 if self.read_repair is not None:
-                    self.read_repair.sample(route, row, args)
-                read = self.executor.read(row, args, caller.resp, route)
+                    self.read_repair.sample(replica_set, row, args)
+                read = self.executor.read(row, args, caller.resp, replica_set)
                 return read if isinstance(read, bytes) else self._finish_later(read, caller)
-            return self._quorum_read(route, row, args, caller)
-        return self.elsewhere(route, row, args, caller)
+            return self._quorum_read(replica_set, row, args, caller)
+        return self.elsewhere(replica_set, row, args, caller)
 
     def elsewhere(
-        self, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
     ) -> bytes | None:
         """Forward a request, or let it wait. `blocks`: the caller sends nothing more before it has the
         reply."""
-        return over_limit(self.load, caller) or self.forwarder.submit(route, row, args, caller, blocks=blocks)
+        return over_limit(self.load, caller) or self.forwarder.submit(
+            replica_set, row, args, caller, blocks=blocks
+        )
 
     def _write_rarely(
-        self, route: Route, row: Row, args: list[bytes], caller: Caller, need: int
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, need: int
     ) -> bytes | None:
-        reason = route.write_shortfall[caller.write_level]
+        reason = replica_set.write_shortfall[caller.write_level]
         if need != VERIFIED or reason is not None:
-            if route.may_recover and not self.keyspace.may_block:
-                return self.forwarder.until_agreed(route, row, args, caller)
+            if replica_set.may_recover and not self.keyspace.may_block:
+                return self.forwarder.until_agreed(replica_set, row, args, caller)
             self.load.counters.refused += 1
             return nothing_done(reason or "the level cannot be reached")
         if (full := over_limit(self.load, caller)) is not None:
             return full
-        return self.quorums.write(route, row, args, caller)
+        return self.quorums.write(replica_set, row, args, caller)
 
-    def _quorum_read(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        reason = route.read_shortfall[caller.read_level]
+    def _quorum_read(
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
+    ) -> bytes | None:
+        reason = replica_set.read_shortfall[caller.read_level]
         if reason is not None:
             # Another node's read goes back undone: other replicas may wait for no former one.
-            is_returned = route.is_changing and caller.lanes is None
-            if (route.may_recover or is_returned) and not self.keyspace.may_block:
-                return self.forwarder.until_agreed(route, row, args, caller)
+            is_returned = replica_set.is_changing and caller.lanes is None
+            if (replica_set.may_recover or is_returned) and not self.keyspace.may_block:
+                return self.forwarder.until_agreed(replica_set, row, args, caller)
             self.load.counters.refused += 1
             return replies.error(f"NOREPLICAS {reason}")
-        return over_limit(self.load, caller) or self.quorums.read(route, row, args, caller)
+        return over_limit(self.load, caller) or self.quorums.read(replica_set, row, args, caller)
 
     def _finish_later(self, pieces: Pieces, caller: Caller) -> bytes | None:
         if (full := over_limit(self.load, caller)) is not None:

@@ -24,7 +24,7 @@ from trio_dynomite.wording import cannot_read
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Batch
     from trio_dynomite.commands.row import Row
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.data.effect import Flat
     from trio_dynomite.storage.keyspace import StoreKeyspace
 
@@ -37,8 +37,8 @@ class Executor:
     """Runs the commands on one keyspace."""
 
     keyspace: StoreKeyspace
-    on_dirty: Callable[[Route], None] = lambda route: None
-    """Called with a route before the first effect of a batch."""
+    on_dirty: Callable[[ReplicaSet], None] = lambda replica_set: None
+    """Called with a replica set before the first effect of a batch."""
     counters: Counters = field(factory=Counters)
     log: Callable[..., None] = lambda event, **facts: None
     on_failed: Callable[[Row, str], None] = lambda row, text: None
@@ -47,8 +47,8 @@ class Executor:
     """Called after each request, which may have taken long. Within one, the time stands still."""
     is_in_transaction: bool = field(default=False, init=False)
     """Whether the native core runs the commands of one, and calls `keep_time` after them."""
-    route: Route | None = field(default=None, init=False)
-    """The route of the running command; a script may use no other."""
+    replica_set: ReplicaSet | None = field(default=None, init=False)
+    """The replica set of the running command; a script may use no other."""
     followed: Mapping[bytes, object] = field(factory=dict, init=False)
     on_followed: Callable[[Flat], None] = field(init=False)
     """Called with the effects of each write to one of these keys, even if no other node has a copy."""
@@ -58,8 +58,8 @@ class Executor:
     """Those of all requests in this turn."""
     has_listed: bool = field(default=False, init=False)
     """Whether a script has listed keys since this was cleared."""
-    listed_in_turn: dict[Route | None, list[Route]] = field(factory=dict, init=False)
-    """The routes of the scripts that have in this turn, with the other routes that they have listed."""
+    listed_in_turn: dict[ReplicaSet | None, list[ReplicaSet]] = field(factory=dict, init=False)
+    """The replica sets of the scripts that have in this turn, with the others that they have listed."""
     _is_nested: bool = field(default=False, init=False)
     _is_request: bool = field(default=True, init=False)
     """Whether a client has sent the running command, and not a script."""
@@ -68,34 +68,40 @@ class Executor:
         self.keyspace.call = self.call
 
     def execute(
-        self, row: Row, args: list[bytes], resp: int, route: Route | None = None, batch: Batch | None = None
+        self,
+        row: Row,
+        args: list[bytes],
+        resp: int,
+        replica_set: ReplicaSet | None = None,
+        batch: Batch | None = None,
     ) -> bytes:
         """Run a command now, and return its reply.
 
-        A write adds its effects to `batch`, which belongs to `route`. Without a route, it is not replicated.
+        A write adds its effects to `batch`, which belongs to `replica_set`. Without a replica set, it is not
+        replicated.
         """
         keyspace = self.keyspace
         keyspace.resp = resp
         keyspace.looked = NOT_READ if row.write else None
-        self.route = route
+        self.replica_set = replica_set
         if self.found and not self._is_nested:
             self.found = {}
-        if route is None:
+        if replica_set is None:
             if not self._is_nested:
                 keyspace.effects = None
         elif batch is not None:
-            self.collect(route, batch)
+            self.collect(replica_set, batch)
             if not row.has_one_key:
                 batch.is_joint = True
             if self.followed and not self.followed.keys().isdisjoint(row.keys(args)):
-                return self._follow(row, args, resp, route)
+                return self._follow(row, args, resp, replica_set)
         try:
-            if row.more_keys is not None and route is not None:
+            if row.more_keys is not None and replica_set is not None:
                 self._note_led_to(row, args)
             if keyspace.wants_events and row.write and not (row.is_module or self._is_inner_script(row)):
                 for key in row.own_keys(args):
                     keyspace.expire_if_due(key, keyspace.now_ms)
-            if keyspace.store.may_forget and row.write and route is not None and not _only_calls(row):
+            if keyspace.store.may_forget and row.write and replica_set is not None and not _only_calls(row):
                 keyspace.evict_lost(row.keys(args))
             return row.handler(keyspace, args)  # type: ignore[misc]
         except Exception as error:
@@ -115,51 +121,51 @@ class Executor:
         missing = set(store.missing(keys) if store.capabilities.is_remote else ())
         self.note_found([key for key in keys if key not in missing])
 
-    def note_list(self, routes: list[Route]) -> None:
-        """Note that the running script lists keys of its own route, and of these."""
+    def note_list(self, replica_sets: list[ReplicaSet]) -> None:
+        """Note that the running script lists keys of its own replica set, and of these."""
         self.has_listed = True
-        others = self.listed_in_turn.setdefault(self.route, [])
-        others += [route for route in routes if route is not self.route and route not in others]
+        others = self.listed_in_turn.setdefault(self.replica_set, [])
+        others += [one for one in replica_sets if one is not self.replica_set and one not in others]
 
     def note_found(self, keys: list[bytes]) -> None:
         """Note keys that the running request uses, so that a comparison of replicas covers them."""
         for key in keys:
             self.found[key] = self.found_in_turn[key] = None
 
-    def read(self, row: Row, args: list[bytes], resp: int, route: Route) -> bytes | Pieces:
+    def read(self, row: Row, args: list[bytes], resp: int, replica_set: ReplicaSet) -> bytes | Pieces:
         """Run a read now. Return its reply, or the pieces of a long one, which may be encoded later."""
         self.keyspace.may_slice = row.may_slice
         try:
-            return self.execute(row, args, resp, route)
+            return self.execute(row, args, resp, replica_set)
         except LongReply as reply:
             return reply.take()
         finally:
             self.keyspace.may_slice = False
 
-    def _follow(self, row: Row, args: list[bytes], resp: int, route: Route) -> bytes:
+    def _follow(self, row: Row, args: list[bytes], resp: int, replica_set: ReplicaSet) -> bytes:
         keyspace = self.keyspace
         own: Flat = []
         effects, keyspace.effects = keyspace.effects, own
-        reply = self.execute(row, args, resp, route)
+        reply = self.execute(row, args, resp, replica_set)
         keyspace.effects = effects
         if effects is not None:
             effects.extend(own)
         self.on_followed(own)
         return reply
 
-    def collect(self, route: Route, batch: Batch) -> None:
+    def collect(self, replica_set: ReplicaSet, batch: Batch) -> None:
         """Add the effects of the next changes to `batch`, which is sent at the end of the turn."""
-        if route.is_alone:
+        if replica_set.is_alone:
             self.keyspace.effects = None
         else:
             self.keyspace.effects = effects = batch.effects
             if not effects:
-                self.on_dirty(route)
+                self.on_dirty(replica_set)
 
     def call(
         self, row: Row, args: list[bytes], resp: int, user: bytes | None = None, *, is_request: bool = False
     ) -> bytes:
-        """Run a command within the running one, whose route and effects it shares. It never blocks.
+        """Run a command within the running one, whose replica set and effects it shares. It never blocks.
 
         `user`: the user whose limits apply to its script; None: the same as before."""
         keyspace = self.keyspace
@@ -168,7 +174,7 @@ class Executor:
         if user is not None:
             keyspace.user = user
         try:
-            return self.execute(row, args, resp, self.route)
+            return self.execute(row, args, resp, self.replica_set)
         finally:
             keyspace.resp, keyspace.user, keyspace.may_block, self._is_nested, self._is_request = outer
 

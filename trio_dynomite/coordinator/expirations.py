@@ -9,7 +9,7 @@ from attrs import define
 from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.coordinator.limits.expiry import Expiry
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
-from trio_dynomite.coordinator.routing.table import RouteTable
+from trio_dynomite.coordinator.routing.table import RoutingTable
 from trio_dynomite.data.stamp import NODE_MASK, milliseconds
 from trio_dynomite.model import Node
 from trio_dynomite.storage.expiry import DEL_FOR_ALL
@@ -24,7 +24,7 @@ class Expirations:
     """Answers the store of one node when keys expire."""
 
     node: Node
-    table: RouteTable
+    table: RoutingTable
     keyspace: StoreKeyspace
     executor: Executor
     expiry: Expiry
@@ -42,9 +42,9 @@ class Expirations:
 
     def emptied(self, key: bytes, cutoff: int) -> None:
         """End the expiry time of a collection without elements, if this node is its primary."""
-        route = self.table.of_key(key)
-        if route.is_ready and key not in self.keyspace.store.watched.lent:
-            self.executor.collect(route, route.batch)
+        replica_set = self.table.of_key(key)
+        if replica_set.is_ready and key not in self.keyspace.store.watched.lent:
+            self.executor.collect(replica_set, replica_set.batch)
             self.keyspace.end_expiry(key, cutoff)
 
     def written_ms(self, stamp: int) -> int | None:

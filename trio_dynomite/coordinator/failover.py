@@ -15,10 +15,10 @@ predecessor gets no more of them acknowledged.
 `Failover` has the steps in their order. When `a` fails, and `b` and `c` remain:
 
 1. Both notice it (`cluster/liveness/failure_detector.py`), and choose `b`: the first replica of the range
-   that can write and does not lag (`Route.refresh`). Requests for the range are parked.
+   that can write and does not lag (`ReplicaSet.refresh`). Requests for the range are parked.
 2. Both begin a new view, and report it.
 3. `b` syncs with `c` (`cluster/recovery/syncs.py`), whose answer says that it accepts `b`.
-4. `b` is ready (`Route.check_ready`), and the parked requests run.
+4. `b` is ready (`ReplicaSet.check_ready`), and the parked requests run.
 
 A drain, a full disk and the return of `a` take the same steps. `replication/doubts.py` decides about the
 writes that `a` has left unacknowledged.
@@ -34,8 +34,8 @@ from attrs import define, field
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.recovery.syncs import Syncs
 from trio_dynomite.cluster.replica_state import RangeState
-from trio_dynomite.coordinator.routing.routes import Route
-from trio_dynomite.coordinator.routing.table import RouteTable
+from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+from trio_dynomite.coordinator.routing.table import RoutingTable
 from trio_dynomite.model import Node, NodeState
 
 if TYPE_CHECKING:
@@ -47,19 +47,19 @@ if TYPE_CHECKING:
 
 @define(eq=False, repr=False)
 class Failover:
-    """Keeps the primaries of one node's routes up to date."""
+    """Keeps the primaries of one node's replica sets up to date."""
 
     roster: Roster
     syncs: Syncs
     state_changed: Callable[[], None]
     """Tells the peers of this node's new state."""
-    table: RouteTable
+    table: RoutingTable
     unsettled: WriteGate
     retry_waiting: Callable[[], None]
     """Tries again whatever waits for a primary or a quorum."""
     on_serving: Callable[[], None]
     on_state: Callable[[NodeState], None] = lambda state: None
-    on_routes: Callable[[], None] = lambda: None
+    on_replica_sets: Callable[[], None] = lambda: None
     """Called after a peer, a lease, a primary or the ring has changed."""
     node: Node = field(init=False)
     own: OwnState = field(init=False)
@@ -69,27 +69,27 @@ class Failover:
 
     # 1. A node fails, returns or changes its state: choose the primaries
 
-    def routes_changed(self, peer: Peer | None = None) -> None:
-        """Update all routes; or those of a peer that connected, disconnected or changed its state."""
+    def replica_sets_changed(self, peer: Peer | None = None) -> None:
+        """Update all replica sets; or those of a peer that connected, disconnected or changed its state."""
         table = self.table
-        for route in table.routes:
-            if peer is None or route.is_shared or peer.name in route.placement.all:
-                route.lacks_keys = self._lacks_keys(route)
-                route.refresh(self.own)
+        for replica_set in table.replica_sets:
+            if peer is None or replica_set.is_shared or peer.name in replica_set.placement.all:
+                replica_set.lacks_keys = self._lacks_keys(replica_set)
+                replica_set.refresh(self.own)
         self.roster.choose_neighbours(self._sharing())
-        primaries = [self.node.name if route.is_primary else route.primary_name for route in table.routes]
+        primaries = [self.node.name if one.is_primary else one.primary_name for one in table.replica_sets]
         if primaries != self.own.primaries:
             self._primaries_changed(primaries)
         self.retry_waiting()
-        self.on_routes()
+        self.on_replica_sets()
 
     def _sharing(self) -> Iterator[Peer]:
         """Iterate over the peers that this node shares slots with."""
-        for route in self.table.routes:
-            if route.is_shared:
-                yield from route.everywhere()
-                yield from route.learners
-                for former in route.formers:
+        for replica_set in self.table.replica_sets:
+            if replica_set.is_shared:
+                yield from replica_set.everywhere()
+                yield from replica_set.learners
+                for former in replica_set.formers:
                     yield from former.others
         yield from filter(None, map(self.roster.peers.get, self.roster.replica.beside))
 
@@ -99,7 +99,7 @@ class Failover:
         if state is not self.own.state:
             self.own.state, self.own.state_ms = state, self.roster.turn.now_ms
             self.roster.log("node.state", state=state.name)
-            self.routes_changed()
+            self.replica_sets_changed()
             self.state_changed()
             self.on_state(state)
         if state is NodeState.NORMAL:
@@ -109,7 +109,7 @@ class Failover:
         """Whether others should be primary while it copies. If their quorums need it, writes better wait."""
         if not (self.own.data.has_unlearned and self.roster.settings.writes_quorums):
             return self.own.data.has_unlearned
-        return all([route.has_quorum_of_others for route in self.table.routes if route.is_replica])
+        return all([one.has_quorum_of_others for one in self.table.replica_sets if one.is_replica])
 
     # 2. End the agreements with the former primaries
 
@@ -117,8 +117,8 @@ class Failover:
         is_new_view = self._ends_agreements(primaries)
         self.own.view_number += is_new_view
         formers, self.own.primaries = self.own.primaries, primaries
-        for route, primary in zip(self.table.routes, primaries, strict=True):
-            route.succession.note_primary(primary, self.own.view_number)
+        for replica_set, primary in zip(self.table.replica_sets, primaries, strict=True):
+            replica_set.succession.note_primary(primary, self.own.view_number)
         self.unsettled.primaries_changed()
         if is_new_view:
             pairs = enumerate(zip(formers, primaries, strict=False))
@@ -127,23 +127,23 @@ class Failover:
                 peer.unsync(unchanged)
             self.synced()
             self.roster.report_state()
-        for route, former in zip(self.table.routes, formers, strict=False):
-            if route.is_primary and route.is_guarded and former in self.roster.peers:
-                self.syncs.let_settle(self.roster.peers[former], route.spans)
+        for replica_set, former in zip(self.table.replica_sets, formers, strict=False):
+            if replica_set.is_primary and replica_set.is_guarded and former in self.roster.peers:
+                self.syncs.let_settle(self.roster.peers[former], replica_set.spans)
 
     def _ends_agreements(self, primaries: list[str]) -> bool:
         """Whether a node may rely on a primary that this node no longer accepts, or wait for a new one.
 
-        Besides the replicas of this node's routes, that is any peer that has read the present view."""
+        Besides the nodes of this node's replica sets, that is any peer that has read the present view."""
         own = self.own
         if not own.primaries:
             return True
         informed = {peer.name for peer in self.roster.awake if peer.synced_view == own.view_number}
-        changes = zip(self.table.routes, own.primaries, primaries, strict=True)
+        changes = zip(self.table.replica_sets, own.primaries, primaries, strict=True)
         return any(
             [
-                route.is_shared or old in informed or new in informed
-                for route, old, new in changes
+                replica_set.is_shared or old in informed or new in informed
+                for replica_set, old, new in changes
                 if old != new
             ]
         )
@@ -158,27 +158,31 @@ class Failover:
         return self.own.has_all_data and (
             (is_near and self.roster.own.data.is_recovering)
             or peer in self.table.awaited_formers
-            or any([peer in one.copies and one.lacks_serving for one in self.table.routes])
+            or any([peer in one.copies and one.lacks_serving for one in self.table.replica_sets])
         )
 
     def accepts(self, peer: Peer) -> Accepts:
         """Return where this node serves as a replica of `peer`, and since when."""
-        routes = self.table.routes if peer.is_neighbour and self.own.state is NodeState.NORMAL else ()
-        its_own = [one for one in routes if one.is_replica and one.succession.primary == peer.name]
-        return tuple([(route.number, route.succession.since) for route in its_own])
+        replica_sets = (
+            self.table.replica_sets if peer.is_neighbour and self.own.state is NodeState.NORMAL else ()
+        )
+        its_own = [one for one in replica_sets if one.is_replica and one.succession.primary == peer.name]
+        return tuple([(replica_set.number, replica_set.succession.since) for replica_set in its_own])
 
     # 4. It is ready, and serves what has waited
 
     def synced(self) -> None:
-        """Check which routes are ready, after a sync with a peer or a change of its agreement."""
-        for route in self.table.routes:
-            if route.is_replica:
-                route.lacks_keys = self._lacks_keys(route)
-                route.check_ready()
+        """Check which replica sets are ready, after a sync with a peer or a change of its agreement."""
+        for replica_set in self.table.replica_sets:
+            if replica_set.is_replica:
+                replica_set.lacks_keys = self._lacks_keys(replica_set)
+                replica_set.check_ready()
         self.retry_waiting()
-        self.on_routes()
+        self.on_replica_sets()
 
-    def _lacks_keys(self, route: Route) -> bool:
+    def _lacks_keys(self, replica_set: ReplicaSet) -> bool:
         """A node that starts serves nothing anyway, and a store that cannot be scanned never copies."""
-        can_copy = self.roster.has_served and route.is_replica and self.roster.store.capabilities.is_scannable
-        return can_copy and self.own.state_of(route.spans) is RangeState.MISSING
+        can_copy = (
+            self.roster.has_served and replica_set.is_replica and self.roster.store.capabilities.is_scannable
+        )
+        return can_copy and self.own.state_of(replica_set.spans) is RangeState.MISSING

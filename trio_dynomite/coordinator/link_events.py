@@ -33,7 +33,7 @@ class LinkEvents:
         """A link has opened: exchange what all nodes share, and call who was passed over."""
         self.common.peer_opened(peer)
         self.turn.soon(self.unsettled.tick)
-        self.failover.routes_changed(peer)
+        self.failover.replica_sets_changed(peer)
         self.blocking.peer_back(peer)
 
     def peer_gone(self, peer: Peer) -> None:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.forwarding.forward import Forward, Forwarder
     from trio_dynomite.coordinator.requests.request import Caller
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _BYTES_A_SECOND = 100_000
 """The deadline allows for this speed: a compressed stream, on a node that has other clients."""
@@ -35,25 +35,25 @@ class LongRestores:
     forwarder: Forwarder
     _building: deque[tuple[Forward, Steps]] = field(factory=deque, init=False)
 
-    def submit(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a long RESTORE. Return an error, or None if the reply comes later."""
         forwarder = self.forwarder
         if (full := over_limit(forwarder.load, caller)) is not None:
             return full
         if isinstance(caller, Request) and caller.deadline_s:
-            return self._route(route, row, args, caller)
+            return self._route(replica_set, row, args, caller)
         request = Request.of(caller, row, args, caller.stall())
         more_s = len(args[3]) / _BYTES_A_SECOND
         request.deadline_s = forwarder.turn.mono_s + forwarder.deadlines.patience_s + more_s
-        if (refusal := self._route(route, row, args, request)) is not None:
+        if (refusal := self._route(replica_set, row, args, request)) is not None:
             request.waiter.done(refusal)
         return None
 
-    def _route(self, route: Route, row: Row, args: list[bytes], caller: Request) -> bytes | None:
+    def _route(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Request) -> bytes | None:
         forwarder = self.forwarder
-        if not route.is_ready or (caller.lanes and caller.lanes.hold(route)):
-            return forwarder.submit(route, row, args, caller)
-        request = forwarder.hold(route, row, args, caller, goes_first=True)
+        if not replica_set.is_ready or (caller.lanes and caller.lanes.hold(replica_set)):
+            return forwarder.submit(replica_set, row, args, caller)
+        request = forwarder.hold(replica_set, row, args, caller, goes_first=True)
         if not self._building:
             forwarder.turn.soon(self._slice)
         self._building.append((request, decode_in_steps(forwarder.router.keyspace, args[3])))

@@ -1,4 +1,4 @@
-"""Clients, the routes of their keys, and requests that wait for other nodes."""
+"""Clients, the replica sets of their keys, and requests that wait for other nodes."""
 
 from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint8_t, uint64_t
@@ -17,7 +17,7 @@ cdef enum:
 
 cdef class Client
 
-cdef class Route:
+cdef class ReplicaSet:
     cdef bint is_away
     cdef bint is_alone
     cdef bint takes_all
@@ -41,7 +41,7 @@ cdef enum Wait:  # the reasons for which a part waits; a number above 0 is that 
     OF_READS = 1 << 8  # added to the number of acknowledgements, if the requests are reads
 
 cdef struct Part:
-    PyObject* route  # kept alive by the core's list of routes; NULL: executed without waiting
+    PyObject* replica_set  # kept alive by the core's list of replica sets; NULL: executed without waiting
     int need
 
 cdef struct Portion:
@@ -56,15 +56,15 @@ cdef class Division:
     cdef int kinds  # those of the writes that wait (`Row.write_kind`)
     cdef bytes failure  # the error of the cluster with which one of them has ended
     cdef int missing  # the number of parts that wait
-    cdef int find(self, PyObject* route, int need) noexcept
-    cdef int part(self, PyObject* route, int need) except -2
+    cdef int find(self, PyObject* replica_set, int need) noexcept
+    cdef int part(self, PyObject* replica_set, int need) except -2
     cdef int write(self, Client client, failure_of, list errors) except -1
     cdef int _note_error(self, int part, const uint8_t* reply, size_t size) except -1
     cdef size_t _join(self, size_t at, Packed* data, Buffer* out, failure_of, list errors) except 0
 
 cdef class Bundle:
     cdef object core
-    cdef readonly object route
+    cdef readonly object replica_set
     cdef int need
     cdef int read_level, write_level, resp  # those of its clients
     cdef readonly double until_ms  # the same, if another node executes the requests
@@ -73,7 +73,7 @@ cdef class Bundle:
     cdef object batch  # the one for whose acknowledgements it waits
     cdef list clients
     cdef Buffer portions
-    cdef bint takes(self, Route route, int need, Client client) noexcept
+    cdef bint takes(self, ReplicaSet replica_set, int need, Client client) noexcept
     cdef int add(self, Client client, int part) except -1
 
 cdef class Rights:

@@ -5,11 +5,11 @@ from typing import Any
 
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.replication.gate import WriteGate
-from trio_dynomite.coordinator.routing import routes
+from trio_dynomite.coordinator.routing import replica_sets
 from trio_dynomite.native.packed import PackedList
 
-class Route:
-    def __init__(self, owner: routes.Route, unsettled: WriteGate) -> None: ...
+class ReplicaSet:
+    def __init__(self, owner: replica_sets.ReplicaSet, unsettled: WriteGate) -> None: ...
     def set(
         self,
         is_alone: bool,
@@ -23,7 +23,7 @@ class Route:
 
 class Bundle:
     until_ms: float
-    route: routes.Route
+    replica_set: replica_sets.ReplicaSet
     options: tuple[int, int, int]
     requests: PackedList
     is_away: bool

@@ -1,8 +1,8 @@
-"""Clients, the routes of their keys, and requests that wait for other nodes.
+"""Clients, the replica sets of their keys, and requests that wait for other nodes.
 
 The core answers all requests of one read from a client's socket together. If some of them must wait, the
-client has a `Division`. It has one part for each combination of route and reason to wait. The parts of all
-clients with the same route and reason form a `Bundle`. It waits with a batch for acknowledgements, or is sent
+client has a `Division`. It has one part for each combination of replica set and reason to wait. The parts of all
+clients with the same replica set and reason form a `Bundle`. It waits with a batch for acknowledgements, or is sent
 at the end of the turn (`coordinator/forwarding/bundles.py`).
 """
 
@@ -26,9 +26,9 @@ cdef bytes _NO_QUORUM = b"-TIMEOUT DC_QUORUM: not enough replicas answered in ti
 
 
 @cython.final
-cdef class Route:
-    """The fields of a `coordinator.routing.routes.Route` that the core needs. The route keeps them up to
-    date."""
+cdef class ReplicaSet:
+    """The fields of a `coordinator.routing.replica_sets.ReplicaSet` that the core needs. The replica set keeps them up
+    to date."""
 
     def __init__(self, owner, unsettled=None) -> None:
         self.owner, self.unsettled, self.bundles = owner, unsettled, []
@@ -83,20 +83,20 @@ cdef class Division:
     def __dealloc__(self) -> None:
         release(&self.order)
 
-    cdef int find(self, PyObject* route, int need) noexcept:
+    cdef int find(self, PyObject* replica_set, int need) noexcept:
         """Return the index of a part, or -1 if there is none."""
         cdef int at
         for at in range(len(self.lists)):
-            if self.parts[at].route == route and self.parts[at].need == need:
+            if self.parts[at].replica_set == replica_set and self.parts[at].need == need:
                 return at
         return -1
 
-    cdef int part(self, PyObject* route, int need) except -2:
+    cdef int part(self, PyObject* replica_set, int need) except -2:
         """Return the index of a part, which is made if necessary, or -1 if there are too many."""
-        cdef int at = self.find(route, need)
+        cdef int at = self.find(replica_set, need)
         if at < 0 and len(self.lists) < PARTS_MAX:
             at = len(self.lists)
-            self.parts[at] = Part(route, need)
+            self.parts[at] = Part(replica_set, need)
             self.lists.append(PackedList())
         return at
 
@@ -195,21 +195,21 @@ cdef int64_t _read_head(Packed* reply) except -2:
 
 @cython.final
 cdef class Bundle:
-    """The requests of all clients that wait on the same route for the same reason."""
+    """The requests of all clients that wait on the same replica set for the same reason."""
 
-    def __init__(self, core, route, int need, Client client not None) -> None:
+    def __init__(self, core, replica_set, int need, Client client not None) -> None:
         """`client` is the first one. The others have the same levels and protocol."""
-        self.core, self.route, self.need, self.clients, self.requests = core, route, need, [], PackedList()
+        self.core, self.replica_set, self.need, self.clients, self.requests = core, replica_set, need, [], PackedList()
         self.read_level, self.write_level, self.resp = client.read_level, client.write_level, client.resp
         self.until_ms = client.until_ms
 
     def __dealloc__(self) -> None:
         release(&self.portions)
 
-    cdef bint takes(self, Route route, int need, Client client) noexcept:
+    cdef bint takes(self, ReplicaSet replica_set, int need, Client client) noexcept:
         """Whether a client's request belongs here."""
         return (
-            self.route is route.owner
+            self.replica_set is replica_set.owner
             and self.need == need
             and self.read_level == client.read_level
             and self.write_level == client.write_level
@@ -238,10 +238,10 @@ cdef class Bundle:
     def withdraw(self) -> list[bytes] | None:
         """Stop waiting for a batch that has no effects, and so is never sent. Return the keys of the requests;
         None if the batch has effects."""
-        if self.batch is not self.route.batch or self.batch.effects:
+        if self.batch is not self.replica_set.batch or self.batch.effects:
             return None
         self.batch.waiting[:] = [entry for entry in self.batch.waiting if entry[1] is not self]
-        (<Route>self.route.native).bundles.remove(self)
+        (<ReplicaSet>self.replica_set.native).bundles.remove(self)
         return list(self.keys)
 
     @property

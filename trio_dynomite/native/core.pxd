@@ -3,7 +3,7 @@
 from libc.stdint cimport int64_t, uint8_t
 
 from trio_dynomite.native.buffers cimport Buffer
-from trio_dynomite.native.clients cimport PARTS_MAX, Bundle, Client, Part, Route
+from trio_dynomite.native.clients cimport PARTS_MAX, Bundle, Client, Part, ReplicaSet
 from trio_dynomite.native.items cimport Item
 from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.placing cimport Placer
@@ -28,7 +28,7 @@ cdef class Core:
     cdef readonly list sampled  # the keys of each read that chance has chosen
     cdef public object script_announces  # `announcements.of_script`, for the arguments that nodes run
     cdef int unanswered  # the kinds of the writes that wait, among the bytes that are being served
-    cdef Route unanswered_route  # that of all of them; None if they have several
+    cdef ReplicaSet unanswered_replica_set  # that of all of them; None if they have several
     cdef object turn, on_slow, failure_of
     cdef list answered  # clients with unsent replies
     cdef readonly list resumed  # clients with requests that have to go on
@@ -41,8 +41,8 @@ cdef class Core:
     cdef const uint8_t* end  # of the bytes that are being served
     cdef const uint8_t* last_write  # where the last write among them ends; NULL if unknown
     cdef Buffer reply  # of the last request, unless it went straight to its client
-    cdef int pieces  # the number of routes of the last request that had several
-    cdef Part[PARTS_MAX] piece_routes
+    cdef int pieces  # the number of replica sets of the last request that had several
+    cdef Part[PARTS_MAX] piece_replica_sets
     cdef uint8_t[ARGUMENTS_MAX] piece_of  # for each of its keys
 
     cdef int enter(self) except -1
@@ -55,26 +55,26 @@ cdef class Core:
     cdef int _keep_time(self, int64_t now_ns) except -1
     cdef int _keep(self, Client client, const uint8_t* at, size_t wanted, int need) except -1
     cdef const uint8_t* _fetch(self, Client client, Request* request, list missing) except NULL
-    cdef bint _waits_to_write(self, Client client, Route route, Request* request) except -1
+    cdef bint _waits_to_write(self, Client client, ReplicaSet replica_set, Request* request) except -1
     cdef list _missing(self, Request* request, list missing)
     cdef int _queue(self, Client client) except -1
-    cdef int _need(self, Client client, Route route, Request* request) except? -100
-    cdef bint _announces_too_early(self, Route route) except -1
-    cdef int _note_unanswered(self, Route route) except -1
-    cdef int _need_on(self, Client client, Route route, Request* request) except? -100
-    cdef int _need_of_write(self, Client client, Route route) noexcept
-    cdef int _need_of_read(self, Client client, Route route, Request* request) except? -100
+    cdef int _need(self, Client client, ReplicaSet replica_set, Request* request) except? -100
+    cdef bint _announces_too_early(self, ReplicaSet replica_set) except -1
+    cdef int _note_unanswered(self, ReplicaSet replica_set) except -1
+    cdef int _need_on(self, Client client, ReplicaSet replica_set, Request* request) except? -100
+    cdef int _need_of_write(self, Client client, ReplicaSet replica_set) noexcept
+    cdef int _need_of_read(self, Client client, ReplicaSet replica_set, Request* request) except? -100
     cdef bint _writes_after(self, Request* request) except -1
-    cdef int _take(self, Client client, Route route, int need, Request* request) except -1
-    cdef int _need_of_item(self, Client client, Route route, Request* request, Item item) except? -100
-    cdef int _get_items(self, Client client, Route route, Request* request) except -1
-    cdef int _reply_to(self, Route route, Request* request, int resp) except -1
+    cdef int _take(self, Client client, ReplicaSet replica_set, int need, Request* request) except -1
+    cdef int _need_of_item(self, Client client, ReplicaSet replica_set, Request* request, Item item) except? -100
+    cdef int _get_items(self, Client client, ReplicaSet replica_set, Request* request) except -1
+    cdef int _reply_to(self, ReplicaSet replica_set, Request* request, int resp) except -1
     cdef int _say(self, Client client, const uint8_t* reply, size_t size) except -1
     cdef size_t _size_of(self, Request* request) except? 0
     cdef int _sample(self, Request* request) except -1
     cdef int _need_of_pieces(self, Client client, Request* request) except? -100
     cdef int _split(self, Client client, Request* request) except -1
-    cdef Bundle _bundle(self, Route route, int need, Client client, int part)
-    cdef int _read(self, Route route, Request* request, int resp, Client client) except -1
+    cdef Bundle _bundle(self, ReplicaSet replica_set, int need, Client client, int part)
+    cdef int _read(self, ReplicaSet replica_set, Request* request, int resp, Client client) except -1
     cdef int _one_less(self, Client client) except -1
     cdef int _complete(self, Client client) except -1

@@ -17,7 +17,7 @@ from libc.stdint cimport int64_t, uint8_t, uint64_t
 from trio_dynomite.native.buffers cimport Buffer, Packed, add, pack_bytes, release, skip
 from trio_dynomite.native.cells cimport is_native
 from trio_dynomite.native.clients cimport (
-    ASKED, AWAY, FETCHED, LONG_BYTES, OF_READS, PARTS_MAX, SPLIT, Bundle, Client, Division, Part, Portion, Route,
+    ASKED, AWAY, FETCHED, LONG_BYTES, OF_READS, PARTS_MAX, SPLIT, Bundle, Client, Division, Part, Portion, ReplicaSet,
 )
 from trio_dynomite.native.commands cimport ARRAY
 from trio_dynomite.native.items cimport META_GET, ONE, OTHER, SEVERAL, UNHEARD, Item, read_item
@@ -188,7 +188,7 @@ cdef class Core:
         cdef const uint8_t* at = data
         cdef const uint8_t* lap = data
         cdef Request request
-        cdef Route route
+        cdef ReplicaSet replica_set
         cdef Command asked
         cdef int need = DECLINED
         cdef bint is_alone
@@ -213,26 +213,28 @@ cdef class Core:
             elif not read_request(at, self.end, &request):
                 wanted = self.placer.wanted(at, self.end)
                 break
-            route = self.placer.place_items(client, &request) if item == SEVERAL else self.placer.place(client, &request)
+            replica_set = (
+                self.placer.place_items(client, &request) if item == SEVERAL else self.placer.place(client, &request)
+            )
             asked = self.placer.asked
             if asked is not None and asked.form == MULTI:
-                route = self.placer.place_transaction(client, &request, self.end)
-            if self.is_congested and route is not None and self._waits_to_write(client, route, &request):
+                replica_set = self.placer.place_transaction(client, &request, self.end)
+            if self.is_congested and replica_set is not None and self._waits_to_write(client, replica_set, &request):
                 break
-            missing = None if route is None or at < fetched else self._missing(&request, None)
+            missing = None if replica_set is None or at < fetched else self._missing(&request, None)
             if missing is not None and not _may_fetch(self, &request, client.read_level):
-                route = None
+                replica_set = None
             elif missing is not None:
                 fetched = self._fetch(client, &request, missing)
                 if client.is_waiting:
                     break
                 continue
-            if route is None:
+            if replica_set is None:
                 need = DECLINED
             elif item == ONE:
-                need = self._need(client, route, &request)
+                need = self._need(client, replica_set, &request)
             else:
-                need = self._need_of_item(client, route, &request, item)
+                need = self._need_of_item(client, replica_set, &request, item)
             if need == DECLINED or need == LATER:
                 break
             is_alone = asked.native == NULL or tallies.times_each
@@ -244,15 +246,15 @@ cdef class Core:
             if asked.form == MULTI:
                 self._queue(client)
             if need and (<Command>request.command).writes:
-                self._note_unanswered(route)  # before it runs: a transaction places its commands again
+                self._note_unanswered(replica_set)  # before it runs: a transaction places its commands again
             if need == SPLIT:
                 self._split(client, &request)
             elif item == SEVERAL:
-                self._get_items(client, route, &request)
+                self._get_items(client, replica_set, &request)
             elif item == UNHEARD:
-                self._reply_to(route, &request, client.resp)
+                self._reply_to(replica_set, &request, client.resp)
                 self.runner.wake()
-            elif self._take(client, route, need, &request) == DECLINED:
+            elif self._take(client, replica_set, need, &request) == DECLINED:
                 tallies.untimed.pop()  # Python counts it
                 asked.untimed, tallies.number, need = 0, 0, DECLINED
                 break
@@ -292,9 +294,9 @@ cdef class Core:
         )
         return 0
 
-    cdef bint _waits_to_write(self, Client client, Route route, Request* request) except -1:
+    cdef bint _waits_to_write(self, Client client, ReplicaSet replica_set, Request* request) except -1:
         """Let a write that would run here wait until storage has caught up."""
-        if (<Command>request.command).writes and not route.is_away:
+        if (<Command>request.command).writes and not replica_set.is_away:
             client.is_waiting = not self.when_writable(client.go_on)
         return client.is_waiting
 
@@ -304,11 +306,11 @@ cdef class Core:
         cdef bint writes = (<Command>request.command).writes
         cdef int at = request.first
         cdef Place place
-        cdef Route route
+        cdef ReplicaSet replica_set
         while at <= request.last:
             self.placer.ring.locate(request.args[at], request.sizes[at], &place)
-            route = <Route>self.placer.routes[place.route]
-            if route.is_ready() if writes else route.asks[0] >= 0:
+            replica_set = <ReplicaSet>self.placer.replica_sets[place.replica_set]
+            if replica_set.is_ready() if writes else replica_set.asks[0] >= 0:
                 if not _is_here(self, request, place.slot, at):
                     if missing is None:
                         missing = []
@@ -321,7 +323,7 @@ cdef class Core:
         cdef const uint8_t* at = request.end
         cdef Item item = ONE
         cdef size_t wanted = 0
-        cdef Route route
+        cdef ReplicaSet replica_set
         cdef int index = request.first
         cdef Py_ssize_t count
         cdef list requests = [arguments_of(request)] if _uses_elements(self, request) else []
@@ -338,8 +340,10 @@ cdef class Core:
             elif not read_request(at, self.end, request):
                 break
             at = request.end
-            route = self.placer.place_items(client, request) if item == SEVERAL else self.placer.place(client, request)
-            if route is not None and _may_fetch(self, request, client.read_level):
+            replica_set = (
+                self.placer.place_items(client, request) if item == SEVERAL else self.placer.place(client, request)
+            )
+            if replica_set is not None and _may_fetch(self, request, client.read_level):
                 count = len(missing)
                 if len(self._missing(request, missing)) > count and _uses_elements(self, request):
                     requests.append(arguments_of(request))
@@ -357,7 +361,7 @@ cdef class Core:
         client.last = self.placer.commands.exec
         return self.tallies.count(client.last)
 
-    cdef int _need(self, Client client, Route route, Request* request) except? -100:
+    cdef int _need(self, Client client, ReplicaSet replica_set, Request* request) except? -100:
         """Return for what a placed request waits: the number of acknowledgements, a `Wait`, or SPLIT if it
         is taken in pieces. DECLINED or LATER if the core cannot take it."""
         cdef Command command = <Command>request.command
@@ -370,13 +374,13 @@ cdef class Core:
             return DECLINED  # a pause holds PFCOUNT, too
         if client.division is not None and len(client.division.lists) > PARTS_MAX - 2:
             return LATER
-        if self.unanswered and command.writes and self._announces_too_early(route):
+        if self.unanswered and command.writes and self._announces_too_early(replica_set):
             return LATER
-        if route is self.placer.several:
+        if replica_set is self.placer.several:
             return self._need_of_pieces(client, request) if command.many else DECLINED
-        return self._need_on(client, route, request)
+        return self._need_on(client, replica_set, request)
 
-    cdef bint _announces_too_early(self, Route route) except -1:
+    cdef bint _announces_too_early(self, ReplicaSet replica_set) except -1:
         """Whether the placed write must wait for earlier ones, as in `coordinator/requests/announcements.py`."""
         cdef Command command = self.placer.asked
         cdef int announces = command.announces
@@ -390,11 +394,11 @@ cdef class Core:
         cdef bint has_one_kind = not announces & (announces - 1)
         if not announces or not self.unanswered & ~(announces if has_one_kind else announces & _MESSAGE):
             return False
-        if route is not self.unanswered_route or (runs_script and len(self.placer.routes) > 1):
+        if replica_set is not self.unanswered_replica_set or (runs_script and len(self.placer.replica_sets) > 1):
             return True
-        return announces & (_TO_STREAM | _MESSAGE) and route.is_away
+        return announces & (_TO_STREAM | _MESSAGE) and replica_set.is_away
 
-    cdef int _note_unanswered(self, Route route) except -1:
+    cdef int _note_unanswered(self, ReplicaSet replica_set) except -1:
         """Note that the reply to the placed write comes later."""
         cdef Command command = self.placer.asked
         cdef int kinds = command.write_kind
@@ -403,44 +407,48 @@ cdef class Core:
             for command in self.placer.queued:
                 runs_script |= command.runs_script
                 kinds |= command.write_kind
-        if route is self.placer.several or (runs_script and len(self.placer.routes) > 1):
-            route = None
-        self.unanswered_route = route if route is self.unanswered_route or not self.unanswered else None
+        if replica_set is self.placer.several or (runs_script and len(self.placer.replica_sets) > 1):
+            replica_set = None
+        self.unanswered_replica_set = (
+            replica_set if replica_set is self.unanswered_replica_set or not self.unanswered else None
+        )
         self.unanswered |= kinds
         return 0
 
-    cdef int _need_on(self, Client client, Route route, Request* request) except? -100:
+    cdef int _need_on(self, Client client, ReplicaSet replica_set, Request* request) except? -100:
         cdef Command command = <Command>request.command
         cdef int need = (
-            self._need_of_write(client, route) if command.writes else self._need_of_read(client, route, request)
+            self._need_of_write(client, replica_set)
+            if command.writes
+            else self._need_of_read(client, replica_set, request)
         )
-        if need == AWAY and not route.takes_all and not (command.is_quick and request.last < 1 + request.step):
+        if need == AWAY and not replica_set.takes_all and not (command.is_quick and request.last < 1 + request.step):
             return DECLINED
         if command.writes and need >= 0 and not self.runner.make_room(request):
             return DECLINED
         return need
 
-    cdef int _need_of_write(self, Client client, Route route) noexcept:
+    cdef int _need_of_write(self, Client client, ReplicaSet replica_set) noexcept:
         cdef Division division = client.division
         if division is not None:
-            if division.find(<PyObject*>route, ASKED) >= 0 or division.find(<PyObject*>route, FETCHED) >= 0:
+            if division.find(<PyObject*>replica_set, ASKED) >= 0 or division.find(<PyObject*>replica_set, FETCHED) >= 0:
                 return LATER  # a read may be repeated, and must not see this write
-            if division.find(<PyObject*>route, AWAY) >= 0:
+            if division.find(<PyObject*>replica_set, AWAY) >= 0:
                 return AWAY
-        if route.is_away:
+        if replica_set.is_away:
             return AWAY
-        return route.acks[client.write_level] if route.acks[client.write_level] >= 0 else DECLINED
+        return replica_set.acks[client.write_level] if replica_set.acks[client.write_level] >= 0 else DECLINED
 
-    cdef int _need_of_read(self, Client client, Route route, Request* request) except? -100:
-        cdef int asks = route.asks[client.read_level], acks = route.acks[client.write_level]
-        if client.division is not None and client.division.find(<PyObject*>route, AWAY) >= 0:
+    cdef int _need_of_read(self, Client client, ReplicaSet replica_set, Request* request) except? -100:
+        cdef int asks = replica_set.asks[client.read_level], acks = replica_set.acks[client.write_level]
+        if client.division is not None and client.division.find(<PyObject*>replica_set, AWAY) >= 0:
             return LATER if client.read_level else AWAY  # it must see the writes that are on their way
         if asks <= 0:
-            return 0 if not asks else FETCHED if route.has_reader else DECLINED
+            return 0 if not asks else FETCHED if replica_set.has_reader else DECLINED
         # The primary need not hold the client's next write until the read has been compared. The replicas
         # confirm both together, as they do for a transaction.
         if acks > 0 and client.read_level == client.write_level == DC_QUORUM and self._writes_after(request):
-            if route.owner.is_in_step:
+            if replica_set.owner.is_in_step:
                 return acks + OF_READS
         return ASKED
 
@@ -456,7 +464,7 @@ cdef class Core:
                     self.last_write = later.end
         return request.end < self.last_write
 
-    cdef int _take(self, Client client, Route route, int need, Request* request) except -1:
+    cdef int _take(self, Client client, ReplicaSet replica_set, int need, Request* request) except -1:
         """Run a request, or add it to the bundle that it needs. Return DECLINED if its reply is long."""
         cdef Command command = <Command>request.command
         cdef Bundle bundle
@@ -464,9 +472,9 @@ cdef class Core:
         cdef int part
         if not need:
             if client.division is None and client.spoken is None:
-                if not _run_short(self.runner, route, request, &client.out, client.resp):
+                if not _run_short(self.runner, replica_set, request, &client.out, client.resp):
                     return DECLINED
-            elif _run_short(self.runner, route, request, _emptied(&self.reply), client.resp):
+            elif _run_short(self.runner, replica_set, request, _emptied(&self.reply), client.resp):
                 self._say(client, self.reply.data, self.reply.size)
             else:
                 return DECLINED
@@ -474,31 +482,31 @@ cdef class Core:
                 return self.runner.wake()
             return self._sample(request) if self.read_chance else 0
         if need > 0 and not command.writes:
-            if not _run_short(self.runner, route, request, _emptied(&self.reply), client.resp):
+            if not _run_short(self.runner, replica_set, request, _emptied(&self.reply), client.resp):
                 return DECLINED
         if client.division is None:
             client.division = Division()
-        part = client.division.part(<PyObject*>route, need)
-        bundle = self._bundle(route, need, client, part)
+        part = client.division.part(<PyObject*>replica_set, need)
+        bundle = self._bundle(replica_set, need, client, part)
         if need < 0:
             pack_request(&bundle.requests.buffer, request)
             bundle.requests.count += 1
             if need == ASKED:
                 client.division.size += self._size_of(request)
             return 0
-        first = route.batch_size()
+        first = replica_set.batch_size()
         if command.writes:
-            self._reply_to(route, request, client.resp)
+            self._reply_to(replica_set, request, client.resp)
         _add_reply(client.division, part, self.reply.data, self.reply.size)
-        if route.batch_size():
-            route.guard(first)
+        if replica_set.batch_size():
+            replica_set.guard(first)
         else:
             _add_keys(bundle.keys, request)
         return self.runner.wake()
 
-    cdef int _reply_to(self, Route route, Request* request, int resp) except -1:
+    cdef int _reply_to(self, ReplicaSet replica_set, Request* request, int resp) except -1:
         """Run a request, and leave its reply in `reply`."""
-        return self.runner.run(route, request, _emptied(&self.reply), resp)
+        return self.runner.run(replica_set, request, _emptied(&self.reply), resp)
 
     cdef int _say(self, Client client, const uint8_t* reply, size_t size) except -1:
         """Add a reply that waits only for the earlier ones."""
@@ -537,12 +545,12 @@ cdef class Core:
 
     # Requests of memcached's clients that the core takes only if it can answer them now
 
-    cdef int _need_of_item(self, Client client, Route route, Request* request, Item item) except? -100:
+    cdef int _need_of_item(self, Client client, ReplicaSet replica_set, Request* request, Item item) except? -100:
         cdef int at
         cdef Entry* entry
         if item == SEVERAL:
             for at in range(1, request.last + 1):
-                if self._need(client, self.placer.route_of(request.args[at], request.sizes[at]), request):
+                if self._need(client, self.placer.replica_set_of(request.args[at], request.sizes[at]), request):
                     return DECLINED
             return 0
         if item == META_GET:  # it may have to write if the item is stale
@@ -551,9 +559,9 @@ cdef class Core:
                 return DECLINED
             if entry != NULL and (entry.form & IS_OBJECT or (entry.form & IS_COUNTED and count_of(entry).total >> 32)):
                 return DECLINED
-        return DECLINED if self._need(client, route, request) else 0
+        return DECLINED if self._need(client, replica_set, request) else 0
 
-    cdef int _get_items(self, Client client, Route route, Request* request) except -1:
+    cdef int _get_items(self, Client client, ReplicaSet replica_set, Request* request) except -1:
         """Run a get for each key. Only the last one ends the reply."""
         cdef Request one
         cdef Place place
@@ -564,31 +572,31 @@ cdef class Core:
             self.placer.ring.locate(request.args[at], request.sizes[at], &place)
             one.args[1], one.sizes[1], one.slot = request.args[at], request.sizes[at], place.slot
             one.sizes[2] = request.sizes[at + 1] if at == request.last else 0
-            self._take(client, route, 0, &one)
+            self._take(client, replica_set, 0, &one)
         return 0
 
-    # Requests on several routes
+    # Requests on several replica sets
 
     cdef int _need_of_pieces(self, Client client, Request* request) except? -100:
-        """Group the keys of a request by route. Return 0 for a read that this node can answer for all of them
+        """Group the keys of a request by replica set. Return 0 for a read that this node can answer for all of them
         now."""
         cdef bint writes = (<Command>request.command).writes
-        cdef Route route
+        cdef ReplicaSet replica_set
         cdef int at = 1, piece, its, need = SPLIT if writes else 0
         cdef int room = PARTS_MAX - 1 - (0 if client.division is None else len(client.division.lists))
         self.pieces = 0
         while at < request.count:
-            route = self.placer.route_of(request.args[at], request.sizes[at])
+            replica_set = self.placer.replica_set_of(request.args[at], request.sizes[at])
             piece = 0
-            while piece < self.pieces and self.piece_routes[piece].route != <PyObject*>route:
+            while piece < self.pieces and self.piece_replica_sets[piece].replica_set != <PyObject*>replica_set:
                 piece += 1
             if piece == self.pieces:
-                its = self._need_on(client, route, request)
+                its = self._need_on(client, replica_set, request)
                 if its == DECLINED or its == LATER:
                     return its
-                if piece == room or (writes and route.owner.write_shortfall[client.write_level] is not None):
+                if piece == room or (writes and replica_set.owner.write_shortfall[client.write_level] is not None):
                     return DECLINED  # Python refuses all of it before anything is written
-                self.piece_routes[piece] = Part(<PyObject*>route, its)
+                self.piece_replica_sets[piece] = Part(<PyObject*>replica_set, its)
                 self.pieces += 1
                 if its:
                     need = SPLIT
@@ -597,7 +605,7 @@ cdef class Core:
         return need
 
     cdef int _split(self, Client client, Request* request) except -1:
-        """Take a request for each route of the keys that were grouped. The division joins their replies."""
+        """Take a request for each replica set of the keys that were grouped. The division joins their replies."""
         cdef Command command = <Command>request.command
         cdef int keys = request.count - 1 if command.many == ARRAY else 0, piece, at, word
         cdef uint8_t[6] head = [SPLIT, command.many, command.writes, self.pieces, keys >> 8, keys & 0xFF]
@@ -617,26 +625,29 @@ cdef class Core:
                 at += request.step
             self.placer.ring.locate(one.args[1], one.sizes[1], &place)
             one.first, one.last, one.step, one.slot = 1, one.count - 1, request.step, place.slot
-            self._take(client, <Route>self.piece_routes[piece].route, self.piece_routes[piece].need, &one)
+            self._take(
+                client, <ReplicaSet>self.piece_replica_sets[piece].replica_set, self.piece_replica_sets[piece].need,
+                &one
+            )
         return 0
 
     # Bundles
 
-    cdef Bundle _bundle(self, Route route, int need, Client client, int part):
+    cdef Bundle _bundle(self, ReplicaSet replica_set, int need, Client client, int part):
         """Add one request of a part to its bundle."""
         cdef Bundle bundle, found = None
         cdef uint8_t at = <uint8_t>part
-        cdef list bundles = route.bundles if need > 0 else self.bundles
+        cdef list bundles = replica_set.bundles if need > 0 else self.bundles
         for bundle in bundles:
-            if bundle.takes(route, need, client):
+            if bundle.takes(replica_set, need, client):
                 found = bundle
                 break
         if found is None:
-            found = Bundle(self, route.owner, need, client)
+            found = Bundle(self, replica_set.owner, need, client)
             bundles.append(found)
             if need > 0:
                 # Immediately, because the batch with the write may be sent before the turn ends.
-                found.batch, found.keys = route.owner.batch, PackedList()
+                found.batch, found.keys = replica_set.owner.batch, PackedList()
                 found.batch.waiting.append((need % OF_READS, found, b""))
                 self.bundles.append(found)
         found.add(client, part)
@@ -648,7 +659,7 @@ cdef class Core:
         bundles, self.bundles = self.bundles, []
         return bundles
 
-    def read(self, Route route not None, PackedList requests not None, int resp, Bundle bundle):
+    def read(self, ReplicaSet replica_set not None, PackedList requests not None, int resp, Bundle bundle):
         """Execute reads that are compared with other replicas: those of a bundle, or else of a peer's group.
 
         Return their replies, and the keys and the joint digest of each client's records. Return None if the
@@ -665,11 +676,11 @@ cdef class Core:
             for number in range(clients):
                 asked, digest = PackedList(), 0
                 for _ in range(requests.count if bundle is None else (<Portion*>bundle.portions.data)[number].count):
-                    if not _place_next(self, &data, &request, route):
+                    if not _place_next(self, &data, &request, replica_set):
                         return None
                     if (<Command>request.command).writes or replies.buffer.size > GROUP_BYTES + number * LONG_BYTES:
                         return None
-                    if not self._read(route, &request, resp, None if bundle is None else bundle.clients[number]):
+                    if not self._read(replica_set, &request, resp, None if bundle is None else bundle.clients[number]):
                         return None
                     pack_bytes(&replies.buffer, self.reply.data, self.reply.size)
                     replies.count += 1
@@ -686,15 +697,15 @@ cdef class Core:
             self.leave()
         return replies, keys, digests
 
-    cdef int _read(self, Route route, Request* request, int resp, Client client) except -1:
+    cdef int _read(self, ReplicaSet replica_set, Request* request, int resp, Client client) except -1:
         """Run a read that was counted before, and add its time if it is no native command. Return 0 if its reply is
         long."""
         cdef Command command = <Command>request.command
         cdef int64_t began_ns, now_ns
         if command.native != NULL:
-            return _run_short(self.runner, route, request, _emptied(&self.reply), resp)
+            return _run_short(self.runner, replica_set, request, _emptied(&self.reply), resp)
         began_ns = self.tallies.now_ns()
-        cdef bint has_run = _run_short(self.runner, route, request, _emptied(&self.reply), resp)
+        cdef bint has_run = _run_short(self.runner, replica_set, request, _emptied(&self.reply), resp)
         now_ns = self.tallies.now_ns()
         if client is not None:
             self.tallies.took(client, command, request, now_ns - began_ns)
@@ -776,9 +787,10 @@ cdef class Core:
         return missing
 
     def run_group(
-        self, Route route not None, PackedList requests not None, PackedList replies not None, int resp, int need
+        self, ReplicaSet replica_set not None, PackedList requests not None, PackedList replies not None, int resp,
+        int need
     ) -> None:
-        """Execute a peer's requests on this route, up to the first that Python must execute, and append their
+        """Execute a peer's requests on this replica set, up to the first that Python must execute, and append their
         replies. `need` is the number of acknowledgements for a write; -1 if the group may only read."""
         cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
         cdef Request request
@@ -787,19 +799,19 @@ cdef class Core:
         self.enter()
         try:
             while replies.count < requests.count and replies.buffer.size <= GROUP_BYTES:
-                if not _place_next(self, &data, &request, route):
+                if not _place_next(self, &data, &request, replica_set):
                     return
                 writes = (<Command>request.command).writes
                 if writes and (need < 0 or not self.runner.make_room(&request)):
                     return
-                first = route.batch_size() if writes and need else 0
-                if not _run_short(self.runner, route, &request, _emptied(&self.reply), resp):
+                first = replica_set.batch_size() if writes and need else 0
+                if not _run_short(self.runner, replica_set, &request, _emptied(&self.reply), resp):
                     return
                 pack_bytes(&replies.buffer, self.reply.data, self.reply.size)
                 replies.count += 1
                 if writes:
                     if need:
-                        route.guard(first)
+                        replica_set.guard(first)
                     self.runner.wake()
                 elif self.read_chance:
                     self._sample(&request)
@@ -836,9 +848,9 @@ cdef inline bint _may_fetch(Core core, Request* request, int read_level) except 
     return core.runner.cache is None or core.runner.cache.may_fetch(request, read_level != 0)
 
 
-cdef bint _place_next(Core core, Packed* data, Request* request, Route route) except -1:
-    """Place the next of some packed requests. Return whether it can run on this route now."""
-    if not read_packed(data, request) or core.placer.place(None, request) is not route:
+cdef bint _place_next(Core core, Packed* data, Request* request, ReplicaSet replica_set) except -1:
+    """Place the next of some packed requests. Return whether it can run on this replica set now."""
+    if not read_packed(data, request) or core.placer.place(None, request) is not replica_set:
         return False
     cdef int at = request.first
     cdef Place place
@@ -857,16 +869,16 @@ cdef inline Buffer* _emptied(Buffer* reply) noexcept:
     return reply
 
 
-cdef inline bint _run_short(Runner runner, Route route, Request* request, Buffer* out, int resp) except -1:
+cdef inline bint _run_short(Runner runner, ReplicaSet replica_set, Request* request, Buffer* out, int resp) except -1:
     """Run a request. Return False for a read with a long reply: Python runs it again, and in slices."""
     cdef Command command = <Command>request.command
     if command.native != NULL or command.writes or not (command.has_one_key or command.row.may_slice):
-        runner.run(route, request, out, resp)
+        runner.run(replica_set, request, out, resp)
         return True
     hits, misses = runner.host.hits, runner.host.misses
     runner.host.may_slice = True
     try:
-        runner.run(route, request, out, resp)
+        runner.run(replica_set, request, out, resp)
     except LongReply:
         runner.host.hits, runner.host.misses = hits, misses
         return False

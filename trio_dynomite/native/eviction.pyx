@@ -4,7 +4,7 @@ cimport cython
 from libc.stdint cimport int64_t
 
 from trio_dynomite.native.buffers cimport add, release
-from trio_dynomite.native.clients cimport Route
+from trio_dynomite.native.clients cimport ReplicaSet
 from trio_dynomite.native.keys cimport HIDDEN_MARK, mark_size
 from trio_dynomite.native.keyspace cimport EVICTED, Keyspace, is_live
 from trio_dynomite.native.placing cimport Placer
@@ -22,7 +22,7 @@ cdef class Evictor(Judge):
     """Evicts the keys of one node."""
 
     def __init__(self, Placer placer not None, owner, sender) -> None:
-        """`owner` is the `Eviction` of the Python code. `sender` sends the batches of routes."""
+        """`owner` is the `Eviction` of the Python code. `sender` sends the batches of replica sets."""
         self.placer, self.keyspace, self.owner, self.sender = placer, placer.keyspace, owner, sender
 
     def __dealloc__(self) -> None:
@@ -31,7 +31,7 @@ cdef class Evictor(Judge):
     cdef bint allows(self, Entry* entry) except -1:
         """Whether this node may evict a key now."""
         self.placer.ring.locate(key_of(entry), entry.key_size, &self.place)
-        if not (<Route>self.placer.routes[self.place.route]).is_ready():
+        if not (<ReplicaSet>self.placer.replica_sets[self.place.replica_set]).is_ready():
             return False
         if mark_size(key_of(entry), entry.key_size) == HIDDEN_MARK:
             return False  # a hidden name, whose database has ten digits
@@ -50,7 +50,7 @@ cdef class Evictor(Judge):
         cdef int64_t left = excess - max(1, <int64_t>(excess * <double>self.owner.share))
         cdef int evicted = 0, at
         cdef Entry* entry
-        cdef Route route
+        cdef ReplicaSet replica_set
         for at in range(request.count):
             most += request.sizes[at]
         most = BEFORE_A_WRITE + most // BYTES_A_KEY
@@ -62,16 +62,16 @@ cdef class Evictor(Judge):
             self.key.size = 0
             add(&self.key, key_of(entry), entry.key_size)
             add(&self.key, b"", 1)  # so that an empty key has an address, too
-            route = <Route>self.placer.routes[self.place.route]
-            if route.effects is None and not route.is_alone:
-                route.effects = route.owner.batch.effects
-            keyspace.effects = route.effects
+            replica_set = <ReplicaSet>self.placer.replica_sets[self.place.replica_set]
+            if replica_set.effects is None and not replica_set.is_alone:
+                replica_set.effects = replica_set.owner.batch.effects
+            keyspace.effects = replica_set.effects
             keyspace.put(self.place.slot, self.key.data, self.key.size - 1, NULL, 0, 0)
             keyspace.effects = None
             keyspace.event(EVICTED, "evicted", self.key.data, self.key.size - 1)
-            if not route.is_dirty and route.effects is not None:
-                route.is_dirty = self.has_effects = True
-                self.sender.dirty.append(route.owner)
+            if not replica_set.is_dirty and replica_set.effects is not None:
+                replica_set.is_dirty = self.has_effects = True
+                self.sender.dirty.append(replica_set.owner)
             evicted += 1
         self.owner.evicted += evicted
         return evicted

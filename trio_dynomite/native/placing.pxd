@@ -1,9 +1,9 @@
-"""Whether the core may take a request, the names of its keys, and their route."""
+"""Whether the core may take a request, the names of its keys, and their replica set."""
 
 from libc.stdint cimport uint8_t
 
 from trio_dynomite.native.buffers cimport Buffer, Packed
-from trio_dynomite.native.clients cimport Client, Route
+from trio_dynomite.native.clients cimport Client, ReplicaSet
 from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.requests cimport Request
 from trio_dynomite.native.ring cimport Ring
@@ -17,25 +17,25 @@ cdef class Placer:
     cdef public double input_max  # `limits.client_input`, which CONFIG SET may raise beyond any integer type
     cdef int multibulk_max
     cdef Ring ring
-    cdef list routes
-    cdef Route several  # stands for the routes of keys that have more than one
+    cdef list replica_sets
+    cdef ReplicaSet several  # stands for the replica sets of keys that have more than one
     cdef Command asked  # the command of the last request as its client sent it
     cdef list words, keys  # the arguments and keys of the last irregular request
     cdef Buffer names  # those of the last request's keys, if its client is in a numbered database
     cdef list queued  # the commands of the last transaction
     cdef Buffer queue, queued_keys
 
-    cdef Route place(self, Client client, Request* request)
-    cdef Route place_items(self, Client client, Request* request)
+    cdef ReplicaSet place(self, Client client, Request* request)
+    cdef ReplicaSet place_items(self, Client client, Request* request)
     cdef size_t wanted(self, const uint8_t* at, const uint8_t* end) noexcept
     cdef bint may_wait_for(self, size_t size) noexcept
-    cdef Route route_of(self, const uint8_t* name, size_t size)
-    cdef Route _place(self, Client client, Command command, Request* request)
+    cdef ReplicaSet replica_set_of(self, const uint8_t* name, size_t size)
+    cdef ReplicaSet _place(self, Client client, Command command, Request* request)
     cdef bint _is_within_limits(self, Request* request) noexcept
     cdef int _name_keys(self, Client client, Request* request) except -1
     cdef int _prepare(self, Client client, Request* request) except -1
-    cdef Route _route_of_keys(self, Request* request)
-    cdef Route place_transaction(self, Client client, Request* request, const uint8_t* end)
-    cdef Route _check_transaction(self, Request* request)
+    cdef ReplicaSet _replica_set_of_keys(self, Request* request)
+    cdef ReplicaSet place_transaction(self, Client client, Request* request, const uint8_t* end)
+    cdef ReplicaSet _check_transaction(self, Request* request)
 
 cdef int open_transaction(Request* request, Packed* commands) noexcept nogil

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from trio_dynomite.commands.row import Row
-from trio_dynomite.native.clients import Route
+from trio_dynomite.native.clients import ReplicaSet
 from trio_dynomite.native.keyspace import Keyspace
 from trio_dynomite.native.ring import Ring
 from trio_dynomite.native.table import Commands
@@ -20,4 +20,4 @@ class Placer:
         limits: Limits,
         argument_bytes: int,
     ) -> None: ...
-    def set_ring(self, ring: Ring, routes: list[Route]) -> None: ...
+    def set_ring(self, ring: Ring, replica_sets: list[ReplicaSet]) -> None: ...

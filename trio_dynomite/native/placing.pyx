@@ -1,4 +1,4 @@
-"""Whether the core may take a request, the names of its keys, and their route.
+"""Whether the core may take a request, the names of its keys, and their replica set.
 
 Nothing here changes a record or writes a reply. So whatever is in doubt is left to Python, which words the
 refusal.
@@ -10,7 +10,7 @@ from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcpy
 
 from trio_dynomite.native.buffers cimport Packed, add, extend, pack_bytes, read_array, read_bytes, release
-from trio_dynomite.native.clients cimport Client, Route
+from trio_dynomite.native.clients cimport Client, ReplicaSet
 from trio_dynomite.native.keys cimport mark_size
 from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.requests cimport (
@@ -40,25 +40,25 @@ cdef class Placer:
         self.keyspace, self.commands, self.prepare, self.argument_bytes = keyspace, commands, prepare, argument_bytes
         self.bulk_max, self.input_max = limits.bulk, limits.unfinished
         self.multibulk_max = min(limits.multibulk, ARGUMENTS_MAX)
-        self.routes, self.several = [], Route(None)
+        self.replica_sets, self.several = [], ReplicaSet(None)
 
     def __dealloc__(self) -> None:
         release(&self.names)
         release(&self.queue)
         release(&self.queued_keys)
 
-    def set_ring(self, Ring ring not None, list routes not None) -> None:
-        """Use a new ring, whose indexes refer to these routes."""
-        self.ring, self.routes = ring, routes
+    def set_ring(self, Ring ring not None, list replica_sets not None) -> None:
+        """Use a new ring, whose indexes refer to these replica sets."""
+        self.ring, self.replica_sets = ring, replica_sets
 
-    cdef Route place(self, Client client, Request* request):
-        """Give a request its command and the names of its keys. Return their route, `several`, or None if
+    cdef ReplicaSet place(self, Client client, Request* request):
+        """Give a request its command and the names of its keys. Return their replica set, `several`, or None if
         Python must take the request. Without a client, it comes from a node and has its names already."""
         cdef Command command = self.commands.find(request)
         self.asked = command
         return None if command is None else self._place(client, command, request)
 
-    cdef Route _place(self, Client client, Command command, Request* request):
+    cdef ReplicaSet _place(self, Client client, Command command, Request* request):
         request.command = <PyObject*>command
         if client is not None and client.item_max is None:
             if command.is_internal or not self._is_within_limits(request):
@@ -77,14 +77,14 @@ cdef class Placer:
             return self._check_transaction(request)
         elif command.form != IRREGULAR or not self._prepare(client, request):
             return None
-        return self._route_of_keys(request)
+        return self._replica_set_of_keys(request)
 
-    cdef Route place_items(self, Client client, Request* request):
+    cdef ReplicaSet place_items(self, Client client, Request* request):
         """Like `place`, for memcached's get of several keys."""
         if self.place(client, request) is None:
             return None
         request.last = request.count - 2
-        return self._route_of_keys(request) if self._name_keys(client, request) else None
+        return self._replica_set_of_keys(request) if self._name_keys(client, request) else None
 
     cdef size_t wanted(self, const uint8_t* at, const uint8_t* end) noexcept:
         """Return the size from which an incomplete request may be complete; 0 if Python must read it."""
@@ -151,37 +151,37 @@ cdef class Placer:
         request.last, request.step = at - 1, 1
         return 1
 
-    cdef Route _route_of_keys(self, Request* request):
+    cdef ReplicaSet _replica_set_of_keys(self, Request* request):
         cdef Place place
-        cdef int at = request.first, route
+        cdef int at = request.first, replica_set
         while at <= request.last and self.keyspace.lent:
             if self.keyspace.is_lent(request.args[at], request.sizes[at]):
                 return None
             at += request.step
         at = request.first
         self.ring.locate(request.args[at], request.sizes[at], &place)
-        request.slot, route = place.slot, place.route
+        request.slot, replica_set = place.slot, place.replica_set
         at += request.step
-        while at <= request.last and len(self.routes) > 1:
+        while at <= request.last and len(self.replica_sets) > 1:
             self.ring.locate(request.args[at], request.sizes[at], &place)
-            if place.route != route:
+            if place.replica_set != replica_set:
                 return self.several
             at += request.step
-        return <Route>self.routes[route]
+        return <ReplicaSet>self.replica_sets[replica_set]
 
-    cdef Route route_of(self, const uint8_t* name, size_t size):
-        """Return the route of a name."""
+    cdef ReplicaSet replica_set_of(self, const uint8_t* name, size_t size):
+        """Return the replica set of a name."""
         cdef Place place
         self.ring.locate(name, size, &place)
-        return <Route>self.routes[place.route]
+        return <ReplicaSet>self.replica_sets[place.replica_set]
 
     # Transactions
 
-    cdef Route place_transaction(self, Client client, Request* request, const uint8_t* end):
+    cdef ReplicaSet place_transaction(self, Client client, Request* request, const uint8_t* end):
         """Turn MULTI and the requests up to EXEC into one request, as `atomic.submit_transaction` does.
-        Return its route; None unless it is complete and all its keys have one route."""
+        Return its replica set; None unless it is complete and all its keys have one replica set."""
         cdef Request one
-        cdef Route route = None, its
+        cdef ReplicaSet replica_set = None, its
         cdef int at, keys = 0
         cdef bint writes = False
         cdef size_t size = 0
@@ -198,9 +198,9 @@ cdef class Placer:
             its = self.place(client, &one)
             if self.asked is not None and self.asked.form == EXEC:
                 break
-            if its is None or its is self.several or (route is not None and its is not route):
+            if its is None or its is self.several or (replica_set is not None and its is not replica_set):
                 return None
-            route = its
+            replica_set = its
             writes |= self.asked.writes
             self.queued.append(self.asked)
             pack_request(&self.queue, &one)
@@ -211,7 +211,10 @@ cdef class Placer:
                 at += one.step
             if keys + 2 > ARGUMENTS_MAX:
                 return None
-        if route is None or len(self.queued) > self.multibulk_max or size + (one.end - request.end) > self.input_max:
+        if (
+            replica_set is None or len(self.queued) > self.multibulk_max
+            or size + (one.end - request.end) > self.input_max
+        ):
             return None
         if client.read_level and (client.read_level == _EVERYWHERE or not client.write_level) and not writes:
             return None  # the write level may not be enough for it (`primary_reads.py`)
@@ -223,10 +226,10 @@ cdef class Placer:
         data = Packed(self.queued_keys.data, self.queued_keys.data + self.queued_keys.size)
         for at in range(2, request.count):
             read_bytes(&data, &request.args[at], &request.sizes[at])
-        return route
+        return replica_set
 
-    cdef Route _check_transaction(self, Request* request):
-        """Return the route of another node's transaction, if the core can run all of it."""
+    cdef ReplicaSet _check_transaction(self, Request* request):
+        """Return the replica set of another node's transaction, if the core can run all of it."""
         cdef Packed data
         cdef Request one
         cdef Command command
@@ -234,14 +237,14 @@ cdef class Placer:
         if count < 0 or request.count < 3:
             return None
         request.first, request.last, request.step = 2, request.count - 1, 1
-        cdef Route route = self._route_of_keys(request)
-        if route is None:
+        cdef ReplicaSet replica_set = self._replica_set_of_keys(request)
+        if replica_set is None:
             return None
         for _ in range(count):
             command = self.commands.find(&one) if read_packed(&data, &one) else None
-            if command is None or command.form == TRANSACTION or self._place(None, command, &one) is not route:
+            if command is None or command.form == TRANSACTION or self._place(None, command, &one) is not replica_set:
                 return None
-        return route
+        return replica_set
 
 
 cdef int open_transaction(Request* request, Packed* commands) noexcept nogil:

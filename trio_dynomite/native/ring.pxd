@@ -1,4 +1,4 @@
-"""The slot and the route of a key."""
+"""The slot and the replica set of a key."""
 
 from libc.stdint cimport uint8_t, uint32_t
 
@@ -8,7 +8,7 @@ ctypedef uint32_t (*Hash)(const uint8_t* key, size_t size) noexcept nogil
 
 cdef struct Place:
     int slot
-    int route  # its index in the route table
+    int replica_set  # its index in the routing table
 
 cdef class Ring:
     cdef Hash hash  # NULL: the partitioner has to be called

@@ -1,4 +1,4 @@
-"""The slot and the route of a key, with every partitioner (`topology/partitioner.py`).
+"""The slot and the replica set of a key, with every partitioner (`topology/partitioner.py`).
 
 The frequent hashes of `topology/hashes.py` are compiled here. For the others, the core calls the partitioner.
 """
@@ -12,7 +12,7 @@ from trio_dynomite.native.keys cimport HIDDEN_MARK, mark_size
 
 cdef struct Range:
     uint32_t last
-    int route
+    int replica_set
 
 cdef uint16_t[256] _crc
 cdef uint32_t _MURMUR_M = 0x5BD1E995U
@@ -122,8 +122,8 @@ cdef Hash _hash_of(str partitioner):
 cdef class Ring:
     """One ring. It never changes."""
 
-    def __init__(self, partitioner, list bounds not None, list routes not None) -> None:
-        """`bounds` has the last position of each range, and `routes` the index of its route."""
+    def __init__(self, partitioner, list bounds not None, list replica_sets not None) -> None:
+        """`bounds` has the last position of each range, and `replica_sets` the index of its replica set."""
         cdef Range part
         cdef uint32_t slot, at = 0
         if not bounds or bounds[-1] != partitioner.ring_size - 1:
@@ -134,8 +134,8 @@ cdef class Ring:
             self.opening, self.closing = ord(partitioner.hash_tag[0]), ord(partitioner.hash_tag[1])
         self.mask = partitioner.ring_size - 1
         self.shift = (partitioner.ring_size // partitioner.slot_count).bit_length() - 1
-        for last, route in zip(bounds, routes, strict=True):
-            part = Range(last, route)
+        for last, replica_set in zip(bounds, replica_sets, strict=True):
+            part = Range(last, replica_set)
             add(&self.ranges, &part, sizeof(Range))
         for slot in range(<uint32_t>partitioner.slot_count):
             while (<Range*>self.ranges.data)[at].last < slot << self.shift:
@@ -147,7 +147,7 @@ cdef class Ring:
         release(&self.first_ranges)
 
     cdef int locate(self, const uint8_t* name, size_t size, Place* place) except -1:
-        """Find the slot and the route of a name."""
+        """Find the slot and the replica set of a name."""
         cdef uint32_t position
         cdef const uint8_t* start
         cdef const uint8_t* end
@@ -174,14 +174,14 @@ cdef class Ring:
         part = <Range*>self.ranges.data + (<uint32_t*>self.first_ranges.data)[place.slot]
         while part.last < position:  # a token of a hash may cut a slot
             part += 1
-        place.route = part.route
+        place.replica_set = part.replica_set
         return 0
 
     def place(self, bytes name not None) -> tuple[int, int]:
-        """Return the slot of a name, and the index of its route."""
+        """Return the slot of a name, and the index of its replica set."""
         cdef Place place
         self.locate(name, len(name), &place)
-        return place.slot, place.route
+        return place.slot, place.replica_set
 
     def slot(self, bytes name not None) -> int:
         """Return the slot of a name."""

@@ -3,7 +3,7 @@
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
 from trio_dynomite.native.buffers cimport Buffer
-from trio_dynomite.native.clients cimport Route
+from trio_dynomite.native.clients cimport ReplicaSet
 from trio_dynomite.native.eviction cimport Evictor
 from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.placing cimport Placer
@@ -34,10 +34,12 @@ cdef class Runner:
     cdef int keep_time(self) except -1
     cdef int _follow_time(self) except -1
     cdef int make_room(self, Request* request) except -1
-    cdef int run(self, Route route, Request* request, Buffer* out, int resp) except -1
+    cdef int run(self, ReplicaSet replica_set, Request* request, Buffer* out, int resp) except -1
     cdef int wake(self) except -1
-    cdef int _run_transaction(self, Route route, Request* request, Buffer* out, int resp) except -1
-    cdef int _run_natively(self, Route route, Command command, Request* request, Buffer* out, int resp) except -1
+    cdef int _run_transaction(self, ReplicaSet replica_set, Request* request, Buffer* out, int resp) except -1
+    cdef int _run_natively(
+        self, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp
+    ) except -1
     cdef int _run_for_each(self, Command command, Request* request, Buffer* out, int resp) except -1
     cdef bint _has_expiry_event(self, int slot, const uint8_t* key, size_t size) except -1
-    cdef int _call(self, Route route, Command command, Request* request, Buffer* out, int resp) except -1
+    cdef int _call(self, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp) except -1

@@ -9,7 +9,7 @@ cimport cython
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
 from trio_dynomite.native.buffers cimport Buffer, Packed, add, add_array, add_integer
-from trio_dynomite.native.clients cimport Route
+from trio_dynomite.native.clients cimport ReplicaSet
 from trio_dynomite.native.commands cimport ALL, ARRAY, SUM
 from trio_dynomite.native.eviction cimport Evictor
 from trio_dynomite.native.keyspace cimport EVICTED, EXPIRED, GENERIC, NEW, STRING, Keyspace
@@ -26,7 +26,7 @@ cdef class Runner:
     """Runs the requests of one core, between `enter` and `leave`."""
 
     def __init__(self, Placer placer not None, executor, sender, eviction, notice, not_read) -> None:
-        """`executor` runs commands in Python on the same store, and `sender` sends the batches of routes.
+        """`executor` runs commands in Python on the same store, and `sender` sends the batches of replica sets.
         `notice` calls the blocked commands that wait for written keys. `not_read` is `storage.reads.NOT_READ`."""
         self.keyspace, self.placer, self.executor, self.sender = placer.keyspace, placer, executor, sender
         self.notice, self.not_read = notice, not_read
@@ -108,27 +108,30 @@ cdef class Runner:
         self.has_news |= self.evictor.has_effects
         return evicted
 
-    cdef int run(self, Route route, Request* request, Buffer* out, int resp) except -1:
-        """Run a request and append its reply. The effects of a write are added to the route's batch."""
+    cdef int run(self, ReplicaSet replica_set, Request* request, Buffer* out, int resp) except -1:
+        """Run a request and append its reply. The effects of a write are added to the replica set's batch."""
         cdef Command command = <Command>request.command
-        if command.writes and route.effects is None and not route.is_alone:
-            route.effects = route.owner.batch.effects
+        if command.writes and replica_set.effects is None and not replica_set.is_alone:
+            replica_set.effects = replica_set.owner.batch.effects
         if command.form == TRANSACTION:
-            self._run_transaction(route, request, out, resp)
+            self._run_transaction(replica_set, request, out, resp)
         elif self.cache is not None:
-            _run_on_server(self, route, command, request, out, resp)
+            _run_on_server(self, replica_set, command, request, out, resp)
         elif command.native == NULL:
-            self._call(route, command, request, out, resp)
+            self._call(replica_set, command, request, out, resp)
         elif self.keyspace.table.source is not None:
-            _run_on_disk(self, route, command, request, out, resp)
-        elif not self._run_natively(route, command, request, out, resp):
-            self._call(route, command, request, out, resp)
+            _run_on_disk(self, replica_set, command, request, out, resp)
+        elif not self._run_natively(replica_set, command, request, out, resp):
+            self._call(replica_set, command, request, out, resp)
         if command.writes and (request.last >= request.first + request.step or command.form == TRANSACTION):
-            if route.effects is not None:
-                route.owner.batch.is_joint = True
-        if command.writes and route.effects is not None and not route.is_dirty and route.effects.count:
-            route.is_dirty = self.has_news = True
-            self.sender.dirty.append(route.owner)
+            if replica_set.effects is not None:
+                replica_set.owner.batch.is_joint = True
+        if (
+            command.writes and replica_set.effects is not None and not replica_set.is_dirty
+            and replica_set.effects.count
+        ):
+            replica_set.is_dirty = self.has_news = True
+            self.sender.dirty.append(replica_set.owner)
         return 0
 
     cdef int wake(self) except -1:
@@ -141,7 +144,7 @@ cdef class Runner:
             self.noticed = len(written)
         return 0
 
-    cdef int _run_transaction(self, Route route, Request* request, Buffer* out, int resp) except -1:
+    cdef int _run_transaction(self, ReplicaSet replica_set, Request* request, Buffer* out, int resp) except -1:
         cdef Packed data
         cdef Request one
         cdef int count = open_transaction(request, &data)
@@ -151,9 +154,9 @@ cdef class Runner:
         self.is_in_transaction, self.has_held_time = True, False
         try:
             for _ in range(count):
-                if not read_packed(&data, &one) or self.placer.place(None, &one) is not route:
+                if not read_packed(&data, &one) or self.placer.place(None, &one) is not replica_set:
                     raise RuntimeError("a transaction has changed since it was checked")
-                self.run(route, &one, out, resp)
+                self.run(replica_set, &one, out, resp)
         finally:
             self.is_in_transaction = False
             if self.has_held_time:
@@ -162,7 +165,9 @@ cdef class Runner:
 
     # Native functions
 
-    cdef int _run_natively(self, Route route, Command command, Request* request, Buffer* out, int resp) except -1:
+    cdef int _run_natively(
+        self, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp
+    ) except -1:
         """Return 0 if the Python function must run the request. Then nothing has changed."""
         cdef Keyspace keyspace = self.keyspace
         cdef size_t before = out.size
@@ -174,7 +179,7 @@ cdef class Runner:
             if self._has_expiry_event(request.slot, request.args[1], request.sizes[1]):
                 return 0
             self.to_core()
-            keyspace.effects, keyspace.clock = route.effects, max(keyspace.clock, self.least_clock)
+            keyspace.effects, keyspace.clock = replica_set.effects, max(keyspace.clock, self.least_clock)
         if command.many == ARRAY or request.last >= request.first + request.step:
             is_done = self._run_for_each(command, request, out, resp)
         else:
@@ -230,7 +235,7 @@ cdef class Runner:
 
     # Python functions
 
-    cdef int _call(self, Route route, Command command, Request* request, Buffer* out, int resp) except -1:
+    cdef int _call(self, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp) except -1:
         """Let the executor run a command. In the frequent case, which has one key and no events, all that it
         would do is to set four fields."""
         cdef list args = self.placer.words if command.form == IRREGULAR else arguments_of(request)
@@ -240,7 +245,7 @@ cdef class Runner:
         if command.has_one_key and not self.wants_events:
             host.key, host.slot, host.resp = args[command.first], request.slot, resp
             if command.writes:
-                host.looked, host.effects = self.not_read, route.effects
+                host.looked, host.effects = self.not_read, replica_set.effects
             else:
                 host.looked = None
             try:
@@ -248,7 +253,7 @@ cdef class Runner:
             except Exception as error:
                 reply = self.executor.failed(command.row, error)
         else:
-            owner = route.owner
+            owner = replica_set.owner
             if self.is_in_transaction:
                 self.executor.is_in_transaction = self.has_held_time = True
             reply = self.executor.execute(command.row, args, resp, owner, owner.batch if command.writes else None)
@@ -257,22 +262,26 @@ cdef class Runner:
         return add(out, <const char*>reply, len(reply))
 
 
-cdef int _run_on_disk(Runner runner, Route route, Command command, Request* request, Buffer* out, int resp) except -1:
+cdef int _run_on_disk(
+    Runner runner, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp
+) except -1:
     """Run a command with a native function. A record that cannot be read fails only this request."""
     cdef size_t before = out.size
     cdef bytes reply
     try:
-        if runner._run_natively(route, command, request, out, resp):
+        if runner._run_natively(replica_set, command, request, out, resp):
             return 0
     except Exception as error:
         out.size, runner.keyspace.effects = before, None
         runner.to_python()
         reply = runner.executor.failed(command.row, error)
         return add(out, <const char*>reply, len(reply))
-    return runner._call(route, command, request, out, resp)
+    return runner._call(replica_set, command, request, out, resp)
 
 
-cdef int _run_on_server(Runner runner, Route route, Command command, Request* request, Buffer* out, int resp) except -1:
+cdef int _run_on_server(
+    Runner runner, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp
+) except -1:
     """Run a command by its native function if all its keys are in the table, or else by its Python function."""
     cdef ServerCache cache = runner.cache
     cdef bint is_native = command.native != NULL, is_blind = is_native and cache.begin_overwrite(request)
@@ -284,8 +293,8 @@ cdef int _run_on_server(Runner runner, Route route, Command command, Request* re
         is_native = cache.table.held(place.slot, request.args[at], request.sizes[at]) != NULL
         at += request.step
     try:
-        if not (is_native and runner._run_natively(route, command, request, out, resp)):
-            runner._call(route, command, request, out, resp)
+        if not (is_native and runner._run_natively(replica_set, command, request, out, resp)):
+            runner._call(replica_set, command, request, out, resp)
             runner.has_news |= cache.has_others_changed()
     finally:
         if is_blind:

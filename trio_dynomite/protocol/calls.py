@@ -618,7 +618,7 @@ class Lent(Fields):
 
 
 class Borrow(NodeCall):
-    """Asks for keys of one route. `digests` are those of the borrower's earlier copies, or 0."""
+    """Asks for keys of one replica set. `digests` are those of the borrower's earlier copies, or 0."""
 
     name, answer_form = b"borrow", Lent
     ticket: bytes
@@ -637,7 +637,7 @@ class Applied(Fields):
 
 
 class Apply(NodeCall):
-    """Sends committed effects on keys of one route, encoded as in frames."""
+    """Sends committed effects on keys of one replica set, encoded as in frames."""
 
     name, answer_form = b"apply", Applied
     keys: list[bytes]
@@ -645,7 +645,7 @@ class Apply(NodeCall):
 
 
 class GiveBack(NodeCall):
-    """Ends the loans of keys of one route. The answer is True."""
+    """Ends the loans of keys of one replica set. The answer is True."""
 
     name = b"give back"
     ticket: bytes

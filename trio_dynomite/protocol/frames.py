@@ -61,7 +61,8 @@ class Ability(enum.IntEnum):
     SHARDS = 4  # the node listens at its `shard_port`; no frame depends on it
     GUARDS = 8192  # guarded frames, and the calls that end a doubt; all nodes of a cluster or none
     PARTS = 1 << 19  # the node compares a huge slot part by part
-    ANY_GROUPS = 1 << 20  # groups with any commands on keys of one route, and groups of reads at any level
+    # Groups with any commands on keys of one replica set, and groups of reads at any level.
+    ANY_GROUPS = 1 << 20
     LOANS = 1 << 21  # loans, and requests on keys of several primaries; all nodes of a cluster or none
     SMALL_KEYS = 1 << 25  # its strings take the memory that they take in the native core
 

@@ -157,8 +157,8 @@ class Report(Message):
 
 
 Accepts = tuple[tuple[int, int], ...]
-"""The routes for which the sender accepts the receiver as primary: the number of each, and the view number
-since which it does. A new view number ends the agreements on all other routes."""
+"""The replica sets for which the sender accepts the receiver as primary: the number of each, and the view
+number since which it does. A new view number ends the agreements on all other replica sets."""
 
 
 class Ping(Report):
@@ -476,7 +476,7 @@ class Slots(Message):
 
 
 class GroupEntry(Fields):
-    """Requests of one route, which are answered together."""
+    """Requests of one replica set, which are answered together."""
 
     number: int
     until_ms: int

@@ -25,7 +25,7 @@ from trio_dynomite.model import Level
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.coordinator import Coordinator
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 COMMANDS = frozenset([b"fcall", b"fcall_ro", b"function", b"exec"])
 """The first words of the requests that may use functions."""
@@ -88,7 +88,7 @@ class CurrentFunctions:
     def may_be_outdated(self, session: Session, row: Row, args: list[bytes]) -> bool:
         """Whether a request could use an old function. Not if it is refused anyway, for lack of replicas."""
         level = _level_of(session, row, args)
-        return bool(level) and not self._is_current(level) and self._route_for(level) is not None
+        return bool(level) and not self._is_current(level) and self._replica_set_for(level) is not None
 
     def _look(self, session: Session, level: Level, since_s: float) -> None:
         """Let a session go on if its level is reached, or its time is over."""
@@ -97,8 +97,8 @@ class CurrentFunctions:
             max(since_s, roster.busy.busy_s, roster.busy.peers_busy_s()) + coordinator.deadlines.patience_s
         )
         if not self._is_current(level) and coordinator.turn.mono_s < until_s:
-            route = self._route_for(level)
-            for peer in () if route is None else route.everywhere():
+            replica_set = self._replica_set_for(level)
+            for peer in () if replica_set is None else replica_set.everywhere():
                 peer.use()
             coordinator.parking.call(partial(self._look, session, level, since_s))
             return
@@ -109,27 +109,31 @@ class CurrentFunctions:
         finally:
             self.late = None
 
-    def _routes(self) -> list[Route]:
-        """Return all routes, first this node's own: their replicas never sleep."""
-        return sorted(self.coordinator.table.routes, key=lambda route: not route.is_replica)
+    def _replica_sets(self) -> list[ReplicaSet]:
+        """Return all replica sets, first this node's own: their replicas never sleep."""
+        return sorted(self.coordinator.table.replica_sets, key=lambda replica_set: not replica_set.is_replica)
 
-    def _route_for(self, level: Level) -> Route | None:
-        """Return a route that seems to have enough replicas."""
+    def _replica_set_for(self, level: Level) -> ReplicaSet | None:
+        """Return a replica set that seems to have enough replicas."""
         able = (
-            one for one in self._routes() if not (one.read_shortfall[level] and one.write_shortfall[level])
+            one
+            for one in self._replica_sets()
+            if not (one.read_shortfall[level] and one.write_shortfall[level])
         )
         return next(able, None)
 
     def _is_current(self, level: Level) -> bool:
         now_s = self.coordinator.turn.mono_s
-        if now_s >= self._sure_until_s[level] and any(self._informs(one, level) for one in self._routes()):
+        if now_s >= self._sure_until_s[level] and any(
+            self._informs(one, level) for one in self._replica_sets()
+        ):
             self._sure_until_s[level] = now_s + _SURE_S
         return now_s < self._sure_until_s[level]
 
-    def _informs(self, route: Route, level: Level) -> bool:
-        counts = {name: sum(map(self._is_informant, peers)) for name, peers in route.remote.items()}
-        counts[route.local] = route.is_replica + sum(map(self._is_informant, route.copies))
-        return shortfall(level, route.racks, route.local, counts) is None
+    def _informs(self, replica_set: ReplicaSet, level: Level) -> bool:
+        counts = {name: sum(map(self._is_informant, peers)) for name, peers in replica_set.remote.items()}
+        counts[replica_set.local] = replica_set.is_replica + sum(map(self._is_informant, replica_set.copies))
+        return shortfall(level, replica_set.racks, replica_set.local, counts) is None
 
     def _is_informant(self, peer: Peer) -> bool:
         if peer.common_s == -inf or not (peer.is_open and peer.grants_lease):

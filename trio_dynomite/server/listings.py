@@ -27,7 +27,7 @@ from trio_dynomite.protocol.replies import NULL, array, bulk, integer, is_error
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.coordinator import Coordinator
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 Request = tuple[Row, list[bytes]]
 Command = tuple[Row | None, list[bytes] | bytes]
@@ -145,7 +145,7 @@ def arrange(
     requests: list[Request],
     databases: list[int],
     number_of: NumberOf,
-    share_for: Callable[[Row], Callable[[Route], bool] | None],
+    share_for: Callable[[Row], Callable[[ReplicaSet], bool] | None],
 ) -> Listings | None:
     """Choose an end for each listing. Return None if there is none, or the transaction must be divided."""
     places = [at for at, (row, _) in enumerate(requests) if row.spread is Spread.KEYSPACE]

@@ -165,12 +165,15 @@ def why_outdated(session: Session) -> str | None:
     All nodes get libraries, so the replicas of any range are enough."""
     if session.read_level is Level.DC_ONE:
         return None
-    reasons = [route.read_shortfall[session.read_level] for route in session.server.coordinator.table.routes]
+    reasons = [
+        replica_set.read_shortfall[session.read_level]
+        for replica_set in session.server.coordinator.table.replica_sets
+    ]
     return f"NOREPLICAS {reasons[0]}" if all(reasons) else None
 
 
 def why_not_call(session: Session, row: Row, args: list[bytes]) -> str | None:
-    """Return `why_outdated` for an FCALL without keys. With keys, their route checks the level."""
+    """Return `why_outdated` for an FCALL without keys. With keys, their replica set checks the level."""
     return why_outdated(session) if row.name in _CALLS and not row.keys(args) else None
 
 
@@ -252,5 +255,5 @@ def _publish_later(server: Server, call: Publish, deliver: Callable[[bytes, byte
         deliver(call.channel, call.message)
 
     # The borrower holds it until its commit.
-    route = None if server.script_is_on_loans else coordinator.executor.route
-    server.scripts.undo.hold(partial(coordinator.messages.add, route, publish))
+    replica_set = None if server.script_is_on_loans else coordinator.executor.replica_set
+    server.scripts.undo.hold(partial(coordinator.messages.add, replica_set, publish))

@@ -54,7 +54,7 @@ from trio_dynomite.storage.reads import NOT_READ
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
     from trio_dynomite.coordinator.replication.sending import Sender
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.native.clients import Client, Rights
     from trio_dynomite.native.core import Core
     from trio_dynomite.server.server import Server
@@ -83,7 +83,7 @@ class NativeServer:
     on_items: Callable[[bytes, int], None] = lambda verb, count: None
     """Counts requests of memcached's clients."""
     _ring: Ring | None = field(default=None, init=False)
-    """The ring whose routes the core knows."""
+    """The ring whose replica sets the core knows."""
     _served: dict[Paced, Client] = field(factory=dict, init=False)
     """The clients that Python has served in this turn."""
     _rights: WeakKeyDictionary[User, tuple[object, dict[int, Rights]]] = field(factory=WeakKeyDictionary)
@@ -244,9 +244,9 @@ class NativeServer:
         coordinator = self.server.coordinator
         assert coordinator.router.read_repair is not None
         for keys in self.core.sampled:
-            for route in coordinator.table.of_keys(keys):
+            for replica_set in coordinator.table.of_keys(keys):
                 coordinator.router.read_repair.compare(
-                    route, [key for key in keys if coordinator.table.of_key(key) is route]
+                    replica_set, [key for key in keys if coordinator.table.of_key(key) is replica_set]
                 )
         self.core.sampled.clear()
 
@@ -302,8 +302,8 @@ def _prepare(
 ) -> tuple[str, Row, list[bytes], list[bytes]] | None:
     """Return the name of an irregular command, and the row, arguments and keys with which nodes run it.
 
-    Return None if it needs more than one run on one route, or may be refused. `session` is None for a request
-    of another node. Nothing is changed or counted, since the request may never run."""
+    Return None if it needs more than one run on one replica set, or may be refused. `session` is None for a
+    request of another node. Nothing is changed or counted, since the request may never run."""
     try:
         asked = row = INTERNAL.get(args[0]) or lookup(args)
         if not is_on_keys(row) or (row.blocking is not None and row.blocking(args) >= 0):
@@ -349,20 +349,20 @@ def _log_slow(server: Server, session: Session, slow: bytes | list[bytes], secon
         server.statistics.tallies.on_slow(session, name, shown, seconds / len(requests))
 
 
-def _set_ring(core: Core, table: RouteTable, sender: Sender) -> None:
-    from trio_dynomite.native.clients import Route  # compiled, or not
+def _set_ring(core: Core, table: RoutingTable, sender: Sender) -> None:
+    from trio_dynomite.native.clients import ReplicaSet  # compiled, or not
     from trio_dynomite.native.effects import Effects  # compiled, or not
     from trio_dynomite.native.ring import Ring  # compiled, or not
 
     sender.native_effects = Effects
     natives = []
-    for route in table.routes:
-        if route.native is None:
-            route.native = Route(route, sender.unsettled)
-            written, route.batch.effects = route.batch.effects, Effects()
-            route.batch.effects.extend(written)
-            route.note()
-        natives.append(route.native)
+    for replica_set in table.replica_sets:
+        if replica_set.native is None:
+            replica_set.native = ReplicaSet(replica_set, sender.unsettled)
+            written, replica_set.batch.effects = replica_set.batch.effects, Effects()
+            replica_set.batch.effects.extend(written)
+            replica_set.note()
+        natives.append(replica_set.native)
     bounds = table.ring.bounds
     numbers = [table.of_position(bound).number for bound in bounds]
     core.placer.set_ring(Ring(table.ring.partitioner, bounds, numbers), natives)

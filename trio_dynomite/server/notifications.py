@@ -153,8 +153,8 @@ class Notifications:
             return False
         if not session.is_at_shard_port or not self.shares.has_slots:
             return True
-        route = self.coordinator.table.of_key(name)
-        return self.shares.has_events(route, session.created_s, self.audience.listening)
+        replica_set = self.coordinator.table.of_key(name)
+        return self.shares.has_events(replica_set, session.created_s, self.audience.listening)
 
     def _send_events(self) -> None:
         local, remote, self._unsent, self._unsent_remote = self._unsent, self._unsent_remote, [], []

@@ -19,7 +19,7 @@ from trio_dynomite.protocol.replies import is_failure
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Batch
     from trio_dynomite.commands.row import Row
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.native.clients import Client
     from trio_dynomite.protocol.pipe import Pipe
     from trio_dynomite.server.server import Server
@@ -40,12 +40,12 @@ class Outbox:
     """Since when more messages than the soft limit wait to be read; 0: they do not."""
     lanes: Lanes = field(factory=Lanes, init=False)
     """This client's requests to other nodes, in order."""
-    pending_reads: dict[Route, int] = field(factory=dict, init=False)
-    """Routes on which reads are unanswered: a later write waits, so that they cannot see it."""
+    pending_reads: dict[ReplicaSet, int] = field(factory=dict, init=False)
+    """Replica sets on which reads are unanswered: a later write waits, so that they cannot see it."""
     unanswered: Unanswered = field(factory=Unanswered, init=False)
     """The writes in the queue, for which pushes and messages wait."""
-    share: Callable[[Route], bool] | None = field(default=None, init=False)
-    """The routes that its latest command on all keys covers; None: all."""
+    share: Callable[[ReplicaSet], bool] | None = field(default=None, init=False)
+    """The replica sets that its latest command on all keys covers; None: all."""
     client: Client | None = field(default=None, init=False)
     """The client in the native core, if there is one."""
     _queue: deque[Place] = field(factory=deque, init=False)
@@ -65,8 +65,8 @@ class Outbox:
         is_queued = any(not (is_blocked and place.blocks) and place.reading is None for place in self._queue)
         return is_in_core or is_queued or self.pipe.unsent > 0
 
-    def wait(self, reading: Route | None = None) -> Place:
-        """Append and return a place for a later reply. `reading` is the route if it is that of a read."""
+    def wait(self, reading: ReplicaSet | None = None) -> Place:
+        """Append and return a place for a later reply. `reading` is the replica set of a read."""
         place = Place(self, reading=reading)
         self.note(reading, 1)
         self._queue.append(place)
@@ -106,7 +106,7 @@ class Outbox:
         queue.append(place)
         batch.waiting.append((need, place, reply))
 
-    def note(self, reading: Route | None, change: int) -> None:
+    def note(self, reading: ReplicaSet | None, change: int) -> None:
         """Count a read on other nodes that has started (1) or ended (-1)."""
         if reading is None:
             return
@@ -210,8 +210,8 @@ class Place:
     """Whether to drop the reply."""
     is_blocked: bool = False
     """Whether it belongs to a blocking command. Messages to the client do not wait behind it."""
-    reading: Route | None = None
-    """The route, if it belongs to a read."""
+    reading: ReplicaSet | None = None
+    """The replica set, if it belongs to a read."""
     batch: Batch | None = None
     need: int = 0
     promised: list[bytes] = field(factory=list)
@@ -263,7 +263,7 @@ class Place:
         else:
             if failure:
                 self.failure = failure
-                self.session.unanswered.route = None  # now pushes on that route must wait, too
+                self.session.unanswered.replica_set = None  # now pushes on that replica set must wait, too
             if self.failure or (self.rows and b"\n-" in reply):
                 for result in elements(b"*\r\n" + reply):
                     self.session.server.statistics.tallies.answered(result)

@@ -168,7 +168,7 @@ class Paced(Outbox):
 
     def _run_fetched(self, commands: list[Any]) -> None:
         """Run commands, some at a time, when the disk has delivered their records, and storage keeps up."""
-        self.unanswered.route = None  # these do not travel with the earlier ones
+        self.unanswered.replica_set = None  # these do not travel with the earlier ones
         store = self.server.coordinator.store
         if not (store.capabilities.is_on_disk or store.is_congested):
             self._run(commands)

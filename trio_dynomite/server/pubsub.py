@@ -69,9 +69,10 @@ class PubSub:
         def heard(acceptor: Acceptor, call: Publish, answer: Reply) -> None:
             deliver = self.publish_to_shard if isinstance(call, PublishToShard) else self.publish
             receivers = deliver(call.channel, call.message)
-            for route in coordinator.table.routes if receivers else ():
-                if route.primary is acceptor.peer and not route.is_replica:  # they may read what it wrote
-                    coordinator.read_your_writes.read_at_primary(route, coordinator.turn.mono_s)
+            for replica_set in coordinator.table.replica_sets if receivers else ():
+                # They may read what it wrote.
+                if replica_set.primary is acceptor.peer and not replica_set.is_replica:
+                    coordinator.read_your_writes.read_at_primary(replica_set, coordinator.turn.mono_s)
             answer(receivers)
 
         coordinator.broadcasts.listen_late(Publish, heard)

@@ -41,7 +41,7 @@ from trio_dynomite.server.transaction import Transaction, databases_of
 
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.native.clients import Client
 
 _CHANGED = RUNS_SCRIPTS | {"copy", "move"}
@@ -265,15 +265,15 @@ class Session(Paced):
             ):
                 if args[row.first] >= first_renamed:
                     args = self.with_name(row, args)
-                route = locate(args[row.first])
-                if goes_together and row.write and route.is_away:
+                replica_set = locate(args[row.first])
+                if goes_together and row.write and replica_set.is_away:
                     rest = commands[number:]
                     break
                 if row is not last:
                     if last is not None:
                         counts[last.name] = counts.get(last.name, 0) + number - since
                     last, since = row, number
-                reply = submit_to(route, row, args, self)
+                reply = submit_to(replica_set, row, args, self)
             else:
                 if last is not None:
                     counts[last.name] = counts.get(last.name, 0) + number - since
@@ -285,7 +285,7 @@ class Session(Paced):
                 is_special, first_renamed = self.modes or server.modes or self._is_late, self._first_renamed
             if reply is None:
                 if last is not None and last.write:
-                    self.unanswered.add(last.write_kind, route)
+                    self.unanswered.add(last.write_kind, replica_set)
                     self._follow_write(last.write_kind, None)
                 if self._stall is not None or len(queue) > QUEUE_MAX or coordinator.load.is_high:
                     self._put_off(commands[number + 1 :])
@@ -422,8 +422,8 @@ class Session(Paced):
         self.server.statistics.tallies.ran(self, row.name, args, perf_counter() - started)
         return reply
 
-    def share_for(self, row: Row) -> Callable[[Route], bool] | None:
-        """Return the routes that a command on all keys covers; None: all."""
+    def share_for(self, row: Row) -> Callable[[ReplicaSet], bool] | None:
+        """Return the replica sets that a command on all keys covers; None: all."""
         if self.is_at_shard_port:
             return self.server.shares.for_command(row.name, self.created_s)
         if self.is_readonly and row.name == "scan" and libraries.scans_replicas(self.library, self.resp):

@@ -10,7 +10,7 @@ from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.announcements import Unanswered
 from trio_dynomite.coordinator.requests.lanes import Lanes
-from trio_dynomite.coordinator.routing.routes import Route
+from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.model import Level
 
 OnReply = Callable[[bytes], None]
@@ -29,18 +29,18 @@ class Client:
     resp: int = 2
     database: int = 0
     """The database for commands on all keys. Names of other keys contain theirs."""
-    share: Callable[[Route], bool] | None = None
+    share: Callable[[ReplicaSet], bool] | None = None
     replies: int = 0
     unanswered: Unanswered = field(factory=Unanswered)
 
-    def note(self, reading: Route | None, change: int) -> None:
+    def note(self, reading: ReplicaSet | None, change: int) -> None:
         """Do nothing: a single request waits for no other."""
 
     def with_name(self, row: Row, args: list[bytes]) -> list[bytes]:
         """The arguments unchanged, since this client uses only database 0."""
         return args
 
-    def wait(self, reading: Route | None = None) -> Client:
+    def wait(self, reading: ReplicaSet | None = None) -> Client:
         """The receiver of the reply."""
         return self
 

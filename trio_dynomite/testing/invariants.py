@@ -12,7 +12,7 @@ from attrs import define, field
 from trio_dynomite.cluster.replica_state import RangeState, ReplicaState
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.routing.levels import UNREACHABLE
-from trio_dynomite.coordinator.routing.routes import Route
+from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.topology.cluster_map import ClusterMap
 from trio_dynomite.topology.ring import Ring
@@ -42,9 +42,9 @@ class Invariants:
         if self.coordinator.store.disputed_until:
             self._check_latecomers()
         self._require(own.is_copying or not own.data.is_lagging, "replica_state.py: a lagging node says so")
-        for route in self.coordinator.table.routes:
-            if route.is_ready:
-                self._check_primary(route)
+        for replica_set in self.coordinator.table.replica_sets:
+            if replica_set.is_ready:
+                self._check_primary(replica_set)
 
     def _require(self, holds: object, rule: str) -> None:
         if not holds:
@@ -82,22 +82,27 @@ class Invariants:
             self._latecomers, stored = latecomers, msgspec.msgpack.decode(store.metadata.identity)
             self._require(stored["unknown_until"] == dict(latecomers), "horizon.py: latecomers are stored")
 
-    def _check_primary(self, route: Route) -> None:
+    def _check_primary(self, replica_set: ReplicaSet) -> None:
         own = self.coordinator.own
         self._require(
-            route.is_replica and own.state is NodeState.NORMAL, "failover.py: a primary is a serving replica"
+            replica_set.is_replica and own.state is NodeState.NORMAL,
+            "failover.py: a primary is a serving replica",
         )
         if own.data.missing and self.coordinator.store.capabilities.is_scannable:
             self._require(
-                own.state_of(route.spans) is not RangeState.MISSING,
+                own.state_of(replica_set.spans) is not RangeState.MISSING,
                 "replica_state.py: no write runs on a missing range",
             )
         if own.data.is_lagging:
-            in_sync = [peer for peer in route.copies if peer.may_be_primary and not peer.rank]
+            in_sync = [peer for peer in replica_set.copies if peer.may_be_primary and not peer.rank]
             self._require(not in_sync, "replica_state.py: a replica in sync is primary before a lagging one")
-        if route.acks[Level.DC_QUORUM] != UNREACHABLE:
-            accepting = sum([peer.agrees(route.number) for peer in route.copies])
-            self._require(accepting >= route.others_needed, "failover.py: a majority accepts a ready primary")
+        if replica_set.acks[Level.DC_QUORUM] != UNREACHABLE:
+            accepting = sum([peer.agrees(replica_set.number) for peer in replica_set.copies])
+            self._require(
+                accepting >= replica_set.others_needed, "failover.py: a majority accepts a ready primary"
+            )
             self._require(not own.data.no_quorum, "replica_state.py: a recovering node takes no quorum write")
-            if route.formers:
-                self._require(route.has_left, "joint_quorum.py: quorums wait until the former ring is left")
+            if replica_set.formers:
+                self._require(
+                    replica_set.has_left, "joint_quorum.py: quorums wait until the former ring is left"
+                )

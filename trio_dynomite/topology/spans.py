@@ -1,4 +1,4 @@
-"""Spans: sets of positions. Unlike routes and placements, they mean the same keys in every ring."""
+"""Spans: sets of positions. Unlike replica sets and placements, they mean the same keys in every ring."""
 
 from bisect import bisect_right
 from collections.abc import Iterable

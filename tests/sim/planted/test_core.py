@@ -62,10 +62,10 @@ def delete_a_key_before_the_command_is_repeated(patch: pytest.MonkeyPatch) -> No
 
     def faulty(coordinator: Coordinator, data: bytes, serve: Callable[[], bool]) -> bool:
         name, key, *_ = RequestReader(Limits()).feed(data)[0]
-        if name == b"DEL" and (route := coordinator.table.locate(key)).is_ready:
-            coordinator.keyspace.effects = route.batch.effects
+        if name == b"DEL" and (replica_set := coordinator.table.locate(key)).is_ready:
+            coordinator.keyspace.effects = replica_set.batch.effects
             coordinator.keyspace.delete(key)
-            coordinator.sender.dirty.append(route)
+            coordinator.sender.dirty.append(replica_set)
         return serve()
 
     around_serve(patch, faulty)
@@ -99,8 +99,8 @@ def miss_the_batch(patch: pytest.MonkeyPatch) -> None:
     honest = Sender.send_all
 
     def send_all(self: Sender) -> None:
-        for route in self.dirty:
-            waiting = route.batch.waiting
+        for replica_set in self.dirty:
+            waiting = replica_set.batch.waiting
             waiting[:] = [entry for entry in waiting if type(entry[1]).__name__ != "Bundle"]
         honest(self)
 

@@ -19,7 +19,7 @@ from trio_dynomite.coordinator.replication.comparison import Comparison
 from trio_dynomite.coordinator.replication.quorum import VerifiedWrite
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.replication.unsettled import Unsettled
-from trio_dynomite.coordinator.routing.routes import Route
+from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.data import effect, elements, record
 from trio_dynomite.data.cells import Cells, ShelvedCells
 from trio_dynomite.data.record import STAMP, VALUE
@@ -76,12 +76,12 @@ def keep_the_older_side(patch: pytest.MonkeyPatch) -> None:
 def lead_without_agreement(patch: pytest.MonkeyPatch) -> None:
     """Whoever thinks that it is the primary acts as one, and replicas count its writes."""
 
-    def check_ready(self: Route) -> None:
+    def check_ready(self: ReplicaSet) -> None:
         self.is_ready = self.is_primary
 
-    patch.setattr(Route, "check_ready", check_ready)
-    patch.setattr(Sender, "_token_for", lambda self, route, peer, batch: 0)
-    patch.setattr(Unsettled, "takes", lambda self, route, batch, spread: False)
+    patch.setattr(ReplicaSet, "check_ready", check_ready)
+    patch.setattr(Sender, "_token_for", lambda self, replica_set, peer, batch: 0)
+    patch.setattr(Unsettled, "takes", lambda self, replica_set, batch, spread: False)
 
 
 def deliver_no_hints(patch: pytest.MonkeyPatch) -> None:
@@ -140,13 +140,13 @@ def tell_a_transaction_in_two_frames(patch: pytest.MonkeyPatch) -> None:
     """The first effect of a batch leaves at once, the others in the next turn."""
     honest = Sender._replicate
 
-    def replicate(self: Sender, route: Route, batch: Batch) -> None:
+    def replicate(self: Sender, replica_set: ReplicaSet, batch: Batch) -> None:
         if len(batch.effects) > effect.FIELDS:
-            honest(self, route, Batch(batch.effects[: effect.FIELDS]))
+            honest(self, replica_set, Batch(batch.effects[: effect.FIELDS]))
             batch.effects = batch.effects[effect.FIELDS :]
-            self.turn.soon(lambda: honest(self, route, batch))
+            self.turn.soon(lambda: honest(self, replica_set, batch))
         else:
-            honest(self, route, batch)
+            honest(self, replica_set, batch)
 
     patch.setattr(Sender, "_replicate", replicate)
 

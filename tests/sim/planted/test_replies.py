@@ -36,7 +36,7 @@ def put_nothing_back(patch: pytest.MonkeyPatch) -> None:
 
 def tell_what_nobody_acknowledged(patch: pytest.MonkeyPatch) -> None:
     """A write that changes nothing is answered at once, whatever it has seen."""
-    patch.setattr(Quorums, "confirm", lambda self, route, row, args, caller, reply: reply)
+    patch.setattr(Quorums, "confirm", lambda self, replica_set, row, args, caller, reply: reply)
 
 
 def leave_half_of_a_script(patch: pytest.MonkeyPatch) -> None:
@@ -51,7 +51,7 @@ def follow_nobody(patch: pytest.MonkeyPatch) -> None:
 
 def overtake(patch: pytest.MonkeyPatch) -> None:
     """A request that can run at once does not wait for those before it."""
-    patch.setattr(Lanes, "hold", lambda self, route: False)
+    patch.setattr(Lanes, "hold", lambda self, replica_set: False)
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ Plant = Callable[[pytest.MonkeyPatch], None]
 
 def guard_nothing(patch: pytest.MonkeyPatch) -> None:
     """The writes of a former primary come back key by key."""
-    patch.setattr(Unsettled, "takes", lambda self, route, batch, spread: False)
+    patch.setattr(Unsettled, "takes", lambda self, replica_set, batch, spread: False)
 
 
 def keep_overruled_writes(patch: pytest.MonkeyPatch) -> None:
@@ -40,7 +40,7 @@ def store_no_doubts(patch: pytest.MonkeyPatch) -> None:
 def know_no_terms(patch: pytest.MonkeyPatch) -> None:
     """Every doubtful write is kept."""
     patch.setattr(Terms, "_raise", lambda self, clocks, place, primary, clock: None)
-    patch.setattr(Terms, "_copy", lambda self, route, peer: None)
+    patch.setattr(Terms, "_copy", lambda self, replica_set, peer: None)
 
 
 def leave_half_of_a_script(patch: pytest.MonkeyPatch) -> None:

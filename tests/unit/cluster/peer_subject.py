@@ -180,10 +180,10 @@ def acquainted() -> tuple[Pair, Wire, Wire]:
             pair.turn(name, coordinator.tick)
         pair.settle()
     assert all(
-        route.is_ready
+        replica_set.is_ready
         for coordinator in pair.coordinators.values()
-        for route in coordinator.table.routes
-        if route.is_primary
+        for replica_set in coordinator.table.replica_sets
+        if replica_set.is_primary
     )
     return pair, there, back
 

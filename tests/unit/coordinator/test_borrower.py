@@ -12,7 +12,7 @@ from trio_dynomite.cluster.links.broadcast import Reply
 from trio_dynomite.coordinator.loans import borrower, copies, ledger, recalls
 from trio_dynomite.coordinator.loans.messages import Post
 from trio_dynomite.coordinator.requests.lanes import Lanes
-from trio_dynomite.coordinator.routing.routes import Route
+from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.protocol.calls import Apply, Borrow, GiveBack, Recall
 from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.storage import undo
@@ -54,12 +54,16 @@ def test_script_locks_keys_for_longer_than_any_timeout_while_others_are_served(
     cluster, client = with_jobs(racks)
     simulation, call, borrowed = cluster.simulation, Post.call, list[bytes]()
 
-    def slowly(post: Post, route: object, sent: Borrow | Apply | GiveBack | Recall, answer: object) -> None:
+    def slowly(
+        post: Post, replica_set: object, sent: Borrow | Apply | GiveBack | Recall, answer: object
+    ) -> None:
         assert isinstance(sent, Recall) or len(sent.keys) <= 3 * WINDOW
         is_slow = isinstance(sent, Borrow) and sent.keys[0].startswith(b"job:")
         borrowed.extend(sent.keys if is_slow else ())
         node = simulation.nodes[post.roster.node.name]
-        simulation.timeline.after(0.4 * is_slow, lambda: node.turn(lambda: call(post, route, sent, answer)))  # type: ignore[arg-type]
+        simulation.timeline.after(
+            0.4 * is_slow, lambda: node.turn(lambda: call(post, replica_set, sent, answer))
+        )  # type: ignore[arg-type]
 
     monkeypatch.setattr(Post, "call", slowly)
     began_s, simulation.notes[:] = simulation.timeline.now_s, []
@@ -132,7 +136,7 @@ def test_forwarded_request_never_starts_after_its_error() -> None:
     cluster = started()
     first, second, third = cluster.simulation.nodes[
         cluster.borrower
-    ].coordinator.router.loans.borrower._route.local_names
+    ].coordinator.router.loans.borrower._replica_set.local_names
     (key,) = [key for key in cluster.keys if cluster.primary(cluster.keys[key]) == second]
     cut(cluster, first, third)
     cluster.simulation.run_for(3)
@@ -148,7 +152,7 @@ def test_former_transaction_coordinator_returns_a_request_with_an_extended_deadl
     simulation = cluster.simulation
     first, second, third = simulation.nodes[
         cluster.borrower
-    ].coordinator.router.loans.borrower._route.local_names
+    ].coordinator.router.loans.borrower._replica_set.local_names
     simulation.crash(first)
     simulation.run_for(0.5)
     holding_loans(cluster, second)
@@ -218,11 +222,11 @@ def test_long_script_whose_keys_cannot_be_locked_in_time_gets_noreplicas(
         simulation.run_for(0.1)
         return simulation.timeline.now_s
 
-    def call(post: Post, route: Route, call: Any, answer: Callable[[Any], None]) -> None:
+    def call(post: Post, replica_set: ReplicaSet, call: Any, answer: Callable[[Any], None]) -> None:
         if cluster.keys["$c"] in call.keys:
             post.roster.turn.soon(lambda: answer(None))
         else:
-            send_call(post, route, call, answer)
+            send_call(post, replica_set, call, answer)
 
     send_call = Post.call
     monkeypatch.setattr(Post, "call", call)

@@ -184,11 +184,11 @@ def test_a_replica_that_agrees_late_counts_for_the_earlier_writes() -> None:
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
     coordinator = simulation.nodes[first].coordinator
-    peer, route = coordinator.roster.peers[third], coordinator.table.of_key(b"{t}")
+    peer, replica_set = coordinator.roster.peers[third], coordinator.table.of_key(b"{t}")
     simulation.nodes[second].pause()
-    peer.agreed -= {route.number}
+    peer.agreed -= {replica_set.number}
     earlier = cluster.send(first, "SET {t}a 1")
-    peer.agreed |= {route.number}
+    peer.agreed |= {replica_set.number}
 
     later = cluster.send(first, "SET {t}b 1")
     simulation.run_for(0.3)

@@ -99,8 +99,8 @@ def test_a_full_replica_is_not_compared_while_another_can_take_a_repair(full: st
     simulation = started()
     become(simulation, "failing", [full])
     for name in set(NAMES) - {full}:
-        for route in simulation.nodes[name].coordinator.table.routes:
-            assert full not in [peer.name for peer in route.compared(Level.DC_QUORUM)]
+        for replica_set in simulation.nodes[name].coordinator.table.replica_sets:
+            assert full not in [peer.name for peer in replica_set.compared(Level.DC_QUORUM)]
 
 
 @pytest.mark.parametrize("racks", [1, 2])

@@ -51,9 +51,9 @@ def test_idle_nodes_send_their_heartbeats_in_time_and_together(monkeypatch):
 def test_idle_primary_that_is_cut_off_stops_serving_before_down_after():
     cluster = idle()
     table = cluster._node("a1").coordinator.table
-    assert any([route.is_ready for route in table.routes])
+    assert any([replica_set.is_ready for replica_set in table.replica_sets])
 
     cluster.isolate("a1")
     cluster.wait(DOWN_AFTER_S * 0.6 + 0.051)
 
-    assert not any([route.is_ready for route in table.routes])
+    assert not any([replica_set.is_ready for replica_set in table.replica_sets])

@@ -33,8 +33,8 @@ def without_waves(cluster: Cluster, through: str = "") -> Cluster:
 def call(cluster: Cluster, message: Borrow | GiveBack) -> Any:
     """Send the lender a call, as a borrower would."""
     node, answers = cluster.simulation.nodes[cluster.borrower], list[Any]()
-    route = node.coordinator.table.of_key(message.keys[0])
-    node.turn(lambda: node.coordinator.router.loans.lender.post.call(route, message, answers.append))
+    replica_set = node.coordinator.table.of_key(message.keys[0])
+    node.turn(lambda: node.coordinator.router.loans.lender.post.call(replica_set, message, answers.append))
     cluster.run_until(lambda: answers)
     return answers[0]
 
@@ -168,14 +168,15 @@ def test_lock_table_survives_lapsed_leases_unless_another_coordinator_was_accept
 ) -> None:
     cluster = without_waves(started())
     node = cluster.simulation.nodes[cluster.borrower]
-    ledger, route = node.coordinator.router.loans.borrower.ledger, node.coordinator.table.of_key(JOURNAL)
+    ledger = node.coordinator.router.loans.borrower.ledger
+    replica_set = node.coordinator.table.of_key(JOURNAL)
     assert cluster.client()(*BOTH) == [1, 1]
-    term = route.succession.term
+    term = replica_set.succession.term
     node.keep_busy(pause_s)
     cluster.simulation.run_for(pause_s + 1)
 
     assert cluster.client(level=QUORUM)(*BOTH) == [2, 2]
-    assert route.succession.term > term
+    assert replica_set.succession.term > term
     assert (node.coordinator.router.loans.borrower.ledger is ledger) is is_kept
 
 

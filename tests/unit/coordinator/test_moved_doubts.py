@@ -1,4 +1,4 @@
-"""The rules of `Doubts` and `Terms` for a route that a change of the ring has divided."""
+"""The rules of `Doubts` and `Terms` for a replica set that a change of the ring has divided."""
 
 from collections.abc import Callable
 from functools import partial
@@ -23,7 +23,7 @@ from trio_dynomite.topology.partitioner import redis_slot
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 SLOTS = 64
 TOKEN = 8
-"""A new node with this token divides the route of the accounts: it gets only the first one."""
+"""A new node with this token divides the replica set of the accounts: it gets only the first one."""
 
 
 def key_in(slot: int) -> str:
@@ -50,8 +50,8 @@ def started() -> Cluster:
     for node in simulation.nodes.values():
         node.start()
     wait_serving(simulation)
-    (route,) = {simulation.nodes["a"].coordinator.table.of_key(key.encode()) for key in (A, B, C)}
-    cluster = Cluster(simulation, route.local_names)
+    (replica_set,) = {simulation.nodes["a"].coordinator.table.of_key(key.encode()) for key in (A, B, C)}
+    cluster = Cluster(simulation, replica_set.local_names)
     cluster.write(cluster.names[0], f"MSET {A} 100 {B} 100 {C} 100")
     return cluster
 
@@ -113,7 +113,7 @@ def test_write_that_only_a_missing_replica_has_acknowledged_is_not_rolled_back(
     assert balances(cluster) in ([90, 60, 150], [100, 50, 150])
 
 
-def test_a_transaction_is_not_kept_in_one_part_of_a_divided_route() -> None:
+def test_a_transaction_is_not_kept_in_one_part_of_a_divided_replica_set() -> None:
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
     cluster.lose(first, TRANSFER)
@@ -145,7 +145,7 @@ def test_a_transaction_is_not_kept_in_one_part_of_a_divided_route() -> None:
     assert balances(cluster) == [95, 100, 100]
 
 
-def test_writes_at_dc_one_are_spared_in_both_parts_of_a_divided_route() -> None:
+def test_writes_at_dc_one_are_spared_in_both_parts_of_a_divided_replica_set() -> None:
     cluster = started()
     simulation, first = cluster.simulation, cluster.names[0]
     node = simulation.nodes[first]

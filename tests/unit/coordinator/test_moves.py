@@ -186,7 +186,7 @@ def test_pipelines_keep_their_order_if_their_node_hears_of_new_primaries_only_wh
     adopt, members.table.adopt = members.table.adopt, held_back.append
     change(cluster, primaries="spread")
     cluster.wait(0.2)
-    assert [len(cluster._node(node).coordinator.table.routes) for node in ("a1", "c1")] == [3, 1]
+    assert [len(cluster._node(node).coordinator.table.replica_sets) for node in ("a1", "c1")] == [3, 1]
 
     for at in range(18):
         script = "redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])"
@@ -221,7 +221,7 @@ def test_successor_of_a_forgotten_node_is_no_primary_while_it_copies(nodes, monk
     for node, key in zip(cycle(["a1", "b1"]), KEYS[:20]):
         assert cluster.ask(node, f"APPEND {key} v") == 101
     assert not heir.coordinator.own.has_all_data
-    cluster.wait_until(lambda: any([route.is_ready for route in heir.coordinator.table.routes]))
+    cluster.wait_until(lambda: any([one.is_ready for one in heir.coordinator.table.replica_sets]))
     assert set(cluster.ask_each("a1", [f"STRLEN {key}" for key in KEYS[:20]], "DC_ONE")) == {101}
 
 

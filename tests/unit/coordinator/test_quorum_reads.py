@@ -73,11 +73,11 @@ def test_write_that_changed_nothing_outlasts_a_new_ring_unless_its_primary_was_r
             primary.coordinator.router.submit(lookup(args), args, Client(QUORUM, QUORUM, answers.append))
             is None
         )
-        route = primary.coordinator.table.of_key(b"k")
-        for peer in route.copies:
+        replica_set = primary.coordinator.table.of_key(b"k")
+        for peer in replica_set.copies:
             peer.has_same_ring = False
             peer.link.forget_digests()
-        for peer in route.copies:
+        for peer in replica_set.copies:
             peer.has_same_ring = True
 
     primary.turn(turn)

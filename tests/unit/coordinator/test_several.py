@@ -9,7 +9,7 @@ from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.multi_key.atomic import submit_transaction, versions
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
-from trio_dynomite.coordinator.routing.routes import Route
+from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import array, bulk
 from trio_dynomite.testing.client import Client
@@ -30,7 +30,7 @@ def cluster(request: pytest.FixtureRequest) -> Simulation:
 
 
 def apart(cluster: Simulation, count: int) -> list[bytes]:
-    """Keys of as many routes as there are, over and over."""
+    """Keys of as many replica sets as there are, over and over."""
     table = next(iter(cluster.nodes.values())).coordinator.table
     keys: dict[int, bytes] = {}
     for number in range(1000):
@@ -238,11 +238,11 @@ def test_misrouted_request_of_a_peer_is_returned_without_running() -> None:
     simulation.start()
     node = simulation.nodes["d1r1n1"]
     table = node.coordinator.table
-    elsewhere: dict[Route, bytes] = {}
+    elsewhere: dict[ReplicaSet, bytes] = {}
     for number in range(200):
-        route = table.of_key(b"k%d" % number)
-        if not route.is_replica:
-            elsewhere.setdefault(route, b"k%d" % number)
+        replica_set = table.of_key(b"k%d" % number)
+        if not replica_set.is_replica:
+            elsewhere.setdefault(replica_set, b"k%d" % number)
     keys = list(elsewhere.values())[:2]
     for args in ([b"MGET", *keys], [b"MSET", keys[0], b"v", keys[1], b"v"], [b"DEL", *keys]):
         answers: list[bytes | None] = []

@@ -26,7 +26,7 @@ def test_parts_of_a_keyspace_walk_cover_the_ring_once(partitioner: str, start: i
     for stretch in stretches(coordinator.coordinator.table, slots_max, start):
         assert stretch.first == at
         assert stretch.last - stretch.first < slots_max * (ring_size // 16384)
-        assert table.of_position(stretch.first) is table.of_position(stretch.last) is stretch.route
+        assert table.of_position(stretch.first) is table.of_position(stretch.last) is stretch.replica_set
         at = stretch.last + 1
 
     assert at == ring_size

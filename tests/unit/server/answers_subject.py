@@ -108,20 +108,20 @@ class Subject:
 
     def up(self, *names: str) -> None:
         """These peers are connected, serve, and agree with us about who leads."""
-        everything = frozenset(route.number for route in self.coordinator.table.routes)
+        everything = frozenset(replica_set.number for replica_set in self.coordinator.table.replica_sets)
         for name in names:
             peer = self.peer(name)
             peer.liveness, peer.state, peer.synced = Liveness.UP, NodeState.NORMAL, True
             peer.agreed = everything
             peer.link = open_link(self.coordinator, peer, Wire())
-        self.coordinator.failover.routes_changed()
+        self.coordinator.failover.replica_sets_changed()
 
     def down(self, *names: str) -> None:
         """These peers are found dead."""
         for name in names:
             peer = self.peer(name)
             peer.liveness, peer.link = Liveness.DOWN, None
-        self.coordinator.failover.routes_changed()
+        self.coordinator.failover.replica_sets_changed()
 
 
 def without_peers(users: Users) -> PeerUsers:

@@ -49,8 +49,8 @@ def test_cluster_slots_covers_the_ring_once_with_the_acting_primary_first(
     covered = [slot for first, last, *_ in entries for slot in range(first, last + 1)]
     assert covered == list(range(16384))
     for entry in entries:
-        route = subject.coordinator.table.of_position(entry[0])
-        leader = subject.coordinator.node if route.primary is None else route.primary.node
+        replica_set = subject.coordinator.table.of_position(entry[0])
+        leader = subject.coordinator.node if replica_set.primary is None else replica_set.primary.node
         assert ports(entry)[0] == leader.client_port
         assert sorted(ports(entry)) == [7001, 7002, 7003]
 
@@ -69,7 +69,7 @@ def test_cluster_slots_keeps_a_disconnected_primary_until_it_is_down(
 ) -> None:
     before = primaries(client)
     subject.peer("n2").liveness, subject.peer("n2").link = Liveness.LIMBO, None
-    subject.coordinator.failover.routes_changed()
+    subject.coordinator.failover.replica_sets_changed()
     assert primaries(client) == before
 
 
@@ -122,7 +122,7 @@ def test_cluster_shards_has_one_master_per_shard_and_each_nodes_health(
     assert slots == 16384
     subject.down("n2")
     subject.peer("n3").state = NodeState.JOINING
-    subject.coordinator.failover.routes_changed()
+    subject.coordinator.failover.replica_sets_changed()
     assert health(client) == {7001: b"online", 7002: b"fail", 7003: b"loading"}
 
 

@@ -54,9 +54,9 @@ class Cluster:
     keys: dict[str, bytes] = field(factory=dict)
 
     def __attrs_post_init__(self) -> None:
-        by_route = {self._order(key): key for key in [b"key%d" % number for number in range(60)]}
+        by_replica_set = {self._order(key): key for key in [b"key%d" % number for number in range(60)]}
         # The borrower's own keys come last.
-        keys = sorted(by_route.values(), key=lambda key: self.primary(key) == self.borrower)
+        keys = sorted(by_replica_set.values(), key=lambda key: self.primary(key) == self.borrower)
         self.keys = dict(zip(("$a", "$b", "$c"), keys, strict=False))
 
     def _order(self, key: bytes) -> tuple[str, ...]:

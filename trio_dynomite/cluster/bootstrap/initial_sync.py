@@ -151,7 +151,7 @@ class InitialSync:
             if roster.store.start.has_lost_data:  # what the stored members tell of that is outdated now
                 self.members.stored.keep()
         else:
-            roster.coordinator.failover.routes_changed()
+            roster.coordinator.failover.replica_sets_changed()
             roster.report_state()
 
     def _note_saved(self, syncs: int) -> None:

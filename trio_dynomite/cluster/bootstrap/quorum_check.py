@@ -60,7 +60,7 @@ class QuorumCheck:
             own.data = own.data.judged(reason, will_count_soon=is_soon)
             if reason and not is_soon:
                 roster.log("quorum.refused", reason=f"a quorum {reason}")
-            roster.coordinator.failover.routes_changed()
+            roster.coordinator.failover.replica_sets_changed()
             roster.report_state()
 
     # Lost writes

@@ -83,7 +83,7 @@ class Heartbeats:
         )
         if counted is not peer.counts_for_quorums:
             peer.unsync()  # it has learned writes that this node may lack, too
-            self.roster.coordinator.failover.routes_changed(peer)
+            self.roster.coordinator.failover.replica_sets_changed(peer)
         if (peer.synced or peer.unchanged) and peer.token != report.view_number:
             self.roster.disagree(peer, [number for number, since in accepts if since <= peer.token])
         has_moved = peer.ring_digest != ring_digest or peer.rank != rank
@@ -96,7 +96,7 @@ class Heartbeats:
             self.roster.note_state(peer, state)
             peer.has_all_data, has_moved = has_all_data, True
         if has_moved:
-            self.roster.coordinator.failover.routes_changed(peer)
+            self.roster.coordinator.failover.replica_sets_changed(peer)
 
     def have_heard_since(self, start_s: float) -> bool:
         """Whether every reachable peer has processed this node's report of `start_s`, and vice versa.

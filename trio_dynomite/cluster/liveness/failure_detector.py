@@ -61,7 +61,7 @@ class FailureDetector:
         peer.link = None
         peer.unsync()
         if peer.is_asleep:
-            self.roster.coordinator.failover.routes_changed(peer)
+            self.roster.coordinator.failover.replica_sets_changed(peer)
             return
         silent_s = self.roster.turn.mono_s - link.heard_s
         peer.hangs = silent_s > self.roster.settings.heartbeat_s and not isinstance(reason, Lost)
@@ -70,7 +70,7 @@ class FailureDetector:
         if peer.liveness is Liveness.UP:
             self._become(peer, Liveness.LIMBO, reason)
             self.on_parted(peer, link)
-            self.roster.coordinator.failover.routes_changed(peer)
+            self.roster.coordinator.failover.replica_sets_changed(peer)
 
     def connect_failed(self, peer: Peer, reason: str, *, refused: bool, unnamed: bool = False) -> None:
         """Note a failed attempt to connect. `refused`: nothing listens there. `unnamed`: the host does not
@@ -89,9 +89,9 @@ class FailureDetector:
             called_s = peer.since_s
             self._become(peer, Liveness.LIMBO, reason)
             peer.since_s = called_s
-            self.roster.coordinator.failover.routes_changed(peer)
+            self.roster.coordinator.failover.replica_sets_changed(peer)
         elif peer.is_wiped_out is not was_wiped_out:
-            self.roster.coordinator.failover.routes_changed(peer)
+            self.roster.coordinator.failover.replica_sets_changed(peer)
 
     def check(self, peer: Peer) -> Link | None:
         """End a link that is silent, and declare a peer down if it is time. Return its link if that works."""
@@ -124,7 +124,7 @@ class FailureDetector:
         if peer.is_neighbour:
             self.on_unreached(peer.node.id)
         self._become(peer, Liveness.DOWN, reason)
-        self.roster.coordinator.failover.routes_changed(peer)
+        self.roster.coordinator.failover.replica_sets_changed(peer)
         self.on_down(peer)
 
     def _become(self, peer: Peer, liveness: Liveness, reason: str) -> None:

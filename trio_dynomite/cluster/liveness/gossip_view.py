@@ -177,7 +177,7 @@ class GossipView(NoGossip):
             self.roster.neighbours.wake(peer)
         elif member.state not in (peer.state, NodeState.UNKNOWN):
             self.roster.note_state(peer, member.state)
-            self.roster.coordinator.failover.routes_changed(peer)
+            self.roster.coordinator.failover.replica_sets_changed(peer)
 
     def _move(self, peer: Peer, host: str, port: int) -> None:
         """Connect to the peer at the address that it announces.

@@ -28,9 +28,9 @@ class OwnState:
     is_copying: bool = False
     """It reports that it lags or copies new slots, so that another replica is primary."""
     view_number: int = 1
-    """Grows whenever this node sees another primary on any route. 0 is never used."""
+    """Grows whenever this node sees another primary on any replica set. 0 is never used."""
     primaries: list[str] = field(factory=list)
-    """The name of each route's primary, as this node sees it."""
+    """The name of each replica set's primary, as this node sees it."""
     flags: int = BASELINE | Condition.ONLY_QUORUMS
     """The bits that this node reports, beside those that follow from other fields."""
 

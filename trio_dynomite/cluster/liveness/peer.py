@@ -73,7 +73,7 @@ class Peer(Contact):
     lacks_libraries: bool = False
     """It has missed a change of functions that this node has."""
     token: int = 0
-    """Its view number at the last sync. It accepts this node's writes until their route's primary changes."""
+    """Its view number at the last sync. It accepts this node's writes until their primary changes."""
     synced_view: int = 0
     """This node's view number when the peer last synced with it."""
     leased_s: float = 0.0
@@ -81,7 +81,7 @@ class Peer(Contact):
     grants_lease: bool = False
     """The lease is valid: it cannot have declared this node down and accepted another primary."""
     agreed: frozenset[int] = frozenset()
-    """The numbers of the routes for which it also takes this node for the primary."""
+    """The numbers of the replica sets for which it also takes this node for the primary."""
     unchanged: frozenset[int] = frozenset()
     """While it is not `synced`: those of them whose primary has changed on neither node since the sync."""
     is_read_in_part: bool = False
@@ -99,7 +99,7 @@ class Peer(Contact):
     ring_digest: int = 0
     """The digest of its ring."""
     has_same_ring: bool = True
-    """It has the same ring as this node, so route and view numbers mean the same to both."""
+    """It has the same ring as this node, so replica set and view numbers mean the same to both."""
     rings_changed_s: float = -inf
     """Monotonic time at which its ring or this node's last changed."""
     has_all_data: bool = True
@@ -217,7 +217,7 @@ class Peer(Contact):
         return max(self.hints.age_s, self.link.lag_s(now_s), now_s - self.lacks_since_s)
 
     def agrees(self, number: int) -> bool:
-        """Whether it accepts this node as primary of route `number`, and this node has all of its data."""
+        """Whether it accepts this node as primary of replica set `number`, and this node has all its data."""
         return self.accepts(number) and not self.is_read_in_part
 
     def accepts(self, number: int) -> bool:
@@ -225,7 +225,7 @@ class Peer(Contact):
         return self.grants_lease and number in self.agreed and (self.synced or number in self.unchanged)
 
     def unsync(self, unchanged: Iterable[int] = ()) -> None:
-        """Have it read again. Until then, it accepts this node only for these routes, if it did so far."""
+        """Have it read again. Until then, it accepts this node only for these replica sets, if it did."""
         self.unchanged = (self.agreed if self.synced else self.unchanged).intersection(unchanged)
         self.synced = False
 

@@ -66,9 +66,9 @@ class Sync:
     token: int | None = None
     """The number of the peer's view."""
     primaries: list[str] = field(factory=list)
-    """The primary of each route in the peer's view."""
+    """The primary of each replica set in the peer's view."""
     ring_digest: int = 0
-    """The ring that those routes belong to."""
+    """The ring that those replica sets belong to."""
     withheld: set[int] = field(factory=set)
     """Slots of which the peer has left out keys, because their writes are in doubt."""
     _held: Spans = ((0, SLOTS - 1),)
@@ -175,7 +175,7 @@ class Sync:
             return
         self.token, self.primaries, self.ring_digest = page.view_number, page.primaries, page.ring_digest
         self.horizon.hear(page.latecomers)
-        if page.withheld:  # during a change of the ring, the peer names those of all its routes
+        if page.withheld:  # during a change of the ring, the peer names those of all its replica sets
             self.withheld.update(set(page.withheld).intersection(self.slots))
         self.sources.note_page(self.peer.name, has_ring=not page.is_no_source)
         self._held = common(self._held, page.held or ())

@@ -1,8 +1,8 @@
 """Decide which peers a node syncs with (`sync.py`), and note what it then knows of them.
 
 A neighbour is read again whenever its link, its ring or either node's view of the primaries has changed. The
-last page names the routes for which it accepts this node as primary. A new primary
-acts when it has read a majority that accepts it.
+last page names the replica sets for which it accepts this node as primary. A new primary acts when it has
+read a majority that accepts it.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class Syncs:
 
     @property
     def knows_formers(self) -> bool:
-        """Whether only the present and former replicas of this node's routes can have its keys."""
+        """Whether only the present and previous nodes of this node's replica sets can have its keys."""
         return self.has_map() and self.roster.own.state is NodeState.NORMAL
 
     def make(
@@ -235,5 +235,5 @@ class Syncs:
         if ended.records:
             roster.log("sync.done", peer=peer.name, records=ended.records)
         if roster.coordinator.table.is_changing:  # quorums may have waited for this former replica
-            roster.coordinator.failover.routes_changed(peer)
+            roster.coordinator.failover.replica_sets_changed(peer)
         roster.coordinator.failover.synced()

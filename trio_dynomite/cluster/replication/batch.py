@@ -24,7 +24,7 @@ class Waiter(Protocol):
 
 @define(eq=False)
 class Batch:
-    """Effects on their way to the replicas of one route."""
+    """Effects on their way to the nodes of one replica set."""
 
     effects: Flat = field(factory=list)
     waiting: list[tuple[int, Waiter, bytes]] = field(factory=list)

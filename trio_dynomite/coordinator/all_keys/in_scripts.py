@@ -21,7 +21,7 @@ from trio_dynomite.storage.contract import SLOTS
 if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.all_keys.survey import Surveyor
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.topology.partitioner import Partitioner
 
@@ -46,32 +46,36 @@ def tagged_key(partitioner: Partitioner, row: Row, args: list[bytes]) -> bytes |
 def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
     """Return why the keys with the hash tag of `key`, or all, cannot be listed here and now."""
     lender, reach = surveyor.lender, surveyor.router.keyspace.reach
-    if key is None and not all([route.is_ready for route in surveyor.table.routes]):
-        if reach is None or len({route.primary_name for route in surveyor.table.routes}) > 1:
+    if key is None and not all([replica_set.is_ready for replica_set in surveyor.table.replica_sets]):
+        if reach is None or len({one.primary_name for one in surveyor.table.replica_sets}) > 1:
             return None  # they never can
         reach.failure = STRAYED  # the primary of all keys is the borrower
         return _SPREAD
-    if reach is not None and surveyor.router.executor.route is None:
-        reach.failure = LISTS + _ANY_KEY  # without a route, no replica would confirm its reply
+    if reach is not None and surveyor.router.executor.replica_set is None:
+        reach.failure = LISTS + _ANY_KEY  # without a replica set, no replica would confirm its reply
         return _SPREAD
     slots = (0, SLOTS - 1) if key is None else (surveyor.store.slot_of(key),) * 2
     if lender and (lent := lender.recalls.between(*slots)):
         lender.recalls.recall_some(lent)
-    elif key is not None or reach is None or _are_others_settled(surveyor, surveyor.router.executor.route):
+    elif (
+        key is not None
+        or reach is None
+        or _are_others_settled(surveyor, surveyor.router.executor.replica_set)
+    ):
         return None
     if reach is not None:
         reach.failure = TOO_EARLY
     return _NOT_NOW
 
 
-def _are_others_settled(surveyor: Surveyor, own: Route | None) -> bool:
-    """Whether the routes beside a script's own have all acknowledged writes here, and none that may be
+def _are_others_settled(surveyor: Surveyor, own: ReplicaSet | None) -> bool:
+    """Whether the replica sets beside a script's own have all acknowledged writes here, and none that may be
     withdrawn. Its reply waits only for the replicas of its own."""
     if own is not None and own.read_shortfall[Level.DC_QUORUM] and own.write_shortfall[Level.DC_QUORUM]:
         return True  # so it runs at DC_ONE
-    others = [route for route in surveyor.table.routes if route is not own and route.is_guarded]
+    others = [one for one in surveyor.table.replica_sets if one is not own and one.is_guarded]
     is_writing = surveyor.quorums.comparing.unsettled.is_writing
-    return all([route.may_list(Level.DC_QUORUM) and not is_writing(route) for route in others])
+    return all([one.may_list(Level.DC_QUORUM) and not is_writing(one) for one in others])
 
 
 def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int, resp: int) -> bytes:
@@ -82,11 +86,16 @@ def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int, re
         raise CommandError(_ON_SERVER)
     if (key := tagged_key(partitioner, row, args)) is not None:
         first = last = partitioner.position(key)
-    elif all([route.is_ready or route is surveyor.router.executor.route for route in table.routes]):
+    elif all(
+        [
+            replica_set.is_ready or replica_set is surveyor.router.executor.replica_set
+            for replica_set in table.replica_sets
+        ]
+    ):
         first, last = 0, partitioner.ring_size - 1
     else:
         raise CommandError(_SPREAD)
-    surveyor.router.executor.note_list(table.routes if key is None else [])
+    surveyor.router.executor.note_list(table.replica_sets if key is None else [])
     if row.name == "dbsize":
         return integer(survey.count_keys(surveyor, CountKeys(first, last, Level.DC_ONE, database)))
     if row.name == "randomkey":
@@ -110,7 +119,7 @@ def list_borrowed(
     store = surveyor.store
     if store.capabilities.is_remote or surveyor.lender is None:
         raise CommandError(_ON_SERVER)
-    if not all([route.is_ready for route in surveyor.table.routes]):
+    if not all([replica_set.is_ready for replica_set in surveyor.table.replica_sets]):
         if (tagged := tagged_key(surveyor.table.ring.partitioner, row, args)) is not None:
             copies.reach.failure = LISTS + tagged
         raise CommandError(ON_BORROWER)

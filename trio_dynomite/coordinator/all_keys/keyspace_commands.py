@@ -130,8 +130,12 @@ def _shuffled(walker: Walker, slots_max: int, caller: Caller) -> list[Stretch]:
 def _flush(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     if len(args) > 2 or (len(args) == 2 and args[1].upper() not in (b"SYNC", b"ASYNC")):
         return _SYNTAX
-    routes = [route for route in walker.surveyor.table.routes if caller.share is None or caller.share(route)]
-    if (reason := shortfall_of(routes, caller.write_level)) is not None:
+    replica_sets = [
+        replica_set
+        for replica_set in walker.surveyor.table.replica_sets
+        if caller.share is None or caller.share(replica_set)
+    ]
+    if (reason := shortfall_of(replica_sets, caller.write_level)) is not None:
         return nothing_done(reason)
     asked: Callable[[int, int], Survey] = partial(Flush, level=caller.write_level)
     if args[0].lower() == b"flushdb":
@@ -183,7 +187,7 @@ def _gather(
 def _shared(ring: Iterator[Stretch], caller: Caller) -> Iterator[Stretch]:
     """Return the stretches that `caller` covers with its present command."""
     share = caller.share
-    return ring if share is None else (part for part in ring if share(part.route))
+    return ring if share is None else (part for part in ring if share(part.replica_set))
 
 
 def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:

@@ -35,8 +35,8 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.loans.lender import Lender
     from trio_dynomite.coordinator.replication.quorum import Quorums
     from trio_dynomite.coordinator.requests.router import Router
-    from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
 
@@ -52,7 +52,7 @@ class Surveyor:
     """What the surveys of one node work with."""
 
     router: Router
-    table: RouteTable
+    table: RoutingTable
     store: Store
     turn: Turn
     disk: FullDisk
@@ -80,16 +80,16 @@ def is_quorum_list(survey: Survey) -> bool:
 
 
 def _list_as_primary(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
-    route, quorums = surveyor.table.of_position(survey.first), surveyor.quorums
-    shortfall = route.read_shortfall[survey.level]
-    if route.may_list(survey.level):
-        terms = [quorums.term_of(route)]
+    replica_set, quorums = surveyor.table.of_position(survey.first), surveyor.quorums
+    shortfall = replica_set.read_shortfall[survey.level]
+    if replica_set.may_list(survey.level):
+        terms = [quorums.term_of(replica_set)]
 
         def listed(found: Any) -> None:
             quorums.confirm_list(terms, lambda is_valid: answer(found if is_valid else None))
 
         _recall_first(surveyor, survey, listed)
-    elif shortfall and route.is_primary and not route.may_recover:
+    elif shortfall and replica_set.is_primary and not replica_set.may_recover:
         answer(error(f"NOREPLICAS {shortfall}"))
     else:
         answer(None)
@@ -182,8 +182,10 @@ def _unreadable(surveyor: Surveyor, why: UnreadableError) -> bytes:
 def _has_keys_back(surveyor: Surveyor, survey: Flush | Empty, answer: Answer) -> bool:
     """Whether a flush can run: its floor would end the loans, while the borrower has copies. If not, it is
     tried again until its deadline."""
-    turn, route = surveyor.turn, surveyor.table.of_position(survey.first)
-    if not route.is_ready or (isinstance(survey, Empty) and (surveyor.store.is_numbered or survey.database)):
+    turn, replica_set = surveyor.turn, surveyor.table.of_position(survey.first)
+    if not replica_set.is_ready or (
+        isinstance(survey, Empty) and (surveyor.store.is_numbered or survey.database)
+    ):
         return True
     slots, asked_ms = _slots(surveyor, survey.first, survey.last), turn.steady_ms
 
@@ -195,7 +197,7 @@ def _has_keys_back(surveyor: Surveyor, survey: Flush | Empty, answer: Answer) ->
         else:
             _perform(surveyor, survey, answer)
 
-    return surveyor.lender is None or surveyor.lender.when_back(route, slots, again)
+    return surveyor.lender is None or surveyor.lender.when_back(replica_set, slots, again)
 
 
 def _edges(surveyor: Surveyor, slots: range) -> list[int]:
@@ -204,11 +206,11 @@ def _edges(surveyor: Surveyor, slots: range) -> list[int]:
 
 
 def _is_one_stretch(surveyor: Surveyor, first: int, last: int) -> bool:
-    """Whether the stretch has one route here, too, and this node has a complete copy. The sender may use
-    another ring, or not know that this node has gone back to a backup."""
-    ring, route = surveyor.table.ring, surveyor.table.of_position(first)
+    """Whether the stretch has one replica set here, too, and this node has a complete copy. The sender may
+    use another ring, or not know that this node has gone back to a backup."""
+    ring, replica_set = surveyor.table.ring, surveyor.table.of_position(first)
     at = bisect_left(ring.bounds, first)
-    return ring.ranges[at].last >= last and route.is_replica and not route.lacks_keys
+    return ring.ranges[at].last >= last and replica_set.is_replica and not replica_set.lacks_keys
 
 
 def _slots(surveyor: Surveyor, first: int, last: int) -> range:
@@ -277,21 +279,21 @@ def random_key(surveyor: Surveyor, survey: RandomKey, slots: list[int]) -> list[
 
 
 def _flush(surveyor: Surveyor, first: int, last: int, level: Level, answer: Answer) -> None:
-    route = surveyor.table.of_position(first)
-    if not route.is_ready:
+    replica_set = surveyor.table.of_position(first)
+    if not replica_set.is_ready:
         answer(None)
         return
-    if (reason := route.write_shortfall[level]) is not None:
+    if (reason := replica_set.write_shortfall[level]) is not None:
         answer(nothing_done(reason))
         return
     if (refusal := surveyor.disk.refusal_of_flush()) is not None:
         answer(refusal)
         return
-    batch = route.direct if level == Level.DC_EACH_SAFE_QUORUM else route.batch
-    surveyor.router.executor.collect(route, batch)
+    batch = replica_set.direct if level == Level.DC_EACH_SAFE_QUORUM else replica_set.batch
+    surveyor.router.executor.collect(replica_set, batch)
     slots = _slots(surveyor, first, last)
     surveyor.router.keyspace.flush(slots[0], slots[-1])
-    need = _flush_acks(route, level)
+    need = _flush_acks(replica_set, level)
     if need:
         batch.waiting.append((need, ReplyTo(answer), OK))
     else:
@@ -405,8 +407,8 @@ class Emptying:
             self.surveyor.turn.soon(self.go_on)
 
 
-def _flush_acks(route: Route, level: Level) -> int:
+def _flush_acks(replica_set: ReplicaSet, level: Level) -> int:
     """Return how many acknowledgements a flush waits for, at a level that can be reached."""
     if level == Level.DC_EACH_SAFE_QUORUM:
-        return sum(peer.is_open and peer.acknowledges for peer in route.everywhere())
-    return needed(level, route.racks, route.local)[route.local] - 1
+        return sum(peer.is_open and peer.acknowledges for peer in replica_set.everywhere())
+    return needed(level, replica_set.racks, replica_set.local)[replica_set.local] - 1

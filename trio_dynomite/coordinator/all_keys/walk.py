@@ -1,8 +1,8 @@
 """Walk over the ring once, for commands on all keys.
 
-The ring is cut into stretches. Each has one route, and is short enough for one answer. A replica that may
-answer reads surveys the stretch (`survey.py`). Flushes, and lists at the quorum levels, go to its primary.
-Commands that need every stretch divide them among several walks, which run at the same time.
+The ring is cut into stretches. Each has one replica set, and is short enough for one answer. A replica that
+may answer reads surveys the stretch (`survey.py`). Flushes, and lists at the quorum levels, go to its
+primary. Commands that need every stretch divide them among several walks, which run at the same time.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from trio_dynomite.coordinator.all_keys import survey
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, Unknown, final_reply
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
 from trio_dynomite.coordinator.replication.quorum import no_list
-from trio_dynomite.coordinator.routing.routes import Route
+from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Survey
 from trio_dynomite.protocol.replies import error, is_error
@@ -30,27 +30,29 @@ from trio_dynomite.storage.contract import SLOTS
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.forwarding.group import GroupSender
     from trio_dynomite.coordinator.forwarding.parking import Parking
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.storage.store import Store
 
 SLOTS_A_SLICE = 256
 KEYS_A_FLUSH = 5000
-_WALKS_A_ROUTE = 4
+_WALKS_A_REPLICA_SET = 4
 
 
 @frozen
 class Stretch:
-    """A stretch of the ring with one route."""
+    """A stretch of the ring with one replica set."""
 
-    route: Route
+    replica_set: ReplicaSet
     first: int
     last: int
     """Ring positions, inclusive."""
 
 
-def stretches(table: RouteTable, slots_max: int, start: int = 0, end: int | None = None) -> Iterator[Stretch]:
+def stretches(
+    table: RoutingTable, slots_max: int, start: int = 0, end: int | None = None
+) -> Iterator[Stretch]:
     """Cut the ring from position `start` (to `end`) into stretches of at most `slots_max` slots, in order."""
-    # As they are now: a route that is retired later is cut again.
+    # As they are now: a replica set that is retired later is cut again.
     ring, of_position = table.ring, table.of_position
     if end is not None:
         for stretch in stretches(table, slots_max, start):
@@ -60,19 +62,19 @@ def stretches(table: RouteTable, slots_max: int, start: int = 0, end: int | None
         return
     size = slots_max * (ring.partitioner.ring_size // SLOTS)
     for range_ in ring.ranges:
-        route = of_position(range_.first)
+        replica_set = of_position(range_.first)
         for first in range(max(start, range_.first), range_.last + 1, size):
-            yield Stretch(route, first, min(first + size - 1, range_.last))
+            yield Stretch(replica_set, first, min(first + size - 1, range_.last))
 
 
-def stretches_to_flush(table: RouteTable, store: Store) -> Iterator[Stretch]:
+def stretches_to_flush(table: RoutingTable, store: Store) -> Iterator[Stretch]:
     """Cut the whole ring into few stretches. Where there are many keys, they are short enough for a turn."""
     slot_of = table.ring.partitioner.slot_of_position
     ring, slots_max = list(stretches(table, SLOTS)), SLOTS_A_SLICE
     sizes = {
         whole.first: [*map(len, store.records[slot_of(whole.first) : slot_of(whole.last) + 1])]
         for whole in ring
-        if whole.route.is_replica
+        if whole.replica_set.is_replica
     }
     if sizes and store.capabilities.is_in_memory:
         # Other nodes' slots are about as full. The median leaves out those of large hash tags.
@@ -85,13 +87,19 @@ def stretches_to_flush(table: RouteTable, store: Store) -> Iterator[Stretch]:
 
 
 def divided(ring: Iterator[Stretch], read_level: Level = Level.DC_ONE) -> list[list[Stretch]]:
-    """Divide stretches among walks: one for each route of other nodes, and one for all with a copy here.
+    """Divide stretches among walks: one for each replica set of other nodes, one for all with a copy here.
 
-    At the quorum levels, each stretch takes round trips. So each route gets several walks."""
+    At the quorum levels, each stretch takes round trips. So each replica set gets several walks."""
     parts: dict[object, list[Stretch]] = {}
     for at, stretch in enumerate(ring):
-        route = stretch.route
-        part = (route, at % _WALKS_A_ROUTE) if read_level else None if route.is_replica else route
+        replica_set = stretch.replica_set
+        part = (
+            (replica_set, at % _WALKS_A_REPLICA_SET)
+            if read_level
+            else None
+            if replica_set.is_replica
+            else replica_set
+        )
         parts.setdefault(part, []).append(stretch)
     return list(parts.values())
 
@@ -108,10 +116,10 @@ class Walker:
 
     def serve(self, asked: Survey, answer: survey.Answer) -> None:
         """Serve a peer's survey. A list for the primary is passed on, since the peer may not reach it."""
-        route = self.surveyor.table.of_position(asked.first)
-        primary = route.primary if survey.is_quorum_list(asked) else None
+        replica_set = self.surveyor.table.of_position(asked.first)
+        primary = replica_set.primary if survey.is_quorum_list(asked) else None
         if primary is not None and primary.is_open and primary.has_same_ring:
-            group = Group(self.groups, route, primary, answer, lambda failure: answer(None))
+            group = Group(self.groups, replica_set, primary, answer, lambda failure: answer(None))
             self.groups.send_call(group, asked, inf)
         else:
             survey.perform(self.surveyor, asked, answer)
@@ -174,23 +182,23 @@ class Walk:
         if self.until_ms <= self.walker.groups.turn.steady_ms:
             self._end(nothing_done("the deadline of this connection has passed"))
             return
-        if stretch.route.is_retired:
+        if stretch.replica_set.is_retired:
             self._cut_again(stretch)
             return
         request = self.survey_of(stretch.first, stretch.last)
-        if not self.tried and self._is_ours(stretch.route):
+        if not self.tried and self._is_ours(stretch.replica_set):
             survey.perform(self.walker.surveyor, request, self._surveyed_here)
             return
-        stretch.route.use()
-        peer = self._find(stretch.route)
-        if peer is None and self._may_wait(stretch.route):
+        stretch.replica_set.use()
+        peer = self._find(stretch.replica_set)
+        if peer is None and self._may_wait(stretch.replica_set):
             self.walker.parking.call(self._again)
             return
         if peer is None:
             self._end(self._refusal(stretch))
             return
         groups = self.walker.groups
-        group = Group(groups, stretch.route, peer, self._surveyed, self._failed)
+        group = Group(groups, stretch.replica_set, peer, self._surveyed, self._failed)
         groups.send_call(group, request, self.until_ms)
 
     def _cut_again(self, stretch: Stretch) -> None:
@@ -199,26 +207,30 @@ class Walk:
         self.stretches = chain(again, self.stretches)
         self._next()
 
-    def _may_wait(self, route: Route) -> bool:
+    def _may_wait(self, replica_set: ReplicaSet) -> bool:
         """Whether a replica may soon be back, as for parked requests."""
-        return route.is_primary or any(peer.liveness is not Liveness.DOWN for peer in route.copies)
+        return replica_set.is_primary or any(
+            peer.liveness is not Liveness.DOWN for peer in replica_set.copies
+        )
 
-    def _is_ours(self, route: Route) -> bool:
-        return route.is_ready if self.is_flush or self.read_level else route.serves
+    def _is_ours(self, replica_set: ReplicaSet) -> bool:
+        return replica_set.is_ready if self.is_flush or self.read_level else replica_set.serves
 
     def _refusal(self, stretch: Stretch) -> bytes:
         positions = f"positions {stretch.first} to {stretch.last}"
         if self.read_level == Level.DC_ONE:
             return error(f"NOREPLICAS no replica of {positions} can answer")
-        shortfall = stretch.route.read_shortfall[self.read_level]
+        shortfall = stretch.replica_set.read_shortfall[self.read_level]
         return error(f"NOREPLICAS {shortfall or no_list(self.read_level, positions)}")
 
-    def _find(self, route: Route) -> Peer | None:
-        peers = [route.primary] if route.primary is not None and route.primary.is_open else []
+    def _find(self, replica_set: ReplicaSet) -> Peer | None:
+        peers = (
+            [replica_set.primary] if replica_set.primary is not None and replica_set.primary.is_open else []
+        )
         if self.read_level:  # the others pass it on
-            peers += route.readers()
+            peers += replica_set.readers()
         elif not self.is_flush:
-            peers = route.readers()
+            peers = replica_set.readers()
         peers = [peer for peer in peers if peer not in self.tried]
         if not peers:
             return None
@@ -259,7 +271,7 @@ class Walk:
         groups = self.walker.groups
         if groups.deadlines.scripts.busy_s > self._deadline_s - groups.deadlines.patience_s:
             self._renew_once()  # a long script here has used up the time
-        primary = self.stretch and self.stretch.route.primary
+        primary = self.stretch and self.stretch.replica_set.primary
         deadline_s = max(self._deadline_s, primary.busy_s + groups.deadlines.patience_s if primary else 0.0)
         if self.stretch is not None and groups.turn.mono_s <= deadline_s:
             self._ask(self.stretch)

@@ -2,8 +2,9 @@
 
 The command is tried at the primary of its keys. If there is nothing to take, it waits there (`wait_queue.py`)
 and is tried again when it is called. So it runs once, as if the client had sent it at that moment, and a
-client that has disconnected takes nothing. If the keys have several routes, it is split (`split.py`), and
-each part waits at its primary (`KeyWait`). The parts are tried one after the other, in the order of the keys.
+client that has disconnected takes nothing. If the keys have several replica sets, it is split (`split.py`),
+and each part waits at its primary (`KeyWait`). The parts are tried one after the other, in the order of the
+keys.
 
 Nodes exchange three messages. `block` tries a command, and queues it if there is nothing to take. `ready`
 calls a waiting command. `leave` removes it from its queues. A place in a queue is lost with the connection on
@@ -53,7 +54,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.data.uses import Uses
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
@@ -65,9 +66,9 @@ _TYPES = {"bl": "list", "br": "list", "bz": "zset", "xr": "stream"}
 
 @define(eq=False)
 class KeyWait:
-    """The keys of a blocking command that have one route, and where it waits for them."""
+    """The keys of a blocking command that have one replica set, and where it waits for them."""
 
-    route: Route
+    replica_set: ReplicaSet
     args: list[bytes]
     token: int
     """Names it between nodes."""
@@ -102,7 +103,7 @@ class KeyWait:
         """Whether it has more time, because its primary or this node has run a long script.
 
         As in `Forward`, it gets that once, or as often as it needs while the link cannot open."""
-        if self.may_renew and (primary := self.route.primary) is not None:
+        if self.may_renew and (primary := self.replica_set.primary) is not None:
             later_s = max(primary.busy_s, deadlines.scripts.busy_s) + deadlines.patience_s
             if now_s < later_s:
                 self.renewed_until_s, self.may_renew = later_s, not primary.is_open
@@ -148,8 +149,8 @@ class Blocked(Request):
     """The key wait that was tried on another node last."""
     _passed: int = field(default=0, init=False)
     """So many of the first key waits are not due. There may be thousands, so attempts do not go over all."""
-    _routes: set[Route] = field(factory=set, init=False)
-    """The routes of the key waits that have no reply."""
+    _replica_sets: set[ReplicaSet] = field(factory=set, init=False)
+    """The replica sets of the key waits that have no reply."""
     _given_up: set[KeyWait] = field(factory=set, init=False)
     """The key waits that peers have refused for too long. That takes time, so the others are tried first."""
 
@@ -186,7 +187,7 @@ class Blocked(Request):
             self.finish(refusal)
         self._go_on()
 
-    def wait(self, reading: Route | None = None) -> Waiter:
+    def wait(self, reading: ReplicaSet | None = None) -> Waiter:
         """Wait for acknowledgements: the command has run here."""
         self.executed = True
         self._leave_all()
@@ -220,7 +221,7 @@ class Blocked(Request):
                 # Take nothing for a client that has given up. After a pause, a write may precede the timeout.
                 late = self.null if self.waits else nothing_done("the deadline of this connection has passed")
                 self.finish(late if self.ending is None else self.ending)
-            elif any([route.is_retired for route in self._routes]):
+            elif any([replica_set.is_retired for replica_set in self._replica_sets]):
                 self._wait_again()
             elif key_wait is not None and not key_wait.is_parked:
                 self._attempt(key_wait)
@@ -249,11 +250,11 @@ class Blocked(Request):
 
     def _why_unsure(self, key_wait: KeyWait) -> str | None:
         """Nobody may have looked at its keys. If its queue has no quorum, they may be written elsewhere."""
-        route, level = key_wait.route, self.write_level if self.row.write else self.read_level
-        reason = (route.write_shortfall if self.row.write else route.read_shortfall)[level]
+        replica_set, level = key_wait.replica_set, self.write_level if self.row.write else self.read_level
+        reason = (replica_set.write_shortfall if self.row.write else replica_set.read_shortfall)[level]
         if not (key_wait.was_tried or any([one.reply for one in self.key_waits])):
             return reason or "no primary became ready in time"
-        return reason if level and (key_wait.entry or key_wait.peer) and not route.may_recover else None
+        return reason if level and (key_wait.entry or key_wait.peer) and not replica_set.may_recover else None
 
     def _next_due(self) -> KeyWait | None:
         """Return the first key wait that must be tried, or waited for."""
@@ -270,17 +271,17 @@ class Blocked(Request):
         now_s = self.blocking.turn.mono_s
         is_in_time = now_s < key_wait.awaited_until_s and not self.is_overdue
         return (is_in_time or key_wait.renews(self.blocking.groups.deadlines, now_s)) and may_wait(
-            key_wait.route
+            key_wait.replica_set
         )
 
     def _attempt(self, key_wait: KeyWait) -> None:
         """Try a key wait on its primary, or park it until there is one."""
-        primary = key_wait.route.primary
-        key_wait.route.use()
+        primary = key_wait.replica_set.primary
+        key_wait.replica_set.use()
         if self.move is not None and self.move.is_due:
             self.executed = self.is_checking = True
             self.move.attempt(self.blocking.router, self, self._moved)
-        elif key_wait.route.may_block(self.write_level if self.row.write else self.read_level):
+        elif key_wait.replica_set.may_block(self.write_level if self.row.write else self.read_level):
             if self.blocking.when_usable(self.row.keys(key_wait.args), partial(self._unpark, key_wait)):
                 self._attempt_here(key_wait)
             else:
@@ -317,7 +318,7 @@ class Blocked(Request):
         self._running, self.is_trying = key_wait, True
         try:
             reply = blocking.run(
-                self.row, key_wait.args, key_wait.route, self, is_queued=key_wait.entry is not None
+                self.row, key_wait.args, key_wait.replica_set, self, is_queued=key_wait.entry is not None
             )
         finally:
             self.is_trying = False
@@ -364,7 +365,7 @@ class Blocked(Request):
                 self._failed(key_wait, REFUSED)
             self._go_on()
 
-        group = Group(groups, key_wait.route, primary, answered, partial(self._failed, key_wait))
+        group = Group(groups, key_wait.replica_set, primary, answered, partial(self._failed, key_wait))
         groups.send_call(group, call, self.until_ms)
 
     def _failed(self, key_wait: KeyWait, failure: Failure) -> None:
@@ -383,7 +384,7 @@ class Blocked(Request):
             self._make_due(key_wait)
         elif self.row.name in STREAMS and len(self.key_waits) > 1 and not is_error(reply):
             key_wait.reply = reply
-            self._routes = {one.route for one in self.key_waits if one.reply is None}
+            self._replica_sets = {one.replica_set for one in self.key_waits if one.reply is None}
             self._leave(key_wait)
         else:
             self.finish(reply)
@@ -444,7 +445,7 @@ class Blocked(Request):
     def _wait_again(self) -> None:
         """Wait in the queues of the new primaries: the ring has changed."""
         self._leave_all()
-        old, self.key_waits, self._passed, self._routes = self.key_waits, [], 0, set()
+        old, self.key_waits, self._passed, self._replica_sets = self.key_waits, [], 0, set()
         for key_wait in old:
             if key_wait.reply is None:
                 self.key_wait(key_wait.args, was_tried=key_wait.was_tried)
@@ -454,20 +455,20 @@ class Blocked(Request):
             self.finish(CROSS_SLOT)
 
     def key_wait(self, args: list[bytes], *, was_tried: bool = False) -> None:
-        """Wait for the keys of `args`, each at its route."""
+        """Wait for the keys of `args`, each at its replica set."""
         if self.row.name in MOVES and self.blocking.is_for_borrower(self.row, args, self):
             self.move, self.row = Move(self.row, args), AWAIT
             self.args = args = [AWAIT.name.encode(), args[1]]
         parts = split(self.blocking.router, self.row, args)
-        for route, part in parts:
-            self.key_waits.append(KeyWait(route, part, self.blocking.next_token(), was_tried=was_tried))
-            self._routes.add(route)
+        for replica_set, part in parts:
+            self.key_waits.append(KeyWait(replica_set, part, self.blocking.next_token(), was_tried=was_tried))
+            self._replica_sets.add(replica_set)
 
     def reroute(self) -> None:
         """Move to the queue of the current primary."""
         for key_wait in self.key_waits:
-            moved_here = key_wait.entry is not None and not key_wait.route.is_ready
-            moved_there = key_wait.peer is not None and key_wait.peer is not key_wait.route.primary
+            moved_here = key_wait.entry is not None and not key_wait.replica_set.is_ready
+            moved_there = key_wait.peer is not None and key_wait.peer is not key_wait.replica_set.primary
             if (moved_here or moved_there) and not key_wait.is_asking:
                 self._leave(key_wait)
                 key_wait.number = 0
@@ -491,12 +492,12 @@ def _group_of(row: Row, args: list[bytes]) -> bytes | None:
     return parse(args).group if row.name == "xreadgroup" else None
 
 
-def routes_of(router: Router, row: Row, args: list[bytes]) -> dict[Route, list[bytes]]:
-    """Return the routes of a command's keys, with the keys of each."""
-    routes: dict[Route, list[bytes]] = {}
+def replica_sets_of(router: Router, row: Row, args: list[bytes]) -> dict[ReplicaSet, list[bytes]]:
+    """Return the replica sets of a command's keys, with the keys of each."""
+    replica_sets: dict[ReplicaSet, list[bytes]] = {}
     for key in row.keys(args):
-        routes.setdefault(router.table.of_key(key), []).append(key)
-    return routes
+        replica_sets.setdefault(router.table.of_key(key), []).append(key)
+    return replica_sets
 
 
 @define(eq=False)
@@ -565,19 +566,19 @@ class Blocking:
         return self.when_free(keys, then) and self.store.when_here(keys, then, uses)
 
     def run(
-        self, row: Row, args: list[bytes], route: Route, caller: Caller, *, is_queued: bool
+        self, row: Row, args: list[bytes], replica_set: ReplicaSet, caller: Caller, *, is_queued: bool
     ) -> bytes | None:
         """Try a command; this node is the primary. Return BLOCKED if there is nothing to take."""
         if is_queued and _has_only_other_types(self.router.keyspace, row, args):
             return BLOCKED  # it must not run: its error could wait for a quorum, and would be final then
         with self.router.executor.blocking():
-            if row.write or not caller.read_level or route.read_shortfall[caller.read_level]:
-                return self.router.submit_to(route, row, args, caller)
-            reply = self.router.executor.read(row, args, caller.resp, route)
+            if row.write or not caller.read_level or replica_set.read_shortfall[caller.read_level]:
+                return self.router.submit_to(replica_set, row, args, caller)
+            reply = self.router.executor.read(row, args, caller.resp, replica_set)
         if isinstance(reply, bytes) and (reply is BLOCKED or is_error(reply)):
             return reply
         # There is something to read: a quorum must stand for it, as for any other read.
-        return self.router.submit_to(route, row, args, caller)
+        return self.router.submit_to(replica_set, row, args, caller)
 
     def resolved(self, row: Row, args: list[bytes]) -> list[bytes]:
         """Return the arguments for the next attempt. "From now on" becomes the id of this moment."""
@@ -588,18 +589,18 @@ class Blocking:
     def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Run a blocking command; let it wait if there is nothing to take."""
         assert row.blocking is not None
-        routes = routes_of(self.router, row, args)
-        if not routes:
+        replica_sets = replica_sets_of(self.router, row, args)
+        if not replica_sets:
             return self.router.executor.execute(row, args, caller.resp)
         try:
             timeout_s = row.blocking(args)
         except CommandError:
             # The handler refuses it, unless something else is wrong first. It reads no key before.
-            return self.router.submit_to(next(iter(routes)), row, args, caller)
-        if len(routes) > 1 and row.name in MOVES and not self.router.may_borrow:
+            return self.router.submit_to(next(iter(replica_sets)), row, args, caller)
+        if len(replica_sets) > 1 and row.name in MOVES and not self.router.may_borrow:
             return CROSS_SLOT
-        if timeout_s < 0 and len(routes) == 1:
-            return self.router.submit_to(next(iter(routes)), row, args, caller)
+        if timeout_s < 0 and len(replica_sets) == 1:
+            return self.router.submit_to(next(iter(replica_sets)), row, args, caller)
         if timeout_s < 0 and not row.write:
             return self.router.submit_joint(row, args, caller, b"")
         levels = (caller.read_level, caller.write_level)
@@ -692,7 +693,7 @@ class Blocking:
     def _hold_links(self) -> None:
         for blocked in self.blocked.values():
             for key_wait in blocked.key_waits:
-                key_wait.route.use()
+                key_wait.replica_set.use()
 
     def leave(self, peer: Peer, token: int) -> None:
         """Remove a command from the queues of another node."""
@@ -717,9 +718,9 @@ class Blocking:
         row = INTERNAL.get(args[0]) or find(args)
         assert row is not None
         keys = row.keys(args)
-        route = self.router.table.of_key(keys[0])
+        replica_set = self.router.table.of_key(keys[0])
         level = call.write_level if row.write else call.read_level
-        may_run = route.may_block(level) and (until_ms is None or until_ms > self.turn.steady_ms)
+        may_run = replica_set.may_block(level) and (until_ms is None or until_ms > self.turn.steady_ms)
         again = partial(self._on_block, acceptor, call, answer)
         if acceptor.is_closed or (may_run and not self.when_usable(keys, again, uses_of([args]))):
             return
@@ -730,7 +731,7 @@ class Blocking:
         # The reply is None if this node is no longer primary for the keys.
         options = (call.read_level, call.write_level, call.resp)
         attempt = Request(row, args, *options, None, ReplyTo(answer))
-        reply = self.run(row, args, route, attempt, is_queued=bool(number))
+        reply = self.run(row, args, replica_set, attempt, is_queued=bool(number))
         if reply is BLOCKED:
             number = number or self.room.next_number()
             entry = QueueEntry(number, keys, partial(self._call, acceptor, token), _group_of(row, args))

@@ -1,4 +1,4 @@
-"""Split a blocking command by the routes of its keys, and join the replies of streams."""
+"""Split a blocking command by the replica sets of its keys, and join the replies of streams."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from trio_dynomite.protocol.replies import NULL_ARRAY, array, bulk, error, is_er
 if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.requests.router import Router
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.model import Level
 
 MOVES = frozenset(["blmove", "brpoplpush"])
@@ -32,22 +32,25 @@ _COUNTED = frozenset(["blmpop", "bzmpop"])
 """Commands with a timeout, the number of keys, the keys, and options."""
 
 
-def split(router: Router, row: Row, args: list[bytes]) -> list[tuple[Route, list[bytes]]]:
-    """Return the parts of a command, each with its route, in the order in which they must be tried."""
+def split(router: Router, row: Row, args: list[bytes]) -> list[tuple[ReplicaSet, list[bytes]]]:
+    """Return the parts of a command, each with its replica set, in the order in which they must be tried."""
     keys, of_key = row.keys(args), router.table.of_key
-    runs = [(route, list(run)) for route, run in groupby(keys, of_key)]
+    runs = [(replica_set, list(run)) for replica_set, run in groupby(keys, of_key)]
     if len(runs) == 1 or row.name in MOVES:
-        return [(route, args) for route, _ in runs]
+        return [(replica_set, args) for replica_set, _ in runs]
     if row.name in _COUNTED:
         options = args[3 + len(keys) :]
-        return [(route, [*args[:2], b"%d" % len(run), *run, *options]) for route, run in runs]
+        return [(replica_set, [*args[:2], b"%d" % len(run), *run, *options]) for replica_set, run in runs]
     if row.name not in STREAMS:
-        return [(route, [args[0], *run, args[-1]]) for route, run in runs]
-    streams: dict[Route, dict[int, bytes]] = {}
+        return [(replica_set, [args[0], *run, args[-1]]) for replica_set, run in runs]
+    streams: dict[ReplicaSet, dict[int, bytes]] = {}
     for at, key in enumerate(keys):
         streams.setdefault(of_key(key), {})[at] = key
     options, ids = args[: -2 * len(keys)], args[-len(keys) :]
-    return [(route, [*options, *own.values(), *[ids[at] for at in own]]) for route, own in streams.items()]
+    return [
+        (replica_set, [*options, *own.values(), *[ids[at] for at in own]])
+        for replica_set, own in streams.items()
+    ]
 
 
 def joined(keys: list[bytes], replies: list[bytes], resp: int) -> bytes | None:

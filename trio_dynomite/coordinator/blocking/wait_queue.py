@@ -18,7 +18,7 @@ HOLD_S = 1.0
 
 @define(eq=False)
 class QueueEntry:
-    """The place of one command in the queues of its keys, which all have one route."""
+    """The place of one command in the queues of its keys, which all have one replica set."""
 
     number: int
     """Given at the first attempt, and kept."""

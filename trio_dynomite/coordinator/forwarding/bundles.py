@@ -1,4 +1,4 @@
-"""Requests that the native core has collected in a turn from all its clients, for one route each.
+"""Requests that the native core has collected in a turn from all its clients, for one replica set each.
 
 If another node serves them, they go there as one group. Reads at a quorum level compare one digest for each
 client. The core gives each client its replies. If a bundle comes back undone, or its connection ends, each
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.coordinator.forwarding.forward import Forwarder
     from trio_dynomite.coordinator.replication.quorum import Quorums
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.native.clients import Bundle
     from trio_dynomite.native.clients import Client as NativeClient
     from trio_dynomite.native.core import Core
@@ -56,42 +56,48 @@ class Bundles:
         for bundle in core.take_bundles():
             if not (bundle.is_away or bundle.is_asked or bundle.is_fetched):
                 if (keys := bundle.withdraw()) is not None:
-                    self.confirm(bundle.route, _options(bundle), keys, bundle)
+                    self.confirm(bundle.replica_set, _options(bundle), keys, bundle)
             elif not forwarder.load.has_room:
                 forwarder.counters.refused += len(bundle.requests)
                 core.answer(bundle, forwarder.load.refusal())
             elif bundle.is_asked:
-                Compared(forwarder, core, bundle.route, _options(bundle), bundle.requests, bundle).begin()
+                Compared(
+                    forwarder, core, bundle.replica_set, _options(bundle), bundle.requests, bundle
+                ).begin()
             else:
                 Sent(forwarder, core, bundle).send()
 
-    def confirm(self, route: Route, options: RequestOptions, keys: list[bytes], waiter: Waiter) -> None:
+    def confirm(
+        self, replica_set: ReplicaSet, options: RequestOptions, keys: list[bytes], waiter: Waiter
+    ) -> None:
         """Compare replicas for requests that have run here and changed nothing. `waiter` gets an error, or an
         empty reply if their replies are valid."""
-        keys = keys + self.quorums.on_route(route, self.quorums.executor.found_in_turn)
+        keys = keys + self.quorums.on_replica_set(replica_set, self.quorums.executor.found_in_turn)
         request = Request(PROBE, [PROBE.name.encode(), *dict.fromkeys(keys)], *options, None, waiter)
-        if (reply := self.quorums.confirm(route, PROBE, request.args, request, b"")) is not None:
+        if (reply := self.quorums.confirm(replica_set, PROBE, request.args, request, b"")) is not None:
             waiter.done(reply)
 
-    def run(self, route: Route, options: RequestOptions, requests: PackedList) -> Ran:
+    def run(self, replica_set: ReplicaSet, options: RequestOptions, requests: PackedList) -> Ran:
         """Run the first requests of a peer's group, as many as the core can. This node is their primary."""
-        assert route.native is not None
+        assert replica_set.native is not None
         replies = type(requests)()
-        self.core.run_group(route.native, requests, replies, options[2], route.acks[options[1]])
-        return Ran(self, route, options, requests, replies)
+        self.core.run_group(replica_set.native, requests, replies, options[2], replica_set.acks[options[1]])
+        return Ran(self, replica_set, options, requests, replies)
 
-    def serve_reads(self, route: Route, options: RequestOptions, requests: PackedList, group: Whole) -> bool:
+    def serve_reads(
+        self, replica_set: ReplicaSet, options: RequestOptions, requests: PackedList, group: Whole
+    ) -> bool:
         """Answer a peer's group of reads. False: they must come one by one."""
-        assert route.native is not None
-        if options[0] and route.compared(options[0]):
-            is_possible = self.forwarder.load.has_room and route.read_shortfall[options[0]] is None
+        assert replica_set.native is not None
+        if options[0] and replica_set.compared(options[0]):
+            is_possible = self.forwarder.load.has_room and replica_set.read_shortfall[options[0]] is None
             return (
                 is_possible
-                and Compared(self.forwarder, self.core, route, options, requests, group=group).ask()
+                and Compared(self.forwarder, self.core, replica_set, options, requests, group=group).ask()
             )
         replies = type(requests)()
-        if route.read_shortfall[options[0]] is None:
-            self.core.run_group(route.native, requests, replies, options[2], _ONLY_READS)
+        if replica_set.read_shortfall[options[0]] is None:
+            self.core.run_group(replica_set.native, requests, replies, options[2], _ONLY_READS)
         if len(replies) < len(requests):
             return False
         group.have(0, replies)
@@ -109,7 +115,7 @@ class Ran:
     """The first requests of a peer's group, which the core has run."""
 
     bundles: Bundles
-    route: Route
+    replica_set: ReplicaSet
     options: RequestOptions
     requests: PackedList
     replies: Replies
@@ -117,14 +123,14 @@ class Ran:
 
     def promise(self, deliver: Callable[[Replies], None]) -> None:
         """Deliver the replies when their level is reached."""
-        route, need, self.deliver = self.route, self.route.acks[self.options[1]], deliver
+        replica_set, need, self.deliver = self.replica_set, self.replica_set.acks[self.options[1]], deliver
         if not need or not self.replies:
             deliver(self.replies)
-        elif route.batch.effects:
-            route.batch.waiting.append((need, self, b""))
+        elif replica_set.batch.effects:
+            replica_set.batch.waiting.append((need, self, b""))
         else:
             keys = [key for args in self.requests[: len(self.replies)] for key in row_of(args).keys(args)]
-            self.bundles.confirm(route, self.options, keys, self)
+            self.bundles.confirm(replica_set, self.options, keys, self)
 
     def done(self, reply: bytes) -> None:
         """Deliver the replies: the level is reached, or `reply` is the error."""
@@ -144,24 +150,24 @@ class Sent:
     deadline_s: float = 0.0
 
     def send(self) -> None:
-        """Send the requests to the route's primary, or reads to the nearest replica.
+        """Send the requests to the replica set's primary, or reads to the nearest replica.
 
         They need no lane: none of these clients sends more before it has its replies."""
         groups, bundle = self.forwarder.groups, self.bundle
-        route, requests, writes = bundle.route, bundle.requests, bundle.is_away
-        peer = route.primary if writes else route.nearest_reader(self.forwarder.rack)
+        replica_set, requests, writes = bundle.replica_set, bundle.requests, bundle.is_away
+        peer = replica_set.primary if writes else replica_set.nearest_reader(self.forwarder.rack)
         if peer is None or not peer.is_open or not (writes or peer.takes_any_groups):
             self._failed(REFUSED)  # it went away in this very turn, or takes single reads only
             return
         replied = partial(self.core.answer, bundle)
-        group = Group(groups, route, peer, replied, self._failed, requests.size, len(requests))
+        group = Group(groups, replica_set, peer, replied, self._failed, requests.size, len(requests))
         until_ms = bundle.until_ms if writes else inf
         self.deadline_s = groups.send_many(group, _options(bundle), requests, until_ms, writes=writes)
 
     def _failed(self, failure: Failure) -> None:
         for client, part, requests in self.bundle.each():
             lanes = client.session.lanes
-            lane, order = lanes.of(self.bundle.route), lanes.count + 1
+            lane, order = lanes.of(self.bundle.replica_set), lanes.count + 1
             lanes.count += len(requests)
             apart = self.forwarder.take_apart(
                 client.session,
@@ -183,7 +189,7 @@ class Compared:
 
     forwarder: Forwarder
     core: Core
-    route: Route
+    replica_set: ReplicaSet
     options: RequestOptions
     requests: PackedList
     bundle: Bundle | None = None
@@ -198,23 +204,23 @@ class Compared:
 
     def begin(self) -> None:
         """Compare the reads together if possible, or else one by one."""
-        if self.route.read_shortfall[self.options[0]] is not None or not self.ask():
+        if self.replica_set.read_shortfall[self.options[0]] is not None or not self.ask():
             self._answer_each(range(len(self.requests)))
 
     def ask(self) -> bool:
         """Run the reads, and ask the other replicas for digests. False: the core cannot run all."""
-        forwarder, route, (level, _, resp) = self.forwarder, self.route, self.options
-        assert route.native is not None
+        forwarder, replica_set, (level, _, resp) = self.forwarder, self.replica_set, self.options
+        assert replica_set.native is not None
         try:
-            read = self.core.read(route.native, self.requests, resp, self.bundle)
+            read = self.core.read(replica_set.native, self.requests, resp, self.bundle)
         except UnreadableError:  # one by one, only the read that needs the damaged block fails
             return False
         if read is None:
             return False
         self.replies, keys, digests = read
-        if route.batch.effects:
-            route.batch.is_urgent = True  # else what was just written would seem to differ
-        links = [peer.link for peer in route.compared(level) if peer.link is not None]
+        if replica_set.batch.effects:
+            replica_set.batch.is_urgent = True  # else what was just written would seem to differ
+        links = [peer.link for peer in replica_set.compared(level) if peer.link is not None]
         self.missing = len(keys) * len(links)
         forwarder.load.begin(self.requests.size, len(self.requests))
         forwarder.deadlines.watch(self, forwarder.turn.mono_s)
@@ -255,7 +261,9 @@ class Compared:
 
     def _hurry(self) -> None:
         """A replica is late: compare again with others, if there are any."""
-        if not any([peer.link is None or peer.link.is_late for peer in self.route.compared(self.options[0])]):
+        if not any(
+            [peer.link is None or peer.link.is_late for peer in self.replica_set.compared(self.options[0])]
+        ):
             self.missing = 0
             self._answer_each(range(len(self.requests)))
             self._end()

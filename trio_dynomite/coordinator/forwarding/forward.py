@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.turn import Turn
 
 _ROUNDING_S = 1e-6
@@ -49,7 +49,7 @@ class Forward(Request):
     """A request that is forwarded, or waits."""
 
     forwarder: Forwarder = field(kw_only=True)
-    route: Route = field(kw_only=True)
+    replica_set: ReplicaSet = field(kw_only=True)
     lane: Lane | None = field(default=None, init=False)
     """The client's lane; None: the request of another node, which keeps the order there."""
     is_ordered: bool = field(default=False, init=False)
@@ -78,23 +78,23 @@ class Forward(Request):
 
     def go(self) -> bool:
         """Run it here, or send it to the node that serves it. False: it must wait."""
-        lane, route = self.lane, self.route
+        lane, replica_set = self.lane, self.replica_set
         assert lane is not None
         if self.forwarder.turn.mono_s >= self.deadline_s and not self._renews():
             self.expire()
             return True
         if lane.waits_here and lane.is_behind_one_here(self):
             return False
-        if route.is_retired:
+        if replica_set.is_retired:
             return not lane.under_way and self._run_in_new_ring(lane)
         if lane.under_way and lane.peer is not None:
             peer = lane.peer
-            may_follow = lane.follows(route.primary if self.row.write else peer)
-            if may_follow and (self.row.write or route.knows(peer)):
+            may_follow = lane.follows(replica_set.primary if self.row.write else peer)
+            if may_follow and (self.row.write or replica_set.knows(peer)):
                 self._send(lane, peer)
                 return True
             return False
-        if route.is_ready if self.row.write else route.serves:
+        if replica_set.is_ready if self.row.write else replica_set.serves:
             return self._run(NO_LANES)
         return not lane.under_way and self._go_elsewhere(lane)
 
@@ -105,21 +105,21 @@ class Forward(Request):
                 if isinstance(one, Forward) and one.is_waiting:
                     one.done(None)  # type: ignore[arg-type]
             return True
-        self.route.use()
+        self.replica_set.use()
         if self.row.write:
             target = self._primary()
         elif self._refused_by is not None and self._is_nearly_late:
             target = None  # it would only replace the refusal by a timeout
         else:
-            target = self.route.nearest_reader(self.forwarder.rack, self.tried)
+            target = self.replica_set.nearest_reader(self.forwarder.rack, self.tried)
         if target is not None:
             self._send(lane, target)
             return True
-        if may_wait(self.route):
+        if may_wait(self.replica_set):
             self.forwarder.parking.wait(lane)
             return False
         self.forwarder.counters.refused += 1
-        self.done(refusal(self.route, self.row, self))
+        self.done(refusal(self.replica_set, self.row, self))
         return True
 
     @property
@@ -130,7 +130,7 @@ class Forward(Request):
     def _primary(self) -> Peer | None:
         """Return the primary, if it can be asked. One that refused is asked once more, and then holds the
         request."""
-        primary = self.route.primary
+        primary = self.replica_set.primary
         if primary is None or not primary.is_open:
             return None
         assert self.lane is not None
@@ -154,7 +154,7 @@ class Forward(Request):
         return True
 
     def _run(self, lanes: Lanes) -> bool:
-        """Submit it again: it can run here, or its keys have another route."""
+        """Submit it again: it can run here, or its keys have another replica set."""
         self.lanes, self._stays = lanes, False
         run_late(self.forwarder.router.keyspace.clock, self, self._submit)
         # This call may be within one for the lane of a former ring, where the request must not stay, too.
@@ -164,12 +164,12 @@ class Forward(Request):
         return not stays
 
     def _submit(self) -> bytes | None:
-        """Submit it like the first time, since its keys may have other routes now.
+        """Submit it like the first time, since its keys may have other replica sets now.
 
-        A part of a split request keeps its route while that is valid."""
-        if self.row.spread is Spread.KEY or self.route.is_retired:
+        A part of a split request keeps its replica set while that is valid."""
+        if self.row.spread is Spread.KEY or self.replica_set.is_retired:
             return self.forwarder.router.submit(self.row, self.args, self)
-        return self.forwarder.router.submit_to(self.route, self.row, self.args, self)
+        return self.forwarder.router.submit_to(self.replica_set, self.row, self.args, self)
 
     def keep_place(self) -> None:
         """Let the later requests of its lane wait while it is held."""
@@ -190,28 +190,28 @@ class Forward(Request):
         else:
             run_late(self.forwarder.router.keyspace.clock, self, self._submit)
 
-    def wait_again(self, route: Route) -> None:
+    def wait_again(self, replica_set: ReplicaSet) -> None:
         """Wait on: it was submitted again and cannot run yet."""
         assert self.lane is not None
-        lane = self.lane.client.of(route)
+        lane = self.lane.client.of(replica_set)
         if lane is self.lane:
             self._stays = True
         else:
-            self.route, self.lane = route, lane
+            self.replica_set, self.lane = replica_set, lane
             lane.add(self)
 
     # With another node
 
     def _send(self, lane: Lane, peer: Peer) -> None:
         forwarder, writes = self.forwarder, self.row.write
-        if not writes and self.route.is_replica and not self.route.serves:
+        if not writes and self.replica_set.is_replica and not self.replica_set.serves:
             forwarder.on_read_elsewhere(self.row, self.args)
         self.is_ordered, place = writes or lane.under_way > 0, NO_LANE
         if self.is_ordered:
             lane.is_held = lane.is_held or peer in self.tried
             place = forwarder.enter(lane, peer)
         self.tried.append(peer)
-        self._group = group = Group(forwarder.groups, self.route, peer, self._replied, self._failed)
+        self._group = group = Group(forwarder.groups, self.replica_set, peer, self._replied, self._failed)
         options = options_of(self)
         forwarder.groups.send_one(group, options, self.args, place, self.deadline_s, writes=writes)
 
@@ -245,17 +245,21 @@ class Forward(Request):
 
     def _why_unserved(self, *, writes: bool) -> str | None:
         """Return why too few replicas can serve it; None if they are enough, and only late."""
-        route = self.route
+        replica_set = self.replica_set
         shortfall = (
-            route.write_shortfall[self.write_level] if writes else route.read_shortfall[self.read_level]
+            replica_set.write_shortfall[self.write_level]
+            if writes
+            else replica_set.read_shortfall[self.read_level]
         )
-        if route.is_replica and not route.serves and self.forwarder.initial_sync.waits_for:
+        if replica_set.is_replica and not replica_set.serves and self.forwarder.initial_sync.waits_for:
             return self.forwarder.initial_sync.waits_for
-        if not route.has_left:  # it has waited for former replicas
+        if not replica_set.has_left:  # it has waited for former replicas
             return shortfall
-        if route.is_retired:
+        if replica_set.is_retired:
             return None
-        uncounted = sorted([one.name for one in route.copies if one.is_open and not one.counts_for_quorums])
+        uncounted = sorted(
+            [one.name for one in replica_set.copies if one.is_open and not one.counts_for_quorums]
+        )
         if shortfall and uncounted:
             return f"{shortfall}; {', '.join(uncounted)} may lack data (see `status`)"
         return shortfall
@@ -265,8 +269,9 @@ class Forward(Request):
 
         Another node's request has none: that node may not hear the primary, and have reported an error.
         While the script keeps a link from opening, it gets as many as it needs."""
-        deadlines, turn, primary = self.forwarder.deadlines, self.forwarder.turn, self.route.primary
-        runs_here = self.route.is_primary if self.row.write else self.route.serves  # it waits for storage
+        deadlines, turn, primary = self.forwarder.deadlines, self.forwarder.turn, self.replica_set.primary
+        # It waits for storage.
+        runs_here = self.replica_set.is_primary if self.row.write else self.replica_set.serves
         busy_s = max(deadlines.scripts.busy_s if runs_here else -inf, primary.busy_s if primary else -inf)
         if (
             not self._is_last
@@ -320,7 +325,7 @@ class Forwarder:
     """The last number that was given to a lane."""
 
     def submit(
-        self, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
     ) -> bytes | None:
         """Forward a request or let it wait. Return an error immediately if neither is possible.
 
@@ -329,38 +334,42 @@ class Forwarder:
             if primary_reads.compares_first(self.router, row, args, caller):
                 primary_reads.submit(self.router, row, args, caller, partial(self.router.submit, row, args))
                 return None
-            return self.router.submit_to(route, *for_primary(row, args), caller)
+            return self.router.submit_to(replica_set, *for_primary(row, args), caller)
         if (
             caller.lanes is not None
-            and not may_wait(route)
-            and (route.primary is None if row.write else not route.readers())
+            and not may_wait(replica_set)
+            and (replica_set.primary is None if row.write else not replica_set.readers())
         ):
             self.counters.refused += 1
-            return refusal(route, row, caller)
-        self.wait(route, row, args, caller, blocks=blocks)
+            return refusal(replica_set, row, caller)
+        self.wait(replica_set, row, args, caller, blocks=blocks)
         return None
 
     def wait(
-        self, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
     ) -> None:
         """Queue a request until a node can serve it. Requests of other nodes are returned undone."""
         if isinstance(caller, Forward) and caller.args is args and caller.lane is not None:
-            caller.wait_again(route)
+            caller.wait_again(replica_set)
         elif caller.lanes is None:
             caller.wait().done(None)  # type: ignore[arg-type]
         else:
-            request = self._request_of(route, row, args, caller, blocks=blocks)
+            request = self._request_of(replica_set, row, args, caller, blocks=blocks)
             assert request.lane is not None
             request.lane.add(request)
 
-    def until_agreed(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def until_agreed(
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
+    ) -> bytes | None:
         """Queue a request until the replicas agree on a new ring. Return an error if too many wait."""
         full = over_limit(self.load, caller)
         if full is None:
-            self.wait(route, row, args, caller)
+            self.wait(replica_set, row, args, caller)
         return full
 
-    def hold(self, route: Route, row: Row, args: list[bytes], caller: Caller, *, goes_first: bool) -> Forward:
+    def hold(
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, *, goes_first: bool
+    ) -> Forward:
         """Make a request wait on this node until `resume`: for a disk, a storage server, a lent key, other
         replicas or a long value. Then it is submitted again.
 
@@ -368,7 +377,7 @@ class Forwarder:
         if isinstance(caller, Forward) and caller.args is args:
             request = caller
         else:
-            request = self._request_of(route, row, args, caller, blocks=not row.has_one_key)
+            request = self._request_of(replica_set, row, args, caller, blocks=not row.has_one_key)
         if (lane := request.lane) is not None:
             if goes_first:
                 lane.waits_here += (request,)
@@ -377,13 +386,13 @@ class Forwarder:
         return request
 
     def _request_of(
-        self, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, *, blocks: bool
     ) -> Forward:
         blocks |= row.more_keys is not None  # it may go on to the borrower, where no lane keeps its place
         # The primary takes such a module's read for a plain one, and would let later writes overtake it.
         blocks |= row.is_module and row.write and only_reads(row, args)
-        waiter = caller.block() if blocks else caller.wait(None if row.write else route)
-        request = Forward.of(caller, row, args, waiter, route=route, forwarder=self)
+        waiter = caller.block() if blocks else caller.wait(None if row.write else replica_set)
+        request = Forward.of(caller, row, args, waiter, replica_set=replica_set, forwarder=self)
         request.deadline_s = self.deadlines.within(request.until_ms, self.turn, request.deadline_s)
         if request.deadline_s and caller.lanes is not None and caller.lanes.is_remote:
             request.deadline_s -= (request.deadline_s - self.turn.mono_s) * _FOR_THE_ANSWER
@@ -391,7 +400,7 @@ class Forwarder:
         if caller.lanes is not None:
             lanes = Lanes() if caller.lanes is NO_LANES else caller.lanes
             lanes.count += 1
-            request.lane, request.order = lanes.of(route), lanes.count
+            request.lane, request.order = lanes.of(replica_set), lanes.count
             if isinstance(caller, Request) and caller.order:
                 request.order = caller.order  # a part of one that was given before others
         return request
@@ -427,7 +436,12 @@ class Forwarder:
             if reply is None:
                 apart.missing += 1
                 request = Forward(
-                    row, args, *options, Member(apart, number, args), route=lane.route, forwarder=self
+                    row,
+                    args,
+                    *options,
+                    Member(apart, number, args),
+                    replica_set=lane.replica_set,
+                    forwarder=self,
                 )
                 request.deadline_s, request.order, request.lane = deadline_s, order + number, lane
                 request.until_ms = lane.client.until_ms if row.write else inf
@@ -444,14 +458,21 @@ def _final_reply(failure: Failure, row: Row, args: list[bytes], *, is_last: bool
     return final_reply(failure, is_write=False) if is_last else error(f"TIMEOUT {failure.reason}")
 
 
-def may_wait(route: Route) -> bool:
+def may_wait(replica_set: ReplicaSet) -> bool:
     """Whether a replica may soon be back, or this node may soon be ready."""
-    may_answer = any(peer.liveness is not Liveness.DOWN for peer in route.copies)
-    return route.is_primary or may_answer or (route.is_replica and not route.serves) or route.is_retired
+    may_answer = any(peer.liveness is not Liveness.DOWN for peer in replica_set.copies)
+    return (
+        replica_set.is_primary
+        or may_answer
+        or (replica_set.is_replica and not replica_set.serves)
+        or replica_set.is_retired
+    )
 
 
-def refusal(route: Route, row: Row, caller: Caller) -> bytes:
+def refusal(replica_set: ReplicaSet, row: Row, caller: Caller) -> bytes:
     """Return the error for a request that no node can serve."""
     if row.write:
-        return nothing_done(route.write_shortfall[caller.write_level] or "no replica can become primary")
-    return error(f"NOREPLICAS {route.read_shortfall[caller.read_level] or 'no replica can answer'}")
+        return nothing_done(
+            replica_set.write_shortfall[caller.write_level] or "no replica can become primary"
+        )
+    return error(f"NOREPLICAS {replica_set.read_shortfall[caller.read_level] or 'no replica can answer'}")

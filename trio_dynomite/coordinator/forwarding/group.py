@@ -1,5 +1,5 @@
-"""The one sender: a group of 1 to n requests of one route goes to another node, and ends in one of three
-ways.
+"""The one sender: a group of 1 to n requests of one replica set goes to another node, and ends in one of
+three ways.
 
 * `Replied`: the replies count when this node's copy has the group's writes.
 * `NotRun`: the requests may be sent again.
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.turn import Turn
 
 
@@ -76,7 +76,7 @@ class Group:
     """Requests that are with another node. One of its two functions is called, once."""
 
     sender: GroupSender
-    route: Route
+    replica_set: ReplicaSet
     peer: Peer
     on_replies: Callable[[Any], None]
     on_failure: Callable[[Failure], None]
@@ -103,12 +103,12 @@ class Group:
         if self.is_over:
             return
         sender, on_replies, on_failure = self.sender, self.on_replies, self.on_failure
-        if isinstance(outcome, Replied) and outcome.clock and self.route.is_replica:
-            source, clock, outcome.clock = (self.peer.node.id, self.route.number), outcome.clock, 0
+        if isinstance(outcome, Replied) and outcome.clock and self.replica_set.is_replica:
+            source, clock, outcome.clock = (self.peer.node.id, self.replica_set.number), outcome.clock, 0
             sender.read_your_writes.when_here(source, clock, sender.turn.mono_s, lambda: self.end(outcome))
             return
         if isinstance(outcome, Replied) and outcome.clock:
-            sender.read_your_writes.read_at_primary(self.route, sender.turn.mono_s)
+            sender.read_your_writes.read_at_primary(self.replica_set, sender.turn.mono_s)
         self.is_over = True
         del self.on_replies, self.on_failure  # its deadline keeps this object for a while
         if self.count:
@@ -142,7 +142,7 @@ class GroupSender:
         """Send a request that already waits, with its own deadline."""
         peer = group.peer
         assert peer.link is not None
-        group.route.use()
+        group.replica_set.use()
         self.counters.forwarded += 1
         peer.link.serve(options, [args], place, group.answered, until_s, writes=writes)
 
@@ -161,7 +161,7 @@ class GroupSender:
         `until_ms` is the deadline that their client has set."""
         link = group.peer.link
         assert link is not None
-        group.route.use()
+        group.replica_set.use()
         self.load.begin(group.size, group.count)
         self.counters.forwarded += len(requests)
         until_s = self.deadlines.watch(group, self.turn.mono_s, self.deadlines.within(until_ms, self.turn))

@@ -1,4 +1,4 @@
-"""Requests of one route that run together on this node, and who gets their replies."""
+"""Requests of one replica set that run together on this node, and who gets their replies."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from trio_dynomite.protocol.replies import error
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.lanes import Lanes
     from trio_dynomite.coordinator.requests.router import Router
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 Replies = Sequence[bytes]
 
@@ -97,7 +97,7 @@ class Here(Part):
     _args: list[bytes] = field(init=False)
     """Those of the running request."""
 
-    def wait(self, reading: Route | None = None) -> Member:
+    def wait(self, reading: ReplicaSet | None = None) -> Member:
         """Reserve the place of a reply that comes later."""
         self.missing += 1
         self.replies.append(b"")
@@ -121,11 +121,11 @@ class Here(Part):
         self.replies, self.missing = [b""] * count, self.missing + 1
         return take
 
-    def run(self, router: Router, route: Route, row: Row, args: list[bytes]) -> None:
-        """Run the next request. `route` is that of its first key."""
+    def run(self, router: Router, replica_set: ReplicaSet, row: Row, args: list[bytes]) -> None:
+        """Run the next request. `replica_set` is that of its first key."""
         self._args = args
         if row.has_one_key:
-            if (reply := router.submit_to(route, row, args, self)) is not None:  # type: ignore[arg-type]
+            if (reply := router.submit_to(replica_set, row, args, self)) is not None:  # type: ignore[arg-type]
                 self.replies.append(reply)
         else:
             self.run_apart(router, row, args)
@@ -188,7 +188,7 @@ def run_each(
     return apart
 
 
-def route_of(router: Router, args: list[bytes]) -> Route:
-    """Return the route of a request's first key."""
+def replica_set_of(router: Router, args: list[bytes]) -> ReplicaSet:
+    """Return the replica set of a request's first key."""
     row = row_of(args)
     return router.table.locate(args[row.first] if row.has_one_key else row.keys(args)[0])

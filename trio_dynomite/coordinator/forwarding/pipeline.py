@@ -1,7 +1,7 @@
-"""Pipelines: split what one read from a client's socket has by route, and answer in order.
+"""Pipelines: split what one read from a client's socket has by replica set, and answer in order.
 
-The requests of a route run together here, or go to its primary as one group, with one entry in a frame and
-one answer. If a group comes back undone, or its connection ends, each of its requests goes on by itself.
+The requests of a replica set run together here, or go to its primary as one group, with one entry in a frame
+and one answer. If a group comes back undone, or its connection ends, each of its requests goes on by itself.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.announcements import Unanswered
     from trio_dynomite.coordinator.requests.lanes import Lane, Lanes
     from trio_dynomite.coordinator.requests.router import Router
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 PARTS_MAX = 255
 
@@ -86,7 +86,7 @@ class Away:
 
     pipeline: Pipeline
     at: int
-    route: Route
+    replica_set: ReplicaSet
     lane: Lane
     order: int
     """The place of its first request in the order of the client's requests."""
@@ -95,11 +95,11 @@ class Away:
     is_ordered: bool = True
 
     def send(self) -> None:
-        """Send the part to the route's primary. Since it has a write, later requests must follow it."""
-        forwarder, client, peer = self.pipeline.forwarder, self.pipeline.client, self.route.primary
+        """Send the part to the replica set's primary. Since it has a write, later requests must follow it."""
+        forwarder, client, peer = self.pipeline.forwarder, self.pipeline.client, self.replica_set.primary
         assert peer is not None
         size = sum([len(argument) for args in self.requests for argument in args])
-        group = Group(forwarder.groups, self.route, peer, self._replied, self._failed, size, 1)
+        group = Group(forwarder.groups, self.replica_set, peer, self._replied, self._failed, size, 1)
         options, place = (
             options_of(client),
             forwarder.enter(self.lane, peer),
@@ -136,7 +136,7 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
     if lanes.former or not forwarder.load.has_room:
         return ()
     pipeline: Pipeline | None = None
-    parts: dict[Route, Here | Away] = {}
+    parts: dict[ReplicaSet, Here | Away] = {}
     done: list[Row] = []
     lent = forwarder.router.keyspace.store.watched.lent
     for args in commands:
@@ -144,16 +144,18 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
         if row is None or not row.takes(len(args)):
             break
         named = client.with_name(row, args)
-        route = locate(named[row.first])
-        if row.announces and unanswered.hold(row.announces, route):
+        replica_set = locate(named[row.first])
+        if row.announces and unanswered.hold(row.announces, replica_set):
             break
         if named[row.first] in lent or (row.waits_if is not None and row.waits_if(args)):
             break  # it waits in its lane
-        part = parts.get(route)
+        part = parts.get(replica_set)
         if part is None:
-            goes_away = row.write and route.is_away
+            goes_away = row.write and replica_set.is_away
             if not (
-                _may_go(route, lanes) if goes_away else _may_run(forwarder.router, route, lanes, row, client)
+                _may_go(replica_set, lanes)
+                if goes_away
+                else _may_run(forwarder.router, replica_set, lanes, row, client)
             ):
                 break
             if len(parts) == PARTS_MAX:
@@ -162,11 +164,11 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
                 pipeline = Pipeline(forwarder, client, client.wait())
             at = pipeline.part()
             if goes_away:
-                part = Away(pipeline, at, route, lanes.of(route), lanes.count + len(done) + 1)
+                part = Away(pipeline, at, replica_set, lanes.of(replica_set), lanes.count + len(done) + 1)
             else:
                 part = Here(pipeline, at, *options_of(client))
-            parts[route] = part
-        elif type(part) is Here and not _may_run(forwarder.router, route, lanes, row, client):
+            parts[replica_set] = part
+        elif type(part) is Here and not _may_run(forwarder.router, replica_set, lanes, row, client):
             break
         elif type(part) is Away and not row.write and client.read_level:
             break  # it takes its time, and what is written after it must not be seen by it
@@ -174,9 +176,9 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
         if type(part) is Away:
             part.requests.append(named)
         else:
-            part.run(forwarder.router, route, row, named)  # type: ignore[union-attr]
+            part.run(forwarder.router, replica_set, row, named)  # type: ignore[union-attr]
         if row.write:
-            unanswered.add(row.write_kind, route)
+            unanswered.add(row.write_kind, replica_set)
         pipeline.order.append(part.at)
         done.append(row)
     for part in parts.values():
@@ -190,18 +192,18 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
     return done
 
 
-def _may_go(route: Route, lanes: Lanes) -> bool:
+def _may_go(replica_set: ReplicaSet, lanes: Lanes) -> bool:
     """Whether a group to the primary stays in order."""
-    lane = lanes.get(route)
-    return lane is None or not lane.is_busy or (not lane.waiting and lane.follows(route.primary))
+    lane = lanes.get(replica_set)
+    return lane is None or not lane.is_busy or (not lane.waiting and lane.follows(replica_set.primary))
 
 
-def _may_run(router: Router, route: Route, lanes: Lanes, row: Row, client: Client) -> bool:
+def _may_run(router: Router, replica_set: ReplicaSet, lanes: Lanes, row: Row, client: Client) -> bool:
     """Whether a request may run here and be answered from this copy."""
     if router.keyspace.store.capabilities.is_remote:
         return False  # the records have to be fetched first
-    if lanes.is_watching or (route in lanes and lanes.hold(route)):
+    if lanes.is_watching or (replica_set in lanes and lanes.hold(replica_set)):
         return False
     if row.write:
-        return route.is_ready and route.acks[client.write_level] >= 0
-    return route.serves and not client.read_level
+        return replica_set.is_ready and replica_set.acks[client.write_level] >= 0
+    return replica_set.serves and not client.read_level

@@ -12,7 +12,14 @@ from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import QUICK, find
-from trio_dynomite.coordinator.forwarding.parts import Here, Replies, keys_here, route_of, row_of, undone
+from trio_dynomite.coordinator.forwarding.parts import (
+    Here,
+    Replies,
+    keys_here,
+    replica_set_of,
+    row_of,
+    undone,
+)
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
@@ -192,27 +199,29 @@ class Serving:
             answer.done(reply)
 
     def run_together(self, answer: Served, options: tuple[Level, Level, int], requests: Any) -> bool:
-        """Run a group from another node, all on one route. False: it cannot run here, and nothing was done.
+        """Run a group from another node, all on one replica set. False: it cannot run here; nothing was done.
 
         `requests` are lists of arguments, or the bytes as they came (`links/packed.py`). If the first one is
         a read, all are. Otherwise, reads that compare replicas are never among them."""
         write_level, is_packed = options[1], type(requests) is not list
         first = requests.first() if is_packed else requests[0]
-        route = route_of(self.router, first)
+        replica_set = replica_set_of(self.router, first)
         bundles = self.bundles() if is_packed and answer.lanes is None else None
         if not row_of(first).write:
             return (
-                bundles is not None and route.serves and bundles.serve_reads(route, options, requests, answer)
+                bundles is not None
+                and replica_set.serves
+                and bundles.serve_reads(replica_set, options, requests, answer)
             )
-        need = route.acks[write_level]
-        if not (route.is_ready and route.serves) or need == UNREACHABLE:
+        need = replica_set.acks[write_level]
+        if not (replica_set.is_ready and replica_set.serves) or need == UNREACHABLE:
             return False
         before = self.router.keyspace.clock.last
         answer.acceptor.writing.add(answer)
         is_apart = need < 0 or self.router.keyspace.store.capabilities.is_remote
         here = Here(answer, 0, *options)
         if bundles is not None and need >= 0:
-            ran = bundles.run(route, options, requests)
+            ran = bundles.run(replica_set, options, requests)
             answer.made(before)
             if len(ran.replies) == len(requests):
                 ran.promise(partial(answer.have, 0))
@@ -222,7 +231,7 @@ class Serving:
             if (lanes := self._lanes_for(answer, args)) is not None or is_apart:
                 here.run_apart(self.router, row_of(args), args, lanes, answer.until_s)
             else:
-                here.run(self.router, route_of(self.router, args), row_of(args), args)
+                here.run(self.router, replica_set_of(self.router, args), row_of(args), args)
         answer.made(before)
         here.ran()
         return True

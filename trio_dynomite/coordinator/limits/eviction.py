@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.limits.garbage import EarlyCollection
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
@@ -69,7 +69,7 @@ class Eviction:
 
     keyspace: StoreKeyspace
     turn: Turn
-    table: RouteTable
+    table: RoutingTable
     executor: Executor
     broadcasts: Broadcasts
     garbage: EarlyCollection
@@ -154,7 +154,7 @@ class Eviction:
         store.usage = usage = store.usage or store.new_usage(keyspace.clock, keyspace.rng)
         usage.limit, usage.log_factor, usage.decay_minutes = limit, self.log_factor, self.decay_minutes
         keyspace.accesses = usage if tracks else None
-        self._look_at_routes()
+        self._look_at_replica_sets()
         if is_new:
             usage.set_policy(self.policy)
             self._count_again()
@@ -179,16 +179,16 @@ class Eviction:
                 looked += len(store.records[slot])
             slot += 1
 
-    def _look_at_routes(self) -> None:
+    def _look_at_replica_sets(self) -> None:
         """Follow the primaries, and count as generously as the replicas do.
 
         A replica with larger keys would otherwise evict all of its own, and still exceed its limit."""
         usage = self.store.usage
         if usage is not None:
-            held = [route for route in self.table.routes if route.is_replica]
-            self.share = sum([route.is_ready for route in held]) / max(1, len(held))
+            held = [replica_set for replica_set in self.table.replica_sets if replica_set.is_replica]
+            self.share = sum([replica_set.is_ready for replica_set in held]) / max(1, len(held))
             usage.draws = min(round(self.samples / (self.share or 1)), _DRAWS_MAX)
-            peers = [peer for route in held for peer in route.everywhere() if peer.ring_digest]
+            peers = [peer for replica_set in held for peer in replica_set.everywhere() if peer.ring_digest]
             surcharge = 0 if all([peer.flags & Ability.SMALL_KEYS for peer in peers]) else _SURCHARGE
             if surcharge != usage.surcharge and isinstance(self.store, NativeStore):
                 usage.surcharge = surcharge
@@ -207,10 +207,11 @@ class Eviction:
             return
         keys, slots, slot_of = [0, 0], [0, 0], ring.partitioner.slot_of_position
         for part in ring.ranges:
-            route, first, last = self.table.of_position(part.first), slot_of(part.first), slot_of(part.last)
-            if route.is_replica:
-                keys[route.is_ready] += store.key_count(first, last)
-                slots[route.is_ready] += last + 1 - first
+            replica_set, first = self.table.of_position(part.first), slot_of(part.first)
+            last = slot_of(part.last)
+            if replica_set.is_replica:
+                keys[replica_set.is_ready] += store.key_count(first, last)
+                slots[replica_set.is_ready] += last + 1 - first
         fairness = keys[True] * sum(slots) / max(1, slots[True] * sum(keys))
         usage.limit += int(self.limit * _SLACK * max(0.0, _FAIR - fairness))
 
@@ -223,7 +224,7 @@ class Eviction:
 
     def tick(self) -> None:
         """Start to free this node's share of the excess, and the memory of tombstones."""
-        self._look_at_routes()
+        self._look_at_replica_sets()
         self._allow_slack()
         self.remote_reads.tick()
         self.garbage.tick()
@@ -246,7 +247,7 @@ class Eviction:
             return None
         if self._counted is not None and self.policy != NO_EVICTION:
             return None  # there may be victims among the keys that are not counted yet
-        self._look_at_routes()
+        self._look_at_replica_sets()
         if self._expects_room:
             return None
         self._stuck_at, self.was_full = self.evicted, True
@@ -298,8 +299,8 @@ class Eviction:
     def evict(self, key: bytes) -> None:
         """Delete a key on all replicas."""
         keyspace = self.keyspace
-        route = self.table.of_key(key)
-        self.executor.collect(route, route.batch)
+        replica_set = self.table.of_key(key)
+        self.executor.collect(replica_set, replica_set.batch)
         keyspace.delete(key)
         self.evicted += 1
         if keyspace.wants_events:
@@ -317,7 +318,7 @@ class RemoteReads:
 
     keyspace: StoreKeyspace
     turn: Turn
-    table: RouteTable
+    table: RoutingTable
     broadcasts: Broadcasts
     on_heard: Callable[[list[bytes]], None] = lambda keys: None
     _next_s: float = 0.0
@@ -332,7 +333,7 @@ class RemoteReads:
             return
         self._next_s = self.turn.mono_s + _EVERY_S
         keys, accesses.read = accesses.read, set()
-        is_secondary = any([route.is_replica and not route.is_primary for route in self.table.routes])
+        is_secondary = any([one.is_replica and not one.is_primary for one in self.table.replica_sets])
         accesses.reads_left = _READS_MAX if is_secondary else 0
         self.send(keys)
 

@@ -76,8 +76,8 @@ class FullDisk:
     def _refused(self) -> None:
         """Fail what waits for acknowledgements, and refuse new writes: storage has just failed to write."""
         self.eviction.is_limited = self._had_unstored = True
-        for route in self.sender.dirty:
-            route.batch.expire()
+        for replica_set in self.sender.dirty:
+            replica_set.batch.expire()
         for peer in self.roster.peers.values():
             if peer.link is not None:
                 peer.link.give_up_waiting()

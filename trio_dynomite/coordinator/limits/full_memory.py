@@ -72,5 +72,5 @@ class FullMemory:
 
     def _has_successor(self) -> bool:
         """Whether a replica with room could take over keys of this primary."""
-        peers = [peer for route in self.eviction.table.routes if route.is_primary for peer in route.copies]
+        peers = [peer for one in self.eviction.table.replica_sets if one.is_primary for peer in one.copies]
         return any([one.is_serving and not (one.handicap or one.flags & _NEAR_LIMIT) for one in peers])

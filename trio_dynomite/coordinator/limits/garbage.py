@@ -51,8 +51,8 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
     from trio_dynomite.cluster.roster import Roster
-    from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.coordinator.routing.table import RoutingTable
 
 _PARTS = 8
 """Tombstones may take this part of the limit, and so may hints."""
@@ -67,9 +67,9 @@ _ROUND_S = 5.0
 
 @define(eq=False)
 class Question:
-    """The slots of one route in a round."""
+    """The slots of one replica set in a round."""
 
-    route: Route
+    replica_set: ReplicaSet
     term: int
     slots: list[int]
     links: dict[Peer, Link]
@@ -85,7 +85,7 @@ class Question:
     def is_valid(self) -> bool:
         """Whether this node has been the primary since it asked, and can tell the result."""
         is_connected = all([peer.link is self.links[peer] for peer in self.needed])
-        return is_connected and self.route.is_ready and self.route.succession.term == self.term
+        return is_connected and self.replica_set.is_ready and self.replica_set.succession.term == self.term
 
 
 @define(eq=False)
@@ -95,9 +95,9 @@ class EarlyCollection:
     roster: Roster
     horizon: Horizon
     clocks: Clocks
-    table: RouteTable
+    table: RoutingTable
     tombstones: TombstoneCollection
-    overrule: Callable[[Route], None]
+    overrule: Callable[[ReplicaSet], None]
     """As in `Terms`."""
     limit: int = 0
     policy: str = NO_EVICTION
@@ -134,17 +134,21 @@ class EarlyCollection:
         """Update whether a replica may have a partial cutoff that this node lacks."""
         # Other engines have no limit themselves, but their replicas in memory may.
         may_be_limited = self.limit or not self.roster.store.capabilities.is_in_memory
-        routes = self.table.routes if may_be_limited and self.policy.startswith("volatile") else ()
+        replica_sets = (
+            self.table.replica_sets if may_be_limited and self.policy.startswith("volatile") else ()
+        )
         self.roster.store.may_lack_cutoffs = self._expected_until_s is not None or any(
             not (peer.is_open and peer.is_read_whole)
-            for route in routes
-            if route.is_replica and not route.remote and len(route.copies) > route.others_needed
-            for peer in route.copies
+            for replica_set in replica_sets
+            if replica_set.is_replica
+            and not replica_set.remote
+            and len(replica_set.copies) > replica_set.others_needed
+            for peer in replica_set.copies
         )
 
     def _expect_partial(self) -> None:
         roster = self.roster
-        if any([route.remote for route in self.table.routes]):
+        if any([replica_set.remote for replica_set in self.table.replica_sets]):
             self._expected_until_s = roster.turn.mono_s + roster.settings.down_after_s + _ROUND_S
             roster.store.may_lack_cutoffs = True
 
@@ -175,28 +179,28 @@ class EarlyCollection:
         self._ask_about(garbage & hidden.slots, lent_ms, may_leave_out=False)
 
     def _ask_about(self, garbage: set[int], cutoff_ms: int, *, may_leave_out: bool) -> None:
-        for route, slots in self._by_route(garbage).items() if garbage else ():
-            question = self._question(route, slots, cutoff_ms, may_leave_out=may_leave_out)
+        for replica_set, slots in self._by_replica_set(garbage).items() if garbage else ():
+            question = self._question(replica_set, slots, cutoff_ms, may_leave_out=may_leave_out)
             if question is not None:
                 self._ask(question, cutoff_at(cutoff_ms))
 
-    def _by_route(self, garbage: set[int]) -> dict[Route, list[int]]:
+    def _by_replica_set(self, garbage: set[int]) -> dict[ReplicaSet, list[int]]:
         """Return those of some slots that this node is primary for, as a whole."""
         ring = self.table.ring
         size = ring.partitioner.ring_size // len(self.roster.store.records)
-        found: dict[Route, list[int]] = {}
+        found: dict[ReplicaSet, list[int]] = {}
         for part in ring.ranges:
-            route = self.table.of_position(part.first)
-            if route.is_ready:
+            replica_set = self.table.of_position(part.first)
+            if replica_set.is_ready:
                 whole = range(-(-part.first // size), (part.last + 1) // size)
-                found.setdefault(route, []).extend(filter(garbage.__contains__, whole))
-        return {route: slots for route, slots in found.items() if slots}
+                found.setdefault(replica_set, []).extend(filter(garbage.__contains__, whole))
+        return {replica_set: slots for replica_set, slots in found.items() if slots}
 
     def _question(
-        self, route: Route, slots: list[int], cutoff_ms: int, *, may_leave_out: bool
+        self, replica_set: ReplicaSet, slots: list[int], cutoff_ms: int, *, may_leave_out: bool
     ) -> Question | None:
         """Decide which replicas must agree. Return None if one of them cannot be asked."""
-        replicas, mixes = list(route.everywhere()), self.roster.replica.mixes_slots_with
+        replicas, mixes = list(replica_set.everywhere()), self.roster.replica.mixes_slots_with
         are_kept = any([peer.flags & Condition.KEEPS_TOMBSTONES for peer in replicas])
         if are_kept and not (may_leave_out and self._must_evict_unseen_keys):  # as in a minority
             return None
@@ -206,16 +210,16 @@ class EarlyCollection:
             if peer.link is not None and peer.is_open and peer.has_same_ring and mixes(peer)
         }
         serving = [peer for peer in replicas if peer.may_be_primary]
-        is_majority = not route.remote and len(serving) >= route.others_needed
+        is_majority = not replica_set.remote and len(serving) >= replica_set.others_needed
         may_lose = self.policy != NO_EVICTION if is_majority else self._must_evict_unseen_keys
         may_leave_out = may_leave_out and may_lose
         needed = serving if may_leave_out else replicas
         if not links.keys() >= set(needed):
             return None
-        if is_majority and route.is_guarded and len(needed) < len(replicas):
-            self.overrule(route)  # of a write that is kept later, new keys would count as deleted
+        if is_majority and replica_set.is_guarded and len(needed) < len(replicas):
+            self.overrule(replica_set)  # of a write that is kept later, new keys would count as deleted
         cutoff = partial_cutoff(cutoff_ms, self.roster.node.id, MAJORITY if is_majority else MINORITY)
-        return Question(route, route.succession.term, slots, links, needed, cutoff)
+        return Question(replica_set, replica_set.succession.term, slots, links, needed, cutoff)
 
     @property
     def _must_evict_unseen_keys(self) -> bool:
@@ -231,7 +235,7 @@ class EarlyCollection:
             return
         ours = roster.store.slot_digests(question.slots)
         self._awaited += len(question.links)
-        leaves_out = len(question.needed) < len(list(question.route.everywhere()))
+        leaves_out = len(question.needed) < len(list(question.replica_set.everywhere()))
         if leaves_out:
             self._expect_partial()
         for peer, link in question.links.items():
@@ -256,7 +260,7 @@ class EarlyCollection:
             equal = question.equal
             agreed = sorted(set(agreed).intersection(*[equal[peer] for peer in question.needed]))
             full = sorted(set(agreed).intersection(*equal.values()))
-        if len(question.links) < len(list(question.route.everywhere())):
+        if len(question.links) < len(list(question.replica_set.everywhere())):
             full = []
         rest = [] if full is agreed else sorted(set(agreed).difference(full))
         steps = [(question, cutoff, full), (question, question.partial_cutoff, rest)]

@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.messages import HeldMessages
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 NOT_BORROWED = nothing_done("the keys could not be borrowed from their primaries in time")
 _TOO_MANY = error(
@@ -271,13 +271,13 @@ class Borrower:
         self.post.listen(Recall, self._on_recall)
 
     @property
-    def _route(self) -> Route:
+    def _replica_set(self) -> ReplicaSet:
         return self.post.table.of_key(self.post.journal)
 
     def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Queue a request in its wrapper `SPAN`, or send it to the borrower."""
-        if not self._route.is_primary:
-            return self.router.elsewhere(self._route, row, args, caller)
+        if not self._replica_set.is_primary:
+            return self.router.elsewhere(self._replica_set, row, args, caller)
         inner, inner_args = inner_of(args[1:])
         keys = dict.fromkeys(inner.keys(inner_args))
         if len(keys) > KEYS_MAX:
@@ -301,9 +301,9 @@ class Borrower:
 
     def _why_not(self, keys: Iterable[bytes], level: Level) -> bytes | None:
         """Return the error if the journal or some keys have too few replicas."""
-        for route in self.post.by_route([self.post.journal, *keys]):
-            reason = route.write_shortfall[level] or route.write_shortfall[level_on(route)]
-            if reason is not None and not route.may_recover:
+        for replica_set in self.post.by_replica_set([self.post.journal, *keys]):
+            reason = replica_set.write_shortfall[level] or replica_set.write_shortfall[level_on(replica_set)]
+            if reason is not None and not replica_set.may_recover:
                 self.load.counters.refused += 1
                 return nothing_done(reason if level else f"a request on keys of several primaries: {reason}")
         return None
@@ -321,7 +321,7 @@ class Borrower:
         if self.ledger is not None and not self.ledger.is_idle:
             return True
         has_journal = self.post.journal in self.post.roster.store.hidden.records
-        return bool(self._queue) or (has_journal and may_write(self._route))
+        return bool(self._queue) or (has_journal and may_write(self._replica_set))
 
     def tick(self) -> None:
         """Do what was left for later."""
@@ -341,20 +341,27 @@ class Borrower:
 
     def _go_on(self) -> None:
         self._is_woken = False
-        route, store = self._route, self.post.roster.store
+        replica_set, store = self._replica_set, self.post.roster.store
         if self.ledger is not None and not self.ledger.goes_on():
             self.ledger = None
             store.unpin([self.post.journal])
-        if not route.is_primary:
+        if not replica_set.is_primary:
             self._hand_over()
-        elif self.ledger is not None and self.ledger.is_open and may_write(route):
+        elif self.ledger is not None and self.ledger.is_open and may_write(replica_set):
             self._serve(self.ledger)
         else:
             self._queue = [one for one in self._queue if self._still_waits(one)]
-            if self.ledger is None and may_write(route) and store.when_here([self.post.journal], self.wake):
+            if (
+                self.ledger is None
+                and may_write(replica_set)
+                and store.when_here([self.post.journal], self.wake)
+            ):
                 store.pin([self.post.journal])
                 self.ledger = Ledger(
-                    self.post, Journal(self.post, route), Copies(self.post.executor, route), self.wake
+                    self.post,
+                    Journal(self.post, replica_set),
+                    Copies(self.post.executor, replica_set),
+                    self.wake,
                 )
 
     def _hand_over(self) -> None:
@@ -445,7 +452,7 @@ class Borrower:
             job.done(BEHIND)
             return True
         lacking = job.borrow(ledger)
-        if lacking or ledger.journal.route.write_shortfall[job.write_level] is not None:
+        if lacking or ledger.journal.replica_set.write_shortfall[job.write_level] is not None:
             refusal = ledger.refusal(lacking) or self._why_not(lacking, job.write_level)
             if refusal is not None:
                 job.done(refusal)
@@ -565,14 +572,14 @@ class Borrower:
 
     def _answer(self, waiter: Waiter, level: Level, run: Run) -> None:
         """Publish the events and messages of a committed request, and answer it."""
-        everywhere = level is Level.DC_EACH_SAFE_QUORUM and bool(self._route.remote)
+        everywhere = level is Level.DC_EACH_SAFE_QUORUM and bool(self._replica_set.remote)
         with self.messages.gathering(is_wanted=everywhere) as messages:
             for publish in run.events:
                 publish()
         if everywhere:  # also without messages: its client's next script may announce it
             waiter = self.messages.announcer(messages, run.reply).before(waiter)
         # Other datacenters know no loans of this one, so their reads need a majority with the effects.
-        if run.keys and (everywhere or (level and run.effects and self._route.remote)):
+        if run.keys and (everywhere or (level and run.effects and self._replica_set.remote)):
             self._compare(waiter, level, run.reply, list(run.keys), self.router.turn.mono_s)
         else:
             waiter.done(run.reply)

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Batch
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.loans.search import StandIns
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.protocol.calls import Copy
 
 KEYS_MAX = 100_000
@@ -131,7 +131,12 @@ class Noting(Executor):
     stand_ins: StandIns | None = None
 
     def execute(
-        self, row: Row, args: list[bytes], resp: int, route: Route | None = None, batch: Batch | None = None
+        self,
+        row: Row,
+        args: list[bytes],
+        resp: int,
+        replica_set: ReplicaSet | None = None,
+        batch: Batch | None = None,
     ) -> bytes:
         """As for any executor."""
         keyspace, used = self.keyspace, len(self.run.keys)
@@ -140,7 +145,7 @@ class Noting(Executor):
             self.run.keys.update(dict.fromkeys(keys))
         if keyspace.wants_events:
             self.overdue.update([key for key in keys if is_overdue(keyspace.store, key, keyspace.now_ms)])
-        reply = Executor.execute(self, row, args, resp, route)
+        reply = Executor.execute(self, row, args, resp, replica_set)
         return self.stand_ins.reply(args, keys, used, reply) if self.stand_ins and keys else reply
 
     def note_found(self, keys: list[bytes]) -> None:
@@ -187,7 +192,7 @@ class Copies:
 
     own: Executor
     """The node's."""
-    route: Route
+    replica_set: ReplicaSet
     """That of the journal, which gets the effects."""
     inherited: set[bytes] = field(factory=set)
     """Keys whose first patch must be sent as the whole value."""
@@ -385,7 +390,7 @@ class Copies:
         scripts = self._keyspace.scripts
         scripts.is_futile, self._executor.stand_ins = is_futile, stand_ins
         try:
-            return self._executor.execute(row, args, resp, self.route)
+            return self._executor.execute(row, args, resp, self.replica_set)
         finally:
             scripts.is_futile = self._executor.stand_ins = None
 

@@ -18,7 +18,7 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.reads import NOT_READ
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.storage.sequences import ListView
 
 _SLACK = 200
@@ -40,7 +40,7 @@ class Journal:
     """The journal in one term of its primary. Its record must be in memory."""
 
     post: Post
-    route: Route
+    replica_set: ReplicaSet
     _size: int = 0
     """Its effects and elements."""
 
@@ -66,7 +66,7 @@ class Journal:
         def change() -> None:
             StoreKeyspace.delete(self.post.roster.keyspace, self.post.journal)
 
-        self.post.write(self.route, change, then, for_all=False)
+        self.post.write(self.replica_set, change, then, for_all=False)
 
     def _elements(self) -> ListView:
         """Not the native core's view, whose writes the index of hidden records does not see."""
@@ -80,4 +80,4 @@ class Journal:
                 elements.keep(len(elements) - 1, len(elements))
 
         self._size = 1 + len(effects) + (0 if replaces else self._size)
-        self.post.write(self.route, change, then, for_all=False)
+        self.post.write(self.replica_set, change, then, for_all=False)

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.loans.copies import Copies, Run
     from trio_dynomite.coordinator.loans.journal import Journal
     from trio_dynomite.coordinator.loans.messages import Post
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _WAVE_S = 0.02
 """Effects and returns that nobody waits for are collected for this long."""
@@ -41,9 +41,9 @@ _KEYS_MAX = 1000
 """The most keys in one call."""
 
 
-def _is_only_copy(route: Route) -> bool:
+def _is_only_copy(replica_set: ReplicaSet) -> bool:
     """Whether a write waits for no other replica: there is one rack, or one of two goes on alone."""
-    return not route.others_needed or level_on(route) is Level.DC_ONE
+    return not replica_set.others_needed or level_on(replica_set) is Level.DC_ONE
 
 
 @define(eq=False)
@@ -112,7 +112,10 @@ class Ledger:
 
     def __attrs_post_init__(self) -> None:
         roster = self.post.roster
-        self._term, self._epoch = Term(self.journal.route, roster.own), pack(roster.keyspace.clock.next())
+        self._term, self._epoch = (
+            Term(self.journal.replica_set, roster.own),
+            pack(roster.keyspace.clock.next()),
+        )
         for effect in self.journal.take_over(self._opened):
             loan = self._loan(effect[1][2])
             loan.effects.append(effect)
@@ -210,7 +213,7 @@ class Ledger:
             self._commits -= 1
             if failure:
                 self._has_failed = True
-            elif new and _is_only_copy(self.journal.route):
+            elif new and _is_only_copy(self.journal.replica_set):
                 self._when_tried(partial(self._committed, new))
             else:
                 self._committed(new)
@@ -250,15 +253,15 @@ class Ledger:
             self._leaving.update(keys)
             self._urgent.update(dict.fromkeys(keys))
             return False
-        groups, answers = self.post.by_route(keys), list[Any]()
+        groups, answers = self.post.by_replica_set(keys), list[Any]()
 
         def answered(value: Any) -> None:
             answers.append(value)
             if len(answers) == len(groups):
                 answer(all([one is True for one in answers]) or None)
 
-        for route, some in groups.items():
-            self._give_back(route, some, answered)
+        for replica_set, some in groups.items():
+            self._give_back(replica_set, some, answered)
         return True
 
     # Calls
@@ -275,13 +278,13 @@ class Ledger:
         wanted = [key for key in self._wanted if key in needed and key not in self._leaving]
         self._urgent.update({key: None for key in wanted if self._loan(key).effects})
         loans = self.loans
-        for route, keys in self._groups(
+        for replica_set, keys in self._groups(
             [key for key in wanted if not (loans[key].effects or loans[key].refusal)]
         ):
-            self._borrow(route, keys, number)
+            self._borrow(replica_set, keys, number)
         due = [key for key in self._urgent if key in loans and loans[key].committed]
-        for route, keys in self._groups(due):
-            self._apply(route, keys)
+        for replica_set, keys in self._groups(due):
+            self._apply(replica_set, keys)
         self._urgent = {key: None for key in self._urgent if key in loans and loans[key].effects}
         self._wanted, self._leaving = {}, set()
         if self._now_s >= self._wave_s:
@@ -305,9 +308,9 @@ class Ledger:
             elif loan.serves > number and now_s - loan.since_s > _RENEW_S:
                 loan.serves = number
         for send, some in ((self._apply, due), (self._give_back, idle)):
-            for route, keys in self._groups(some):
+            for replica_set, keys in self._groups(some):
                 self._in_waves += len(keys)
-                send(route, keys, partial(self._wave_answered, len(keys)))
+                send(replica_set, keys, partial(self._wave_answered, len(keys)))
         if not (self.loans or self._commits) and self.post.journal in self.post.roster.store.hidden.records:
             self.journal.clear(self._cleared)
 
@@ -317,12 +320,12 @@ class Ledger:
     def _cleared(self, failure: bytes) -> None:
         self._has_failed |= bool(failure)
 
-    def _groups(self, keys: list[bytes]) -> list[tuple[Route, list[bytes]]]:
+    def _groups(self, keys: list[bytes]) -> list[tuple[ReplicaSet, list[bytes]]]:
         """Divide those of some keys that have no call under way into calls."""
-        groups = self.post.by_route([key for key in keys if not self.loans[key].is_busy])
+        groups = self.post.by_replica_set([key for key in keys if not self.loans[key].is_busy])
         return [
-            (route, some[at : at + _KEYS_MAX])
-            for route, some in groups.items()
+            (replica_set, some[at : at + _KEYS_MAX])
+            for replica_set, some in groups.items()
             for at in range(0, len(some), _KEYS_MAX)
         ]
 
@@ -331,7 +334,7 @@ class Ledger:
         return self._epoch + self._calls.to_bytes(8)
 
     def _call(
-        self, route: Route, call: Borrow | Apply | GiveBack, then: Reply, also: Reply | None = None
+        self, replica_set: ReplicaSet, call: Borrow | Apply | GiveBack, then: Reply, also: Reply | None = None
     ) -> None:
         """Send a call. `then` gets its answer if it was served, `also` in any case."""
         since_s = self._now_s
@@ -358,14 +361,19 @@ class Ledger:
         for key in call.keys:
             self.loans[key].is_busy = True
         roster, is_apply = self.post.roster, isinstance(call, Apply)
-        if is_apply and roster.store.health.has_unstored and _is_only_copy(self.journal.route):
+        if is_apply and roster.store.health.has_unstored and _is_only_copy(self.journal.replica_set):
             roster.turn.soon(partial(answered, None))  # after a crash, nothing would complete this part
-        elif is_apply and roster.store.capabilities.is_remote and route.is_primary and _is_only_copy(route):
-            self.post.call(route, call, answered_here)
+        elif (
+            is_apply
+            and roster.store.capabilities.is_remote
+            and replica_set.is_primary
+            and _is_only_copy(replica_set)
+        ):
+            self.post.call(replica_set, call, answered_here)
         else:
-            self.post.call(route, call, answered)
+            self.post.call(replica_set, call, answered)
 
-    def _borrow(self, route: Route, keys: list[bytes], number: int) -> None:
+    def _borrow(self, replica_set: ReplicaSet, keys: list[bytes], number: int) -> None:
         def lent(answer: Lent) -> None:
             self.wake()
             for key, refusal in answer.refusals.items():
@@ -375,7 +383,7 @@ class Ledger:
             self.post.roster.keyspace.clock.hear(unpack(answer.stamp))
             self.post.executor.counters.borrowed += len(keys)
             # Other datacenters do not know the loan, so a copy is current only for requests that came before.
-            serves = number if route.remote or answer.is_full else inf
+            serves = number if replica_set.remote or answer.is_full else inf
             for key, copy in zip(keys, answer.copies, strict=True):
                 loan = self.loans[key]
                 loan.serves = serves if self.copies.take(key, copy) else 0
@@ -387,9 +395,9 @@ class Ledger:
             self.copies.need(key)
         self._borrowed += len(keys)
         call = Borrow(self._ticket(), keys, [self.copies.digest_of(key) for key in keys])
-        self._call(route, call, lent)
+        self._call(replica_set, call, lent)
 
-    def _apply(self, route: Route, keys: list[bytes], also: Reply | None = None) -> None:
+    def _apply(self, replica_set: ReplicaSet, keys: list[bytes], also: Reply | None = None) -> None:
         counts = [self.loans[key].committed for key in keys]
 
         def applied(answer: Applied) -> None:
@@ -411,9 +419,9 @@ class Ledger:
         effects = [
             one for key, count in zip(keys, counts, strict=True) for one in self.loans[key].effects[:count]
         ]
-        self._call(route, Apply(keys, bodies_of(effects)), applied, also)
+        self._call(replica_set, Apply(keys, bodies_of(effects)), applied, also)
 
-    def _give_back(self, route: Route, keys: list[bytes], also: Reply | None = None) -> None:
+    def _give_back(self, replica_set: ReplicaSet, keys: list[bytes], also: Reply | None = None) -> None:
         def given(answer: object) -> None:
             for key in keys:
                 del self.loans[key]
@@ -422,4 +430,4 @@ class Ledger:
         for key in keys:
             self.loans[key].serves = 0
         kept = [key for key in keys if self.copies.leave(key, self._now_s)]
-        self._call(route, GiveBack(self._ticket(), keys, kept), given, also)
+        self._call(replica_set, GiveBack(self._ticket(), keys, kept), given, also)

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
     from trio_dynomite.coordinator.loans.messages import Post
     from trio_dynomite.coordinator.loans.recalls import Recalls
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 
 @define(eq=False)
@@ -42,8 +42,8 @@ class Lender:
     recalls: Recalls
     disk: FullDisk
     trails: Trails = field(init=False)
-    _flushes: Counter[Route] = field(factory=Counter)
-    """For each route, the flushes that wait for its keys. It lends none meanwhile."""
+    _flushes: Counter[ReplicaSet] = field(factory=Counter)
+    """For each replica set, the flushes that wait for its keys. It lends none meanwhile."""
 
     def __attrs_post_init__(self) -> None:
         self.trails, executor = Trails(self.post.roster), self.post.executor
@@ -52,18 +52,18 @@ class Lender:
         self.post.listen(Apply, self._apply)
         self.post.listen(GiveBack, self._take_back)
 
-    def _route(self, keys: list[bytes], answer: Reply, again: Callable[[], None]) -> Route | None:
-        """Return the route of a call that can be served now. Otherwise it is answered, or repeated when its
-        records are in memory."""
-        route, *others = self.post.by_route(keys)
-        if others or not may_write(route):
+    def _replica_set(self, keys: list[bytes], answer: Reply, again: Callable[[], None]) -> ReplicaSet | None:
+        """Return the replica set of a call that can be served now. Otherwise it is answered, or repeated when
+        its records are in memory."""
+        replica_set, *others = self.post.by_replica_set(keys)
+        if others or not may_write(replica_set):
             answer(None)
             return None
         store, prefix = self.post.roster.store, self.recalls.prefix
         if not store.capabilities.is_remote:
-            return route
+            return replica_set
         names = [name for key in keys for name in (key, prefix + key) if not store.refusal([name])]
-        return route if store.when_here(names, again) else None
+        return replica_set if store.when_here(names, again) else None
 
     def _newer_ticket(self, call: Borrow | GiveBack) -> bytes | None:
         """Return the ticket of a loan that is newer than the call."""
@@ -82,11 +82,15 @@ class Lender:
         keyspace.add_effect(RECORD, slot, name, stamp >> NODE_BITS, pack_record(written(stamp, ticket)), 0)
 
     def _lend(self, call: Borrow, answer: Reply) -> None:
-        route = self._route(call.keys, answer, partial(self._lend, call, answer))
-        if route is None:
+        replica_set = self._replica_set(call.keys, answer, partial(self._lend, call, answer))
+        if replica_set is None:
             return
         keyspace, store = self.post.roster.keyspace, self.post.roster.store
-        if (newer := self._newer_ticket(call)) or self._flushes[route] or store.health.failure is not None:
+        if (
+            (newer := self._newer_ticket(call))
+            or self._flushes[replica_set]
+            or store.health.failure is not None
+        ):
             answer(newer)
             return
         if store.refusal(call.keys):
@@ -96,7 +100,9 @@ class Lender:
 
         def change() -> None:
             keyspace.evict_lost(call.keys)
-            inherited_until = route.succession.ready_clock if self._may_get_late_writes(route) else -1
+            inherited_until = (
+                replica_set.succession.ready_clock if self._may_get_late_writes(replica_set) else -1
+            )
             for key, kept in zip(call.keys, call.digests, strict=True):
                 slot = store.slot_of(key)
                 expire_before_loan(store, key, keyspace.now_ms)
@@ -109,7 +115,7 @@ class Lender:
 
         # Clients' caches drop the keys now, as on the other replicas: the effects come after the replies.
         self.recalls.forwarder.on_read_elsewhere(PROBE, [b"", *call.keys])
-        self.post.write(route, change, lambda failure: answer(None if failure else lent), for_all=True)
+        self.post.write(replica_set, change, lambda failure: answer(None if failure else lent), for_all=True)
 
     def _copy(self, slot: int, key: bytes, kept: int, inherited_until: int) -> Copy:
         """Describe a key for the borrower, which has the version with the digest `kept`.
@@ -134,15 +140,15 @@ class Lender:
             may_lack_cutoffs=store.may_lack_cutoffs,
         )
 
-    def _may_get_late_writes(self, route: Route) -> bool:
+    def _may_get_late_writes(self, replica_set: ReplicaSet) -> bool:
         """Whether an unread replica may have writes of an earlier primary that a loan does not overrule."""
-        unread = [peer.node.id for peer in route.copies if not peer.agrees(route.number)]
-        are_overruled = route.is_guarded and all(map(self.post.roster.are_in_order, unread))
-        return not route.is_settled or (bool(unread) and not are_overruled)
+        unread = [peer.node.id for peer in replica_set.copies if not peer.agrees(replica_set.number)]
+        are_overruled = replica_set.is_guarded and all(map(self.post.roster.are_in_order, unread))
+        return not replica_set.is_settled or (bool(unread) and not are_overruled)
 
     def _apply(self, call: Apply, answer: Reply) -> None:
-        route = self._route(call.keys, answer, partial(self._apply, call, answer))
-        if route is None:
+        replica_set = self._replica_set(call.keys, answer, partial(self._apply, call, answer))
+        if replica_set is None:
             return
         replica, loans = self.post.roster.replica, self.recalls.loans
         if replica.store.health.has_unstored:  # the journal must keep the effects: a crash would lose them
@@ -154,11 +160,11 @@ class Lender:
             origin, effects = replica.store.read_effects(memoryview(body))
             applied.gaps += replica.merge_effects(origin, effects)
             batches.append(Batch(effects, origin=origin))
-        self.post.pass_on(route, batches, lambda failure: answer(None if failure else applied))
+        self.post.pass_on(replica_set, batches, lambda failure: answer(None if failure else applied))
 
     def _take_back(self, call: GiveBack, answer: Reply) -> None:
-        route = self._route(call.keys, answer, partial(self._take_back, call, answer))
-        if route is None:
+        replica_set = self._replica_set(call.keys, answer, partial(self._take_back, call, answer))
+        if replica_set is None:
             return
         if newer := self._newer_ticket(call):
             answer(newer)
@@ -168,22 +174,22 @@ class Lender:
             for key in call.keys:  # also without a loan here: another replica may have one
                 self._write_loan(self.post.roster.store.slot_of(key), key, None)
 
-        self.post.write(route, change, lambda failure: answer(None if failure else True), for_all=True)
+        self.post.write(replica_set, change, lambda failure: answer(None if failure else True), for_all=True)
         for key in call.kept:
             self.trails.begin(key)
-        self.recalls.wake(route)
+        self.recalls.wake(replica_set)
 
-    def when_back(self, route: Route, slots: range, then: Callable[[], None]) -> bool:
-        """Whether no key of a route is lent in these slots, so that they can be flushed. If not, they are
-        recalled, and `then` is called to try again."""
+    def when_back(self, replica_set: ReplicaSet, slots: range, then: Callable[[], None]) -> bool:
+        """Whether no key of a replica set is lent in these slots, so that they can be flushed. If not, they
+        are recalled, and `then` is called to try again."""
         of_key = self.post.table.of_key
-        keys = [key for key in self.recalls.between(slots[0], slots[-1]) if of_key(key) is route]
+        keys = [key for key in self.recalls.between(slots[0], slots[-1]) if of_key(key) is replica_set]
 
         def recalled() -> None:
-            self._flushes -= Counter([route])
+            self._flushes -= Counter([replica_set])
             then()
 
         if keys:
-            self._flushes[route] += 1
+            self._flushes[replica_set] += 1
             self.recalls.recall_many(keys, recalled, recalled)
         return not keys

@@ -26,8 +26,8 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.replication.sending import Sender
-    from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.coordinator.routing.table import RoutingTable
 
 C = TypeVar("C", bound=NodeCall)
 Effect = tuple[int, Flat]
@@ -49,18 +49,18 @@ def bodies_of(effects: Iterable[Effect]) -> list[bytes]:
     return [encode_effects(origin, [value for _, one in run for value in one]) for origin, run in runs]
 
 
-def level_on(route: Route) -> Level:
-    """Return the level at which loans and the journal are written on a route.
+def level_on(replica_set: ReplicaSet) -> Level:
+    """Return the level at which loans and the journal are written on a replica set.
 
     Of two racks, one goes on alone, for requests at `DC_ONE`. It has every write of a majority, and no
     request reaches a quorum meanwhile."""
-    is_alone = len(route.order) == 2 and route.write_shortfall[Level.DC_QUORUM] is not None
+    is_alone = len(replica_set.order) == 2 and replica_set.write_shortfall[Level.DC_QUORUM] is not None
     return Level.DC_ONE if is_alone else Level.DC_QUORUM
 
 
-def may_write(route: Route) -> bool:
-    """Whether this node can write loans or the journal on a route now."""
-    return route.is_ready and route.acks[level_on(route)] >= 0
+def may_write(replica_set: ReplicaSet) -> bool:
+    """Whether this node can write loans or the journal on a replica set now."""
+    return replica_set.is_ready and replica_set.acks[level_on(replica_set)] >= 0
 
 
 @define(eq=False)
@@ -68,7 +68,7 @@ class Post:
     """The calls and writes of one node."""
 
     roster: Roster
-    table: RouteTable
+    table: RoutingTable
     executor: Executor
     sender: Sender
     deadlines: Deadlines
@@ -86,11 +86,11 @@ class Post:
         self._listeners[form] = listener
         self.roster.broadcasts.listen_late(form, lambda acceptor, call, answer: listener(call, answer))
 
-    def call(self, route: Route, call: NodeCall, answer: Reply) -> None:
-        """Send a call to the primary of a route. The answer comes in a later turn; None: try again."""
-        primary, soon = route.primary, self.roster.turn.soon
-        route.use()
-        if route.is_primary:
+    def call(self, replica_set: ReplicaSet, call: NodeCall, answer: Reply) -> None:
+        """Send a call to the primary of a replica set. The answer comes in a later turn; None: try again."""
+        primary, soon = replica_set.primary, self.roster.turn.soon
+        replica_set.use()
+        if replica_set.is_primary:
             soon(partial(self._listeners[type(call)], call, answer))
         elif primary is not None and primary.is_up:
             self.roster.broadcasts.send(primary, call, lambda value: answer(None if value is LOST else value))
@@ -108,37 +108,39 @@ class Post:
         if roster.busy.busy_s + roster.settings.heartbeat_s <= roster.turn.mono_s < self._busy_s:
             roster.busy.say_busy(roster.turn.mono_s)
 
-    def by_route(self, keys: Iterable[bytes]) -> dict[Route, list[bytes]]:
-        """Group keys by route."""
-        groups: dict[Route, list[bytes]] = {}
+    def by_replica_set(self, keys: Iterable[bytes]) -> dict[ReplicaSet, list[bytes]]:
+        """Group keys by replica set."""
+        groups: dict[ReplicaSet, list[bytes]] = {}
         of_key = self.table.of_key
         for key in keys:
             groups.setdefault(of_key(key), []).append(key)
         return groups
 
-    def write(self, route: Route, change: Callable[[], None], then: Outcome, *, for_all: bool) -> None:
+    def write(
+        self, replica_set: ReplicaSet, change: Callable[[], None], then: Outcome, *, for_all: bool
+    ) -> None:
         """Make a quorum write as the primary. `for_all`: as for `_wait`."""
-        batch = route.batch
+        batch = replica_set.batch
         first = len(batch.effects)
-        self.executor.collect(route, batch)
+        self.executor.collect(replica_set, batch)
         self.roster.keyspace.looked = NOT_READ
         change()
-        if route.acks[level_on(route)]:
+        if replica_set.acks[level_on(replica_set)]:
             self.sender.unsettled.guard(batch, first)
-        self._wait(route, batch, then, for_all)
+        self._wait(replica_set, batch, then, for_all)
 
-    def pass_on(self, route: Route, batches: list[Batch], then: Outcome) -> None:
+    def pass_on(self, replica_set: ReplicaSet, batches: list[Batch], then: Outcome) -> None:
         """Replicate committed effects of the borrower. They need no guard: the journal has them."""
-        self._wait(route, batches[-1], then, True)
-        if not route.is_alone:
+        self._wait(replica_set, batches[-1], then, True)
+        if not replica_set.is_alone:
             for batch in batches:
-                self.sender.send_apart(route, batch)
+                self.sender.send_apart(replica_set, batch)
 
-    def _wait(self, route: Route, batch: Batch, then: Outcome, for_all: bool) -> None:
+    def _wait(self, replica_set: ReplicaSet, batch: Batch, then: Outcome, for_all: bool) -> None:
         """Call `then` when a majority has the batch. `for_all`: also wait for the other replicas, unless they
         are slow, so that reads at `DC_ONE` find the write on any of them."""
-        need, now_s = route.acks[level_on(route)], self.roster.turn.mono_s
-        links = [peer.link for peer in route.copies if for_all and peer.acknowledges]
+        need, now_s = replica_set.acks[level_on(replica_set)], self.roster.turn.mono_s
+        links = [peer.link for peer in replica_set.copies if for_all and peer.acknowledges]
         prompt = sum([link is not None and link.lag_s(now_s) < _SLOW_S for link in links])
         if prompt > need:
             everybody = _Everybody(then, is_safe=not need)

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.loans.messages import Post
     from trio_dynomite.coordinator.requests.lanes import Lane
     from trio_dynomite.coordinator.requests.request import Caller
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _STRAY_S = 3.0
 """A loan that was not written for this long may be one that the borrower does not know."""
@@ -43,7 +43,7 @@ _AHEAD = 500
 
 @define(eq=False)
 class Wait:
-    """Something that waits for keys of one route."""
+    """Something that waits for keys of one replica set."""
 
     keys: list[bytes]
     then: Callable[[], None]
@@ -70,8 +70,8 @@ class Recalls:
     _awaited: dict[bytes, int] = field(factory=dict)
     """For each key, how many waits have it."""
     _watched: Watched = field(init=False)
-    _waits: dict[Route, list[Wait]] = field(factory=dict)
-    _recalling: set[Route] = field(factory=set)
+    _waits: dict[ReplicaSet, list[Wait]] = field(factory=dict)
+    _recalling: set[ReplicaSet] = field(factory=set)
     _returned: dict[bytes, float] = field(factory=dict)
     """For keys whose loans have ended lately, when that was; the oldest first."""
     _strays: list[bytes] = field(factory=list)
@@ -118,35 +118,36 @@ class Recalls:
 
     # Commands
 
-    def holds(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bool:
+    def holds(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bool:
         """Whether a command that would run here now must wait. If so, its reply comes later."""
         keys = row.all_keys(self.post.roster.keyspace, args)
         if self.are_free(keys):
             return False
         of_key = self.post.table.of_key
-        keys = [key for key in keys if of_key(key) is route]  # the others are copies (`multi_key/gather.py`)
+        # The others are copies (`multi_key/gather.py`).
+        keys = [key for key in keys if of_key(key) is replica_set]
         if self.are_free(keys):
             return False
-        request = self.forwarder.hold(route, row, args, caller, goes_first=route.is_ready)
-        if route.is_ready:
-            self._wait(route, keys, request.resume, request.lane)
+        request = self.forwarder.hold(replica_set, row, args, caller, goes_first=replica_set.is_ready)
+        if replica_set.is_ready:
+            self._wait(replica_set, keys, request.resume, request.lane)
         else:
-            self._ask_primary(route, request)
+            self._ask_primary(replica_set, request)
         return True
 
     def read_again(
-        self, route: Route, row: Row, args: list[bytes], keys: list[bytes], caller: Caller
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], keys: list[bytes], caller: Caller
     ) -> None:
         """Repeat a quorum read of `keys` that has met a loan, which this node may not know."""
-        request = self.forwarder.hold(route, row, args, caller, goes_first=False)
-        if route.is_ready:
+        request = self.forwarder.hold(replica_set, row, args, caller, goes_first=False)
+        if replica_set.is_ready:
             self.recall(keys, request.resume)
         else:
-            self._ask_primary(route, request)
+            self._ask_primary(replica_set, request)
 
-    def _ask_primary(self, route: Route, request: Forward) -> None:
-        """Pass a read on. `request.route` may be that of a former ring."""
-        forwarder, primary = self.forwarder, route.primary
+    def _ask_primary(self, replica_set: ReplicaSet, request: Forward) -> None:
+        """Pass a read on. `request.replica_set` may be that of a former ring."""
+        forwarder, primary = self.forwarder, replica_set.primary
 
         def again(failure: object = None) -> None:
             forwarder.parking.call(request.resume)
@@ -155,7 +156,7 @@ class Recalls:
             again()
             return
         forwarder.on_read_elsewhere(request.row, request.args)
-        group = Group(forwarder.groups, route, primary, lambda replies: request.done(replies[0]), again)
+        group = Group(forwarder.groups, replica_set, primary, lambda replies: request.done(replies[0]), again)
         options = options_of(request)
         forwarder.groups.send_one(group, options, request.args, NO_LANE, request.deadline_s, writes=False)
 
@@ -166,29 +167,29 @@ class Recalls:
         )
 
     def when_free(self, keys: list[bytes], then: Callable[[], None]) -> bool:
-        """Whether a command may run on these keys of one route. If not, `then` is called to try again."""
+        """Whether a command may run on these keys of one replica set. If not, `then` is called to retry."""
         if self.are_free(keys):
             return True
-        route = self.post.table.of_key(keys[0])
-        if route.is_ready:
-            self._wait(route, keys, then)
+        replica_set = self.post.table.of_key(keys[0])
+        if replica_set.is_ready:
+            self._wait(replica_set, keys, then)
         else:
             self.forwarder.parking.call(then)
         return False
 
     def _wait(
-        self, route: Route, keys: list[bytes], then: Callable[[], None], lane: Lane | None = None
+        self, replica_set: ReplicaSet, keys: list[bytes], then: Callable[[], None], lane: Lane | None = None
     ) -> None:
-        if route not in self._waits:
-            self.post.roster.turn.soon(lambda: self._recall_waited(route))
-        self._waits.setdefault(route, []).append(Wait(keys, then, self.post.roster.turn.mono_s, lane))
+        if replica_set not in self._waits:
+            self.post.roster.turn.soon(lambda: self._recall_waited(replica_set))
+        self._waits.setdefault(replica_set, []).append(Wait(keys, then, self.post.roster.turn.mono_s, lane))
         self._watched.mark(keys)
         count_up(self._awaited, keys)
         self.forwarder.counters.loan_waits += 1
 
-    def wake(self, route: Route) -> None:
-        """Run what waits on a route, as far as its keys are back. What has waited too long tries again."""
-        waits, now_s = self._waits.get(route), self.post.roster.turn.mono_s
+    def wake(self, replica_set: ReplicaSet) -> None:
+        """Run what waits on a replica set, if its keys are back. What has waited too long tries again."""
+        waits, now_s = self._waits.get(replica_set), self.post.roster.turn.mono_s
         if not waits or self._is_waking:
             return
         earlier, behind = deque(waits), set[bytes]()
@@ -197,7 +198,7 @@ class Recalls:
         try:
             for wait in earlier:
                 is_lent = not (self.loans.keys().isdisjoint(wait.keys) and behind.isdisjoint(wait.keys))
-                if is_lent and route.is_ready and now_s - wait.since_s < self.post.deadlines.patience_s:
+                if is_lent and replica_set.is_ready and now_s - wait.since_s < self.post.deadlines.patience_s:
                     waits.append(wait)
                     behind.update(wait.keys)
                 else:
@@ -210,22 +211,23 @@ class Recalls:
 
     # Recalls
 
-    def _recall_waited(self, route: Route) -> None:
+    def _recall_waited(self, replica_set: ReplicaSet) -> None:
         """Recall the keys of all waits together, so that all of them can run when the keys come back."""
-        if route in self._recalling:
+        if replica_set in self._recalling:
             return
-        self.wake(route)
-        if not self._waits.get(route):
-            self._waits.pop(route, None)
+        self.wake(replica_set)
+        if not self._waits.get(replica_set):
+            self._waits.pop(replica_set, None)
             return
 
         def again() -> None:
-            self._recalling.discard(route)
-            self._recall_waited(route)
+            self._recalling.discard(replica_set)
+            self._recall_waited(replica_set)
 
-        self._recalling.add(route)
-        keys, of_key = [key for wait in self._waits[route] for key in wait.needs()], self.post.table.of_key
-        self.recall([key for key in keys if route.is_retired or of_key(key) is route], again)
+        self._recalling.add(replica_set)
+        keys = [key for wait in self._waits[replica_set] for key in wait.needs()]
+        of_key = self.post.table.of_key
+        self.recall([key for key in keys if replica_set.is_retired or of_key(key) is replica_set], again)
 
     def recall(self, keys: Iterable[bytes], then: Callable[[], None]) -> None:
         """Have the borrower return keys, with all effects committed so far. `then` is called afterwards, or
@@ -270,8 +272,8 @@ class Recalls:
 
     def tick(self) -> None:
         """Let go what has waited too long, and remind the borrower of loans that it may have forgotten."""
-        for route in list(self._waits):
-            self.wake(route)
+        for replica_set in list(self._waits):
+            self.wake(replica_set)
         now_s, returned = self.post.roster.turn.mono_s, self._returned
         if now_s >= self._next_s:
             self._next_s = now_s + _STRAY_S / 5

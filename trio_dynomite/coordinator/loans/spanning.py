@@ -60,7 +60,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.loans.borrower import Borrower
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _STRAYING_S = 10.0
 """After a script has strayed, it goes directly to the borrower for this long."""
@@ -98,13 +98,13 @@ class Joint(Request):
     """Whether it starts when the earlier requests of its client are answered."""
     is_blocking: bool = False
     """Whether its attempt lets no other request of its client follow."""
-    reading: Route | None = None
+    reading: ReplicaSet | None = None
     tag: bytes = b""
     """A key with the hash tag that it uses, if it has declared no key."""
     refusal: str = ""
     """Its error instead of another attempt, if it may announce an earlier write that has failed."""
 
-    def wait(self, reading: Route | None = None) -> Waiter:
+    def wait(self, reading: ReplicaSet | None = None) -> Waiter:
         """Take the reply of the attempt."""
         self.reading = reading
         return self
@@ -134,7 +134,9 @@ class Joint(Request):
 
     def follows(self, other: Joint) -> bool:
         """Whether it goes where the attempt of `other` is."""
-        is_alike = bool(self.script) == bool(other.script) and (not self.script or self.route is other.route)
+        is_alike = bool(self.script) == bool(other.script) and (
+            not self.script or self.replica_set is other.replica_set
+        )
         return is_alike and bool(other.attempt)
 
     def start_in_turn(self) -> None:
@@ -224,14 +226,18 @@ class Spanning:
 
     @property
     def is_wide(self) -> bool:
-        """Whether quorum writes of several keys need the borrower even on one route."""
-        return len(self.router.table.routes[0].order) > RACKS
+        """Whether quorum writes of several keys need the borrower even on one replica set."""
+        return len(self.router.table.replica_sets[0].order) > RACKS
 
     def is_for_borrower(self, row: Row, args: list[bytes], caller: Caller, script: bytes = b"") -> bool:
         """Whether the declared keys of a request call for the borrower."""
         keys, level = row.keys(args), caller.write_level if row.write else caller.read_level
-        routes = atomic.routes_of(self.router, keys)
-        if len(routes) > 1 or script == atomic.ANY_KEYS or atomic.reads_more_keys(self.router, row, args):
+        replica_sets = atomic.replica_sets_of(self.router, keys)
+        if (
+            len(replica_sets) > 1
+            or script == atomic.ANY_KEYS
+            or atomic.reads_more_keys(self.router, row, args)
+        ):
             # Gathering needs no majority, and is the only way to read what other datacenters have.
             is_gathered = not level or caller.read_level is Level.DC_EACH_SAFE_QUORUM
             is_wanted = row.gather is Gather.NO or not is_gathered
@@ -283,7 +289,7 @@ class Spanning:
         joint, keys = Joint.of(caller, row, args, NOBODY, spanning=self, client=client), row.keys(args)
         # With and without hash tags, one script can behave differently.
         name = joint.name = hash((script, b"{" in key_of(next(iter(keys), b"")))) or 1
-        joint.route = self.router.table.of_key(keys[0]) if keys else None
+        joint.replica_set = self.router.table.of_key(keys[0]) if keys else None
         if self._scripts.get(name, 0) <= self.router.turn.mono_s:
             joint.script = name
         return self._start(joint, caller, is_script=True)
@@ -306,10 +312,11 @@ class Spanning:
 
     def may_stray(self) -> bool:
         """Whether a script may need keys that the primary of its declared keys cannot give it."""
-        routes, store = self.router.table.routes, self.roster.store
-        is_simple = len(routes) == 1 and not self.is_wide and not store.capabilities.is_remote
-        # The only route can be divided before the script runs, and loans can be left from a larger ring.
-        is_settled = is_simple and routes[0].is_settled and not store.hidden.records
+        replica_sets, store = self.router.table.replica_sets, self.roster.store
+        is_simple = len(replica_sets) == 1 and not self.is_wide and not store.capabilities.is_remote
+        # The only replica set can be divided before the script runs, and loans can be left from a larger
+        # ring.
+        is_settled = is_simple and replica_sets[0].is_settled and not store.hidden.records
         return not is_settled
 
     def note_straying(self, script: int) -> None:

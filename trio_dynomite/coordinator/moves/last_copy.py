@@ -15,8 +15,8 @@ from trio_dynomite.cluster.recovery.runs import Runs
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
-    from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.coordinator.routing.table import RoutingTable
 
 
 @define(eq=False)
@@ -26,7 +26,7 @@ class LastCopy:
     roster: Roster
     members: Members
     runs: Runs
-    table: RouteTable
+    table: RoutingTable
 
     def why_needed(self, name: str) -> str:
         """Why the member `name` must not lose its ranges; "" if running nodes have all that it has."""
@@ -37,25 +37,25 @@ class LastCopy:
             unstored.add(self.roster.node.name)
         running = self._running_with_data() - unstored
         stores_here = self.roster.node.name not in unstored
-        elsewhere = [route for route in self.table.routes if not (route.serves and stores_here)]
-        if any([_has_last_copy(route, name, running) for route in elsewhere]):
+        elsewhere = [one for one in self.table.replica_sets if not (one.serves and stores_here)]
+        if any([_has_last_copy(replica_set, name, running) for replica_set in elsewhere]):
             return (
                 f"{name} has the last copy of some keys, or their other replicas do not serve or store them:"
                 " start these, or start it and add a rack that copies them"
             )
         sure = self._sure() - unstored
-        for route in self.table.routes if self.roster.store.capabilities.is_scannable else ():
-            if name in route.local_names and self._has_begun_alone(route):
+        for replica_set in self.table.replica_sets if self.roster.store.capabilities.is_scannable else ():
+            if name in replica_set.local_names and self._has_begun_alone(replica_set):
                 return f"{name} may have data, and this node has started empty without it: start {name}"
-            if awaited := " or ".join(sorted(self._last_writers(route, name, sure))):
+            if awaited := " or ".join(sorted(self._last_writers(replica_set, name, sure))):
                 return f"{name} may have acknowledged writes that no serving replica has: start {awaited}"
         return ""
 
     def why_not_take(self) -> str:
         """Why this node must not own what it learns: it would make a quorum without their writes."""
         sure = self._sure()
-        for route in self.table.routes:
-            if route.is_learned and (unsure := self._unsure_majority(route.local_names, sure)):
+        for replica_set in self.table.replica_sets:
+            if replica_set.is_learned and (unsure := self._unsure_majority(replica_set.local_names, sure)):
                 names = " or ".join(sorted(unsure))
                 return (
                     f"waits for writes that no serving replica may have: start {names}, {self.or_give_up()}"
@@ -69,7 +69,7 @@ class LastCopy:
         return "or delete it from [[nodes]], and start one node with storage.accept_loss=true"
 
     def _running_with_data(self) -> set[str]:
-        """Of a node that lacks some of its data, the routes know which only while they change."""
+        """Of a node that lacks some of its data, the replica sets know which only while they change."""
         peers, is_changing = (
             [peer for peer in self.roster.peers.values() if peer.is_up],
             self.table.is_changing,
@@ -77,11 +77,11 @@ class LastCopy:
         names = {peer.name for peer in peers if peer.has_all_data or (is_changing and peer.is_serving)}
         return names | {self.roster.node.name} if self.roster.own.has_all_data else names
 
-    def _has_begun_alone(self, route: Route) -> bool:
+    def _has_begun_alone(self, replica_set: ReplicaSet) -> bool:
         """Whether this replica has met none of the others. It may have been wiped meanwhile."""
-        has_met = any(map(self.runs.has_met, route.copies))
-        keeps_data = any([self.members.stored.keeps_data(peer.name) for peer in route.copies])
-        return route.is_replica and not has_met and keeps_data
+        has_met = any(map(self.runs.has_met, replica_set.copies))
+        keeps_data = any([self.members.stored.keeps_data(peer.name) for peer in replica_set.copies])
+        return replica_set.is_replica and not has_met and keeps_data
 
     def _sure(self) -> set[str]:
         """The running nodes that have all writes they have acknowledged."""
@@ -89,14 +89,17 @@ class LastCopy:
         sure = {peer.name for peer in counting if not peer.state.is_warming}
         return sure if self.roster.own.data.no_quorum else sure | {self.roster.node.name}
 
-    def _last_writers(self, route: Route, name: str, sure: set[str]) -> set[str]:
+    def _last_writers(self, replica_set: ReplicaSet, name: str, sure: set[str]) -> set[str]:
         """The replicas of the datacenter of `name` that may have the only copies of quorum writes.
 
         Other datacenters do not count, because a quorum does not wait for them. Even a node that stops in
         order may leave hints for them. Former replicas count until they were read: added ones know nothing of
         their quorums."""
         datacenter = self.roster.peers[name].node.datacenter
-        placements = [route.placement, *[one.placement for one in route.formers if not one.is_left]]
+        placements = [
+            replica_set.placement,
+            *[one.placement for one in replica_set.formers if not one.is_left],
+        ]
         for placement in placements:
             names = placement.in_datacenter(datacenter)
             if name in names and (unsure := self._unsure_majority(names, sure)):
@@ -112,8 +115,8 @@ class LastCopy:
         return names - sure - gone if 2 * len(names - sure) > len(names) else set()
 
 
-def _has_last_copy(route: Route, name: str, running: set[str]) -> bool:
-    complete = set(route.placement.all) - route.unsynced
-    complete.update([peer.name for peer in route.everywhere() if route.knows(peer)])
-    complete.update([former for each in route.formers for former in each.placement.all])
+def _has_last_copy(replica_set: ReplicaSet, name: str, running: set[str]) -> bool:
+    complete = set(replica_set.placement.all) - replica_set.unsynced
+    complete.update([peer.name for peer in replica_set.everywhere() if replica_set.knows(peer)])
+    complete.update([former for each in replica_set.formers for former in each.placement.all])
     return name in complete and complete.isdisjoint(running)

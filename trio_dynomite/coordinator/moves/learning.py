@@ -24,8 +24,8 @@ from trio_dynomite.model import NodeState
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.roster import Roster
-    from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.topology.cluster_map import Move
 
 GATHER_S = 1.0
@@ -40,13 +40,13 @@ _BURST_S, _LOG_S = 0.1, 2.0
 
 @define(eq=False)
 class Learning:
-    """The slots that one node learns, and the learners of its routes."""
+    """The slots that one node learns, and the learners of its replica sets."""
 
     roster: Roster
     last_copy: LastCopy
     syncs: Syncs
     unsaved: Unsaved
-    table: RouteTable
+    table: RoutingTable
     rate: int = 32 << 20
     """Bytes a second that it may receive."""
     records: int = 0
@@ -92,24 +92,24 @@ class Learning:
     def follow(self, moves: list[Move]) -> None:
         """Take the moves of a new cluster map or ring."""
         roster, mine = self.roster, set[int]()
-        for route in self.table.routes:
-            route.learners, route.is_learned = {}, False
+        for replica_set in self.table.replica_sets:
+            replica_set.learners, replica_set.is_learned = {}, False
         for move in moves:
             peer = roster.peers.get(move.learner)
             if peer is None:
                 mine.update(move.slots)
-            for route, slots in (
-                self.table.routes_of(move.slots) if roster.store.capabilities.is_scannable else ()
+            for replica_set, slots in (
+                self.table.replica_sets_of(move.slots) if roster.store.capabilities.is_scannable else ()
             ):
-                if move.learner in route.placement.all:  # the other part of a divided slot
+                if move.learner in replica_set.placement.all:  # the other part of a divided slot
                     continue
                 if peer is None:
-                    route.is_learned = True
+                    replica_set.is_learned = True
                 else:
-                    route.learners.setdefault(peer, set()).update(slots)
-        for route in self.table.routes:
-            route.is_alone = not (route.learners or any(route.everywhere()))
-        roster.coordinator.failover.routes_changed()
+                    replica_set.learners.setdefault(peer, set()).update(slots)
+        for replica_set in self.table.replica_sets:
+            replica_set.is_alone = not (replica_set.learners or any(replica_set.everywhere()))
+        roster.coordinator.failover.replica_sets_changed()
         before, self._learners = self._learners, {move.learner for move in moves}
         if gained := mine - self.slots:
             self._passes, self._is_current = 0, False
@@ -137,30 +137,30 @@ class Learning:
             self._wait("cannot copy, because it does not serve or has no room")
             return
         self._left = self._left or set(self.slots)
-        sources = {route: self._source(route) for route in self.table.routes if route.is_learned}
-        found = [(slot, sources.get(self._route_of(slot))) for slot in sorted(self._left)]
+        sources = {one: self._source(one) for one in self.table.replica_sets if one.is_learned}
+        found = [(slot, sources.get(self._replica_set_of(slot))) for slot in sorted(self._left)]
         source = next((peer for _, peer in reversed(found) if peer is not None), None)
         if source is None:
             slot = found[0][0]
-            self._wait(f"finds no node that serves slot {slot}: {_way_to_source(self._route_of(slot))}")
+            self._wait(f"finds no node that serves slot {slot}: {_way_to_source(self._replica_set_of(slot))}")
             return
         self._obstacle = f"cannot write its snapshot: {self._save_failure}" if self._save_failure else ""
         self._copy(source, [slot for slot, peer in found if peer is source][-_SLOTS_A_SYNC:])
 
-    def _route_of(self, slot: int) -> Route:
-        """Return the route from which a slot is learned. This node may own a part of a divided one."""
-        route = self.table.of_slot(slot)
-        parts = () if route.is_learned else self.table.routes_of(range(slot, slot + 1))
-        return next((one for one, _ in parts if one.is_learned), route)
+    def _replica_set_of(self, slot: int) -> ReplicaSet:
+        """Return the replica set from which a slot is learned. This node may own a part of a divided one."""
+        replica_set = self.table.of_slot(slot)
+        parts = () if replica_set.is_learned else self.table.replica_sets_of(range(slot, slot + 1))
+        return next((one for one, _ in parts if one.is_learned), replica_set)
 
     def _wait(self, obstacle: str) -> None:
         self._obstacle, self._is_current = obstacle, False
         self._next_s = self.roster.turn.mono_s + GATHER_S / 4
 
-    def _source(self, route: Route) -> Peer | None:
+    def _source(self, replica_set: ReplicaSet) -> Peer | None:
         """Choose the nearest owner that serves. One that lacks data may have gone back to a backup."""
         me = self.roster.node
-        able = [peer for peer in route.everywhere() if route.knows(peer) and peer.has_all_data]
+        able = [peer for peer in replica_set.everywhere() if replica_set.knows(peer) and peer.has_all_data]
         return min(
             able,
             key=lambda peer: (peer.node.datacenter != me.datacenter, peer.node.rack != me.rack),
@@ -221,9 +221,9 @@ class Learning:
             save(saved)
 
 
-def _way_to_source(route: Route) -> str:
-    """Say what to do if no owner of a route serves. Those that run already wait for something else."""
-    running = [peer.name for peer in route.everywhere() if peer.is_open]
-    stopped = [name for name in route.placement.all if name not in running]
+def _way_to_source(replica_set: ReplicaSet) -> str:
+    """Say what to do if no owner of a replica set serves. Those that run already wait for something else."""
+    running = [peer.name for peer in replica_set.everywhere() if peer.is_open]
+    stopped = [name for name in replica_set.placement.all if name not in running]
     ways = [f"see `status` about {', '.join(sorted(running))}"] if running else []
     return ", or ".join(ways + ([f"start one of {', '.join(stopped)}"] if stopped else []))

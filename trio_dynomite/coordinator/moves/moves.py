@@ -32,7 +32,7 @@ from trio_dynomite.topology.cluster_map import ClusterMap, Move
 if TYPE_CHECKING:
     from trio_dynomite.cluster.repair.handoff import Handoff
     from trio_dynomite.cluster.roster import Roster
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.table import RoutingTable
 
 _OFTEN_S, _SELDOM_S = 0.2, 2.0
 _IDLE_DOWNS = 3
@@ -45,7 +45,7 @@ class Moves:
 
     roster: Roster
     cluster: Cluster
-    table: RouteTable
+    table: RoutingTable
     handoff: Handoff
     unsettled: WriteGate
     on_map: Callable[[], None] = lambda: None

@@ -1,9 +1,9 @@
 """Commands on several keys, or on none, that run without interruption at one primary.
 
-Keys of one slot always have the same primary. If all keys of a command have one route, it runs there, as on a
-single server. Otherwise it is one for the borrower (`loans/spanning.py`). Where that is not used, a command
-that only reads the other keys runs on copies of them (`gather.py`), and any other is refused. Also here:
-WATCH and transactions.
+Keys of one slot always have the same primary. If all keys of a command have one replica set, it runs there,
+as on a single server. Otherwise it is one for the borrower (`loans/spanning.py`). Where that is not used, a
+command that only reads the other keys runs on copies of them (`gather.py`), and any other is refused. Also
+here: WATCH and transactions.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from trio_dynomite.protocol.replies import array, error
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot")
 ANY_KEYS = b"*"
@@ -47,30 +47,30 @@ _NOT_LOCAL = "ERR Attempted to access a non local key in a cluster node"
 
 def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
     """Route a command with several keys, or with keys in places of their own."""
-    routes = routes_of(router, row.keys(args))
-    if len(routes) > 1 or reads_more_keys(router, row, args):
+    replica_sets = replica_sets_of(router, row.keys(args))
+    if len(replica_sets) > 1 or reads_more_keys(router, row, args):
         if row is TRY or row is TRY_READING:
             return STRAYED  # the ring has changed
         if row.gather is How.NO:
             return CROSS_SLOT
         return Gather.start(router, row, args, caller)
-    if not routes:  # it has no keys, and may use none
+    if not replica_sets:  # it has no keys, and may use none
         return router.executor.execute(row, args, caller.resp)
-    return router.submit_to(routes[0], row, args, caller)
+    return router.submit_to(replica_sets[0], row, args, caller)
 
 
 def reads_more_keys(router: Router, row: Row, args: list[bytes]) -> bool:
     """Whether the command may read further keys, not yet known, that may have other primaries."""
-    if row.more_keys is None or len(router.table.routes) == 1:
+    if row.more_keys is None or len(router.table.replica_sets) == 1:
         return False
     return straying_option(args, router.table.ring.partitioner.position) is not None
 
 
-def routes_of(router: Router, keys: list[bytes]) -> list[Route]:
-    """Return the routes of some keys, each once, in order. Without keys: the only route, if there is just
-    one."""
+def replica_sets_of(router: Router, keys: list[bytes]) -> list[ReplicaSet]:
+    """Return the replica sets of some keys, each once, in order. Without keys: the only replica set, if there
+    is just one."""
     if not keys:
-        return router.table.routes if len(router.table.routes) == 1 else []
+        return router.table.replica_sets if len(router.table.replica_sets) == 1 else []
     return router.table.of_keys(keys)
 
 
@@ -78,7 +78,7 @@ def may_touch(router: Router, row: Row, args: list[bytes]) -> str | None:
     """Return why a script that runs here may not call this command; None if it may."""
     keys, reach = row.keys(args), router.keyspace.reach
     if reach is None:
-        is_local = all([router.table.of_key(key) is router.executor.route for key in keys])
+        is_local = all([router.table.of_key(key) is router.executor.replica_set for key in keys])
     else:
         keys = [key for key in keys if key not in reach.keys]
         is_local = not keys or _are_beside(router, reach, keys)
@@ -109,7 +109,7 @@ def _are_beside(router: Router, reach: Reach, keys: list[bytes]) -> bool:
     position_of = router.table.ring.partitioner.position
     if reach.positions is None:
         reach.positions = set(map(position_of, reach.keys))
-    return len(router.table.routes) == 1 or reach.positions.issuperset(map(position_of, keys))
+    return len(router.table.replica_sets) == 1 or reach.positions.issuperset(map(position_of, keys))
 
 
 def _why_not_here(router: Router, keys: list[bytes]) -> str | None:
@@ -153,8 +153,8 @@ def versions(router: Router, keys: list[bytes], caller: Caller) -> bytes | None:
     Until its transaction, the caller reads from primaries, since another copy may be older than the version.
     """
     if caller.lanes is not None:
-        for route in routes_of(router, keys):
-            caller.lanes.of(route)
+        for replica_set in replica_sets_of(router, keys):
+            caller.lanes.of(replica_set)
         caller.lanes.is_watching = True
     return scatter.submit(router, VERSIONS, [VERSIONS.name.encode(), *keys], caller)
 

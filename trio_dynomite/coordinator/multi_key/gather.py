@@ -29,7 +29,7 @@ from trio_dynomite.protocol.replies import is_error
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.storage.keyspace import StoreKeyspace
 
 _ROUNDS = 2
@@ -40,7 +40,7 @@ _ROUNDS = 2
 class Gather(Request):
     """A command whose keys are being fetched; later the caller of the command that runs.
 
-    Its route is that of the key that it writes; None: it writes nothing."""
+    Its replica set is that of the key that it writes; None: it writes nothing."""
 
     router: Router = field(kw_only=True)
     guests: dict[bytes, Record] = field(factory=dict)
@@ -58,15 +58,15 @@ class Gather(Request):
         """Fetch the missing keys, then run."""
         keys = row.keys(args)
         target = next(iter(row.own_keys(args)), None)
-        route = None if target is None else router.table.of_key(target)
-        if route is not None and not route.is_ready:
-            return router.elsewhere(route, row, args, caller, blocks=True)
+        replica_set = None if target is None else router.table.of_key(target)
+        if replica_set is not None and not replica_set.is_ready:
+            return router.elsewhere(replica_set, row, args, caller, blocks=True)
         gather = cls.of(caller, row, args, NOBODY, router=router)
-        gather.route = route
+        gather.replica_set = replica_set
         if gather._is_complete(keys):
             return gather._run(caller)
         # What follows a write must find it: it waits until the write, which takes a while, is done.
-        gather.waiter = caller.wait(router.table.of_key(keys[0])) if route is None else caller.block()
+        gather.waiter = caller.wait(router.table.of_key(keys[0])) if replica_set is None else caller.block()
         return None
 
     def _is_complete(self, keys: list[bytes]) -> bool:
@@ -106,35 +106,39 @@ class Gather(Request):
         return self.failure is not None or self.router.keyspace.store.when_here(own, self._go_on)
 
     def _fetch(self, keys: list[bytes]) -> None:
-        groups: dict[Route, list[bytes]] = {}
+        groups: dict[ReplicaSet, list[bytes]] = {}
         for key in dict.fromkeys(keys):
             self.asked.add(key)
             groups.setdefault(self.router.table.of_key(key), []).append(key)
-        for route, some in groups.items():
-            row = self._asking(route) if route is self.route or self.router.are_free(some) else RECORDS
+        for replica_set, some in groups.items():
+            row = (
+                self._asking(replica_set)
+                if replica_set is self.replica_set or self.router.are_free(some)
+                else RECORDS
+            )
             if row is not None:
-                self._ask(route, row, some)
+                self._ask(replica_set, row, some)
 
-    def _asking(self, route: Route) -> Row | None:
-        """Return the command that fetches the keys of `route`; None: the copy on this node is current."""
-        if route is self.route:
+    def _asking(self, replica_set: ReplicaSet) -> Row | None:
+        """Return the command that fetches the keys of `replica_set`; None: this node's copy is current."""
+        if replica_set is self.replica_set:
             return None
         is_watching = self.lanes is not None and self.lanes.is_watching
         if self.read_level != Level.DC_ONE and not is_watching:
-            return PROBE if route.serves else RECORDS
+            return PROBE if replica_set.serves else RECORDS
         here = None if self.router.keyspace.store.capabilities.is_scannable else PROBE  # waits for a warm-up
-        if self.route is None and not is_watching:
-            return here if route.serves else RECORDS
+        if self.replica_set is None and not is_watching:
+            return here if replica_set.serves else RECORDS
         # What is stored must know of its client's last writes: only a primary's copy surely does.
-        return here if route.is_ready else OWNED
+        return here if replica_set.is_ready else OWNED
 
-    def _ask(self, route: Route, row: Row, keys: list[bytes]) -> None:
+    def _ask(self, replica_set: ReplicaSet, row: Row, keys: list[bytes]) -> None:
         args = [row.name.encode(), *keys]
         fetched = ReplyTo(partial(self._fetched, keys, row is not PROBE))
         levels = (self.read_level, self.write_level)
         fetch = Request(row, args, *levels, 2, NO_LANES, fetched)
         self.missing += 1
-        reply = self.router.submit_to(route, row, args, fetch)
+        reply = self.router.submit_to(replica_set, row, args, fetch)
         if reply is not None:
             fetched.done(reply)
 
@@ -173,9 +177,9 @@ class Gather(Request):
         if self.until_ms <= router.turn.steady_ms:
             return nothing_done("the other keys came after the deadline of this connection")
         with Guests(router.keyspace, self.guests):
-            if self.route is None:
+            if self.replica_set is None:
                 return router.executor.execute(self.row, self.args, self.resp)
-            return router.submit_to(self.route, self.row, self.args, caller)
+            return router.submit_to(self.replica_set, self.row, self.args, caller)
 
 
 @define

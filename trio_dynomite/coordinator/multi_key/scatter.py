@@ -1,4 +1,4 @@
-"""Split a command by the routes of its keys, and join the replies.
+"""Split a command by the replica sets of its keys, and join the replies.
 
 Each part has its own level and outcome; together they are not atomic. If a part fails, the whole command
 fails with its error, and the other parts stay done (Dynomite §4.2).
@@ -24,21 +24,21 @@ from trio_dynomite.protocol.replies import OK, array, error, integer, is_error
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 
 @define(eq=False)
 class Part(Request):
-    """The part of a command that one route serves: the caller of that command, and who gets its reply."""
+    """The part of a command that one replica set serves: that command's caller, and who gets its reply."""
 
     whole: Scatter = field(kw_only=True)
     keys_at: list[int] = field(factory=list)
     """The places of its keys in the whole command, from 0."""
     reply: bytes | None = b""
     """None: nothing was done, because the keys have another primary now."""
-    reading: Route | None = None
+    reading: ReplicaSet | None = None
 
-    def wait(self, reading: Route | None = None) -> Part:
+    def wait(self, reading: ReplicaSet | None = None) -> Part:
         """Return who gets the reply."""
         self.reading = reading
         self.whole.caller.note(reading, 1)
@@ -46,7 +46,7 @@ class Part(Request):
 
     def block(self) -> Part:
         """Like `wait`. The caller's next write must not overtake a read that is held."""
-        return self.wait(None if self.row.write else self.route)
+        return self.wait(None if self.row.write else self.replica_set)
 
     def done(self, reply: bytes | None) -> None:
         """Take the reply."""
@@ -107,7 +107,7 @@ def failure_of(replies: list[bytes], is_write: bool) -> bytes | None:
 
 
 def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-    """Split a command by the routes of its keys. With one route, it stays whole."""
+    """Split a command by the replica sets of its keys. With one replica set, it stays whole."""
     if (len(args) - row.first) % row.step:
         # Before it is split: the whole pairs of an MSET must not be written when one lacks its value.
         return error(wrong_arity(row.name))
@@ -120,12 +120,12 @@ def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes
     if row.write and (reason := shortfall_of(groups, caller.write_level)) is not None:
         return nothing_done(reason)
     scatter = Scatter(row, caller, missing=len(groups))
-    for route, keys_at in groups.items():
+    for replica_set, keys_at in groups.items():
         some = _part_args(row, args, keys_at)
-        part = Part.of(caller, row, some, NOBODY, route=route, whole=scatter, keys_at=keys_at)
+        part = Part.of(caller, row, some, NOBODY, replica_set=replica_set, whole=scatter, keys_at=keys_at)
         part.order = caller.order if isinstance(caller, Request) else 0
         scatter.parts.append(part)
-        reply = router.submit_to(route, row, some, part)
+        reply = router.submit_to(replica_set, row, some, part)
         if reply is not None:
             part.done(reply)
     if not scatter.missing and (joined := scatter.joined()) is not None:
@@ -136,15 +136,15 @@ def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes
     return None
 
 
-def shortfall_of(routes: Iterable[Route], level: Level) -> str | None:
-    """Return why a write cannot reach its level on one of these routes; None if it can on all."""
+def shortfall_of(replica_sets: Iterable[ReplicaSet], level: Level) -> str | None:
+    """Return why a write cannot reach its level on one of these replica sets; None if it can on all."""
     return next(
-        (short for route in routes if (short := route.write_shortfall[level]) and not route.may_recover), None
+        (short for one in replica_sets if (short := one.write_shortfall[level]) and not one.may_recover), None
     )
 
 
-def _group(router: Router, row: Row, args: list[bytes]) -> dict[Route, list[int]]:
-    groups: dict[Route, list[int]] = {}
+def _group(router: Router, row: Row, args: list[bytes]) -> dict[ReplicaSet, list[int]]:
+    groups: dict[ReplicaSet, list[int]] = {}
     of_key = router.table.of_key
     for at, key in enumerate(row.keys(args)):
         groups.setdefault(of_key(key), []).append(at)

@@ -32,7 +32,7 @@ from trio_dynomite.storage.remote.unlisted import UnlistedStore
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.requests.request import Caller
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _PLAIN_SET = 3
 """Number of arguments of a SET without options."""
@@ -75,7 +75,7 @@ class ServerBackend(Backend):
             )
 
     def _note_datacenters(self) -> None:
-        self.store.has_other_datacenter = any([route.remote for route in self.coordinator.table.routes])
+        self.store.has_other_datacenter = any([one.remote for one in self.coordinator.table.replica_sets])
 
     def tick(self) -> None:
         """Do the periodic work."""
@@ -102,62 +102,69 @@ class ServerBackend(Backend):
             return True
         return self.warmup is not None and self.warmup.may_hold(keys)
 
-    def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        """Route a command to `route`, after fetching the records that are missing."""
+    def submit_to(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Route a command to `replica_set`, after fetching the records that are missing."""
         coordinator, warmup = self.coordinator, self.warmup
         if row.has_one_key and args[row.first] in self.store.cache.young and not (warmup and warmup.is_on):
-            return self.router.dispatch_to(route, row, args, caller)  # most of all requests
+            return self.router.dispatch_to(replica_set, row, args, caller)  # most of all requests
         if row.waits_if is not None and row.waits_if(args):
-            return coordinator.router.long_restores.submit(route, row, args, caller)
-        is_held = (lanes := caller.lanes) and lanes.hold_command(route, row)
-        is_here = route.is_ready if row.write else route.serves
+            return coordinator.router.long_restores.submit(replica_set, row, args, caller)
+        is_held = (lanes := caller.lanes) and lanes.hold_command(replica_set, row)
+        is_here = replica_set.is_ready if row.write else replica_set.serves
         if is_held or not is_here:
-            if is_here and lanes and lanes.of(route).waits_here and not row.is_module:
-                self._fetch_ahead(route, row, args, caller)
-            return coordinator.router.elsewhere(route, row, args, caller)
+            if is_here and lanes and lanes.of(replica_set).waits_here and not row.is_module:
+                self._fetch_ahead(replica_set, row, args, caller)
+            return coordinator.router.elsewhere(replica_set, row, args, caller)
         missing = [] if row.is_module else self._missing(row, args)
         if not (missing or row.is_module):
-            return self._submit_cached(route, row, args, caller)
+            return self._submit_cached(replica_set, row, args, caller)
         if (
             coordinator.router.lent
             and (loans := coordinator.router.loans)
-            and loans.recalls.holds(route, row, args, caller)
+            and loans.recalls.holds(replica_set, row, args, caller)
         ):
             return None  # before the server can get it
         if row.is_module:
             return modules.run(
-                coordinator, route, row, args, caller, partial(self._fetch, route, row, args, caller)
+                coordinator,
+                replica_set,
+                row,
+                args,
+                caller,
+                partial(self._fetch, replica_set, row, args, caller),
             )
-        return self._submit_cold(route, row, args, caller, missing)
+        return self._submit_cold(replica_set, row, args, caller, missing)
 
-    def _fetch_ahead(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> None:
+    def _fetch_ahead(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> None:
         """Fetch the keys of a request that waits for another. Otherwise, each would cost a round trip."""
         store, keys = self.store, row.keys(args)
         ask: Callable[[], None] = (
-            partial(self.warmup.ask_ahead, route, row, keys, caller) if self.warmup else lambda: None
+            partial(self.warmup.ask_ahead, replica_set, row, keys, caller) if self.warmup else lambda: None
         )
         if not (missing := store.missing(keys)):
             ask()
         elif store.refusal(missing) is None and not _may_pass(store, row, args, caller):
             store.fetch(missing, ask, is_ahead=True)
 
-    def _submit_cached(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def _submit_cached(
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
+    ) -> bytes | None:
         """Handle a command whose records are in memory. A cold cache may have to ask other replicas."""
-        if not (self.warmup and self.warmup.is_on and self.warmup.holds(route, row, args, caller)):
-            return self.router.dispatch_to(route, row, args, caller)
-        request = self._hold(route, row, args, caller)
-        self.warmup.ask(route, request, request.resume)
+        if not (self.warmup and self.warmup.is_on and self.warmup.holds(replica_set, row, args, caller)):
+            return self.router.dispatch_to(replica_set, row, args, caller)
+        request = self._hold(replica_set, row, args, caller)
+        self.warmup.ask(replica_set, request, request.resume)
         return None
 
     def _submit_cold(
-        self, route: Route, row: Row, args: list[bytes], caller: Caller, missing: list[bytes]
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, missing: list[bytes]
     ) -> bytes | None:
         """Handle a command whose records are not all in memory."""
         coordinator, store = self.coordinator, self.store
         if (refusal := store.refusal(missing)) is not None:
             return error(refusal)
         if row.name == "set" and len(args) == _PLAIN_SET and _may_overwrite(store, args[1]):
-            reply = self.router.dispatch_to(route, row, args, caller)
+            reply = self.router.dispatch_to(replica_set, row, args, caller)
             store.overwritten(args[1])
             return reply
         if (full := over_limit(coordinator.load, caller)) is not None:
@@ -165,7 +172,7 @@ class ServerBackend(Backend):
         if _may_pass(store, row, args, caller):
             read_through(coordinator, store, row, args, caller)
         else:
-            self._fetch(route, row, args, caller, missing)
+            self._fetch(replica_set, row, args, caller, missing)
         return None
 
     def _missing(self, row: Row, args: list[bytes]) -> list[bytes]:
@@ -178,16 +185,18 @@ class ServerBackend(Backend):
         except CommandError:
             return []  # which the command will say, too
 
-    def _fetch(self, route: Route, row: Row, args: list[bytes], caller: Caller, missing: list[bytes]) -> None:
+    def _fetch(
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, missing: list[bytes]
+    ) -> None:
         """Submit a request again when the records of these keys are here."""
-        request, keys = self._hold(route, row, args, caller), row.keys(args)
+        request, keys = self._hold(replica_set, row, args, caller), row.keys(args)
         if row.more_keys is not None and not self.store.missing(keys):
             keys = row.all_keys(self.coordinator.keyspace, args)
         self.store.fetch([*keys, *missing], request.resume)  # it keeps the others
 
-    def _hold(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> Forward:
+    def _hold(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> Forward:
         goes_first = self._goes_first(row, args, caller)
-        request = self.coordinator.forwarder.hold(route, row, args, caller, goes_first=goes_first)
+        request = self.coordinator.forwarder.hold(replica_set, row, args, caller, goes_first=goes_first)
         if goes_first and row.has_one_key and not request.is_ordered:
             request.keep_place()
         return request

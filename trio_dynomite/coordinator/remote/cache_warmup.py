@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.forwarding.forward import Forward
     from trio_dynomite.coordinator.requests.request import Caller
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.turn import Turn
 
 
@@ -67,37 +67,43 @@ class CacheWarmup:
         is_unknown = self.store.is_cold and any(map(self.store.is_unknown, keys))
         return is_unknown or not self._waiting.keys().isdisjoint(keys)
 
-    def holds(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bool:
+    def holds(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bool:
         """Whether a request whose keys are cached must wait for other replicas."""
         keys = row.keys(args)
-        return not self._waiting.keys().isdisjoint(keys) or bool(self._unknown(route, row, keys, caller))
+        return not self._waiting.keys().isdisjoint(keys) or bool(
+            self._unknown(replica_set, row, keys, caller)
+        )
 
-    def _unknown(self, route: Route, row: Row, keys: list[bytes], caller: Caller) -> list[bytes]:
+    def _unknown(self, replica_set: ReplicaSet, row: Row, keys: list[bytes], caller: Caller) -> list[bytes]:
         is_compared = caller.read_level and not row.write
-        if not self.store.is_cold or is_compared or not _links(route):
+        if not self.store.is_cold or is_compared or not _links(replica_set):
             return []
         return [key for key in dict.fromkeys(keys) if self.store.is_unknown(key)]
 
-    def ask(self, route: Route, held: Forward, then: Callable[[], None]) -> None:
+    def ask(self, replica_set: ReplicaSet, held: Forward, then: Callable[[], None]) -> None:
         """Call `then` when the other replicas have answered for a key that `holds` a request."""
         keys = held.row.keys(held.args)
         for key in keys:
             if key in self._waiting:  # even if a replica has sent it: the first request still waits
                 self._waiting[key].append(then)
                 return
-        self._ask(route, self._unknown(route, held.row, keys, held), keys, [then])
+        self._ask(replica_set, self._unknown(replica_set, held.row, keys, held), keys, [then])
 
-    def ask_ahead(self, route: Route, row: Row, keys: list[bytes], caller: Caller) -> None:
+    def ask_ahead(self, replica_set: ReplicaSet, row: Row, keys: list[bytes], caller: Caller) -> None:
         """Ask for the keys of a request that waits for another. Otherwise, each would cost a round trip."""
-        asked = [key for key in self._unknown(route, row, keys, caller) if key not in self._waiting]
+        asked = [key for key in self._unknown(replica_set, row, keys, caller) if key not in self._waiting]
         if asked:
-            self._ask(route, asked, asked, [])
+            self._ask(replica_set, asked, asked, [])
 
     def _ask(
-        self, route: Route, asked: list[bytes], keys: list[bytes], waiting: list[Callable[[], None]]
+        self,
+        replica_set: ReplicaSet,
+        asked: list[bytes],
+        keys: list[bytes],
+        waiting: list[Callable[[], None]],
     ) -> None:
         """Ask for some of `keys`, which stay cached meanwhile."""
-        store, links = self.store, _links(route)
+        store, links = self.store, _links(replica_set)
         left = len(links)
         store.pin(keys)
         self._waiting.update(dict.fromkeys(asked, waiting))
@@ -119,5 +125,5 @@ class CacheWarmup:
             link.fetch(asked, answered)
 
 
-def _links(route: Route) -> list[Link]:
-    return [peer.link for peer in route.readers() if peer.link is not None]
+def _links(replica_set: ReplicaSet) -> list[Link]:
+    return [peer.link for peer in replica_set.readers() if peer.link is not None]

@@ -36,7 +36,7 @@ from trio_dynomite.storage.servers.pipe import LOST
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.requests.request import Caller
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _TRIES_MAX = 3
 _NONE = "none"
@@ -51,9 +51,9 @@ class ModuleWrite(Request):
 
     coordinator: Coordinator = field(kw_only=True)
     store: ListedStore = field(kw_only=True)
-    route: Route = field(kw_only=True)
+    replica_set: ReplicaSet = field(kw_only=True)
     term: int = field(kw_only=True)
-    """The route's `term` at the beginning: while it is equal, no other node was primary."""
+    """The replica set's `term` at the beginning: while it is equal, no other node was primary."""
     keys: list[bytes] = field(kw_only=True)
     places: list[Place] = field(factory=list)
     errors: list[bytes] = field(factory=list)
@@ -66,7 +66,7 @@ class ModuleWrite(Request):
         cls,
         coordinator: Coordinator,
         store: ListedStore,
-        route: Route,
+        replica_set: ReplicaSet,
         row: Row,
         args: list[bytes],
         caller: Caller,
@@ -81,8 +81,8 @@ class ModuleWrite(Request):
             waiter,
             coordinator=coordinator,
             store=store,
-            route=route,
-            term=route.succession.term,
+            replica_set=replica_set,
+            term=replica_set.succession.term,
             keys=keys,
         )
         write.deadline_s = coordinator.deadlines.within(write.until_ms, coordinator.turn, write.deadline_s)
@@ -158,30 +158,34 @@ class ModuleWrite(Request):
         """Write the changed keys. Return the reply, or None if it comes later."""
         if not any(outcome.became):
             return outcome.reply
-        coordinator, route = self.coordinator, self.route
+        coordinator, replica_set = self.coordinator, self.replica_set
         row = evolve(self.row, handler=lambda ks, args: self._apply(ks, outcome))
-        if not self.row.write or not route.is_ready or route.succession.term != self.term:
+        if not self.row.write or not replica_set.is_ready or replica_set.succession.term != self.term:
             coordinator.executor.execute(row, self.args, self.resp)
             return self._unknown("another node may have been primary meanwhile")
-        need = route.acks[self.write_level]
+        need = replica_set.acks[self.write_level]
         if need == VERIFIED and self._can_verify():
-            return coordinator.quorums.write(route, row, self.args, self)
-        first = len(route.batch.effects)
-        reply = coordinator.executor.execute(row, self.args, self.resp, route, route.batch)
+            return coordinator.quorums.write(replica_set, row, self.args, self)
+        first = len(replica_set.batch.effects)
+        reply = coordinator.executor.execute(row, self.args, self.resp, replica_set, replica_set.batch)
         if need:
-            coordinator.unsettled.guard(route.batch, first)
+            coordinator.unsettled.guard(replica_set.batch, first)
         if coordinator.store.written:
             coordinator.written_keys.notice()
         if need < 0:
-            return self._unknown(route.write_shortfall[self.write_level] or "the level cannot be reached")
-        if need == 0 or not route.batch.effects:
+            return self._unknown(
+                replica_set.write_shortfall[self.write_level] or "the level cannot be reached"
+            )
+        if need == 0 or not replica_set.batch.effects:
             return reply
-        self.wait_for(route.batch, need, reply)
+        self.wait_for(replica_set.batch, need, reply)
         return None
 
     def _can_verify(self) -> bool:
         level = self.write_level
-        return self.route.write_shortfall[level] is None and self.route.read_shortfall[level] is None
+        return (
+            self.replica_set.write_shortfall[level] is None and self.replica_set.read_shortfall[level] is None
+        )
 
     def _apply(self, ks: Any, outcome: Outcome) -> bytes:
         for place, became in zip(self.places, outcome.became, strict=True):

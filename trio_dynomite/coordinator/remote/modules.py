@@ -31,7 +31,7 @@ from trio_dynomite.storage.servers.pipe import LOST
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.requests.request import Caller
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 Fetch = Callable[[list[bytes]], None]
 """Submits the request again when the records of these keys are here."""
@@ -60,15 +60,20 @@ def refuse(coordinator: Coordinator, row: Row, args: list[bytes]) -> bytes | Non
 
 
 def run(
-    coordinator: Coordinator, route: Route, row: Row, args: list[bytes], caller: Caller, fetch: Fetch
+    coordinator: Coordinator,
+    replica_set: ReplicaSet,
+    row: Row,
+    args: list[bytes],
+    caller: Caller,
+    fetch: Fetch,
 ) -> bytes | None:
-    """Run a command whose keys all belong to `route`, which this node serves."""
+    """Run a command whose keys all belong to `replica_set`, which this node serves."""
     refusal = refuse(coordinator, row, args) or coordinator.load.over_limit()
     if refusal is not None:
         return refusal
     if only_reads(row, args):
-        return _read(coordinator, route, row, args, caller, fetch)
-    return _write(coordinator, route, row, args, caller, fetch)
+        return _read(coordinator, replica_set, row, args, caller, fetch)
+    return _write(coordinator, replica_set, row, args, caller, fetch)
 
 
 def ask_here(coordinator: Coordinator, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
@@ -80,36 +85,46 @@ def ask_here(coordinator: Coordinator, row: Row, args: list[bytes], caller: Call
 
 
 def _write(
-    coordinator: Coordinator, route: Route, row: Row, args: list[bytes], caller: Caller, fetch: Fetch
+    coordinator: Coordinator,
+    replica_set: ReplicaSet,
+    row: Row,
+    args: list[bytes],
+    caller: Caller,
+    fetch: Fetch,
 ) -> bytes | None:
     if coordinator.eviction.is_limited and (full := coordinator.disk.refusal(row, args)) is not None:
         return full
     store = _store_of(coordinator)
-    need, reason = route.acks[caller.write_level], route.write_shortfall[caller.write_level]
-    if need == VERIFIED and reason is None and route.read_shortfall[caller.write_level] is not None:
+    need, reason = replica_set.acks[caller.write_level], replica_set.write_shortfall[caller.write_level]
+    if need == VERIFIED and reason is None and replica_set.read_shortfall[caller.write_level] is not None:
         reason = nobody_to_compare_with(caller.write_level)
     if need < 0 and (need != VERIFIED or reason is not None):
-        if route.may_recover:
-            return coordinator.forwarder.until_agreed(route, row, args, caller)
+        if replica_set.may_recover:
+            return coordinator.forwarder.until_agreed(replica_set, row, args, caller)
         coordinator.counters.refused += 1
         return nothing_done(reason or "the level cannot be reached")
     missing = store.missing(row.keys(args))
     if missing:
         fetch(missing)
     else:
-        ModuleWrite.start(coordinator, store, route, row, args, caller)
+        ModuleWrite.start(coordinator, store, replica_set, row, args, caller)
     return None
 
 
 def _read(
-    coordinator: Coordinator, route: Route, row: Row, args: list[bytes], caller: Caller, fetch: Fetch
+    coordinator: Coordinator,
+    replica_set: ReplicaSet,
+    row: Row,
+    args: list[bytes],
+    caller: Caller,
+    fetch: Fetch,
 ) -> bytes | None:
     store, keys = _store_of(coordinator), list(dict.fromkeys(row.keys(args)))
     awaited = [key for key in keys if store.is_awaited(key)]
     if awaited:
         fetch(awaited)
         return None
-    ModuleRead.start(coordinator, route, row, args, caller, keys)
+    ModuleRead.start(coordinator, replica_set, row, args, caller, keys)
     return None
 
 
@@ -136,7 +151,7 @@ class ModuleRead(Request):
     def start(
         cls,
         coordinator: Coordinator,
-        route: Route | None,
+        replica_set: ReplicaSet | None,
         row: Row,
         args: list[bytes],
         caller: Caller,
@@ -144,9 +159,9 @@ class ModuleRead(Request):
     ) -> None:
         """Let the server answer; at a quorum level, compare the keys with other replicas afterwards."""
         levels = (caller.read_level, caller.write_level)
-        waiter = caller.wait(route) if len(keys) < _SEVERAL else caller.block()
+        waiter = caller.wait(replica_set) if len(keys) < _SEVERAL else caller.block()
         read = cls(
-            *(row, args, *levels, caller.resp, caller.lanes, waiter, route),
+            *(row, args, *levels, caller.resp, caller.lanes, waiter, replica_set),
             coordinator=coordinator,
             store=_store_of(coordinator),
             keys=keys,
@@ -224,9 +239,9 @@ class ModuleRead(Request):
         if missing:
             self.store.fetch(missing, self._wake)
             return
-        assert self.route is not None
+        assert self.replica_set is not None
         step = self._step(self._woken)
-        ModuleWrite.start(self.coordinator, self.store, self.route, self.row, self.args, step)
+        ModuleWrite.start(self.coordinator, self.store, self.replica_set, self.row, self.args, step)
 
     def _woken(self, reply: bytes | None) -> None:
         if reply is not None and is_error(reply):
@@ -236,13 +251,13 @@ class ModuleRead(Request):
 
     def _prove(self) -> None:
         """Compare the records on this node with a quorum."""
-        route = self.route
-        assert route is not None
-        if not route.serves:
+        replica_set = self.replica_set
+        assert replica_set is not None
+        if not replica_set.serves:
             self.done(_NO_MORE)
             return
         request = [PROBE.name.encode(), *self.keys]
-        reply = self.coordinator.router.submit_to(route, PROBE, request, self._step(self._proven))
+        reply = self.coordinator.router.submit_to(replica_set, PROBE, request, self._step(self._proven))
         if reply is not None:
             self._proven(reply)
 

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.replication.gate import WriteGate
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.turn import Turn
 
 
@@ -63,7 +63,7 @@ class Comparison:
     """Gives this node and enough other replicas the same records of some keys."""
 
     comparing: Comparing
-    route: Route
+    replica_set: ReplicaSet
     level: Level
     keys: list[bytes]
     waiter: Waiter = field(init=False)
@@ -93,7 +93,7 @@ class Comparison:
         self.comparing.load.begin(self.size)
         self.deadline_s = self.comparing.deadlines.watch(self, self.comparing.turn.mono_s)
         self.comparing.replica.store.pin(self.keys)
-        if self.level is Level.DC_EACH_SAFE_QUORUM and self.route.remote:
+        if self.level is Level.DC_EACH_SAFE_QUORUM and self.replica_set.remote:
             # Other datacenters get a write only when it is settled here.
             self.compared = compared
             self.comparing.unsettled.hold_keys(self.keys, self._go_on, self._go_on)
@@ -114,7 +114,7 @@ class Comparison:
     def _ask(self, peer: Peer) -> None:
         assert peer.link is not None
         # Our digest includes all writes of this turn. If they were held back, the peer would seem to differ.
-        self.route.batch.is_urgent = True
+        self.replica_set.batch.is_urgent = True
         self.unanswered.append(peer)
         peer.link.ask_digest(self._what, partial(self._compared, self.compared, peer))
 
@@ -169,11 +169,11 @@ class Comparison:
 
     @property
     def _is_moving(self) -> bool:
-        return self.route.is_retired or self.route.is_changing
+        return self.replica_set.is_retired or self.replica_set.is_changing
 
     def _spares(self) -> list[Peer]:
-        others = [peer for peer in self.route.everywhere() if peer not in self.compared]
-        return [peer for peer in others if self.route.knows(peer)]
+        others = [peer for peer in self.replica_set.everywhere() if peer not in self.compared]
+        return [peer for peer in others if self.replica_set.knows(peer)]
 
     def _one_less(self, then: Any) -> None:
         self.waiting_for -= 1
@@ -190,8 +190,8 @@ class Comparison:
 
     def _reading_primary(self) -> Peer | None:
         """Return the primary, if that is another node and answers reads."""
-        route, primary = self.route, self.route.primary
-        return primary if primary is not None and route.is_away and route.knows(primary) else None
+        replica_set, primary = self.replica_set, self.replica_set.primary
+        return primary if primary is not None and replica_set.is_away and replica_set.knows(primary) else None
 
     def _is_hard_to_repair(self) -> bool:
         """Whether a difference is better left to the primary. It would find a far one, too, but later."""
@@ -227,14 +227,14 @@ class Comparison:
         replica = self.comparing.replica
         if not (self.counts_itself and self.level and replica.store.is_unstored(self.keys)):
             self._finish(self.reply)
-        elif len(self.route.compared(self.level, counts_itself=False)) > len(self.compared):
+        elif len(self.replica_set.compared(self.level, counts_itself=False)) > len(self.compared):
             self.counts_itself = False
             self._compare_again()
         else:
             self._fail(not_stored(self.level, replica.node.name))
 
     def _compare_again(self) -> None:
-        compared = self.route.compared(self.level, counts_itself=self.counts_itself)
+        compared = self.replica_set.compared(self.level, counts_itself=self.counts_itself)
         if len(compared) < len(self.compared):
             end = self.try_again if self._is_moving else self._fail
             end(f"{self.level.name}: a replica went away meanwhile")

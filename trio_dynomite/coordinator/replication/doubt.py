@@ -11,7 +11,7 @@ from trio_dynomite.data.effect import Flat
 from trio_dynomite.topology.spans import Spans, union
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 RACKS = 3
 """Up to this many, a primary and one other replica are a majority. With more, transactions use loans."""
@@ -23,9 +23,9 @@ class Doubt:
 
     keys: dict[bytes, None]
     spans: Spans
-    """Those of the route on which they were made."""
+    """Those of the replica set on which they were made."""
     witnesses: frozenset[str]
-    """The names of that route's replicas in this datacenter."""
+    """The names of that replica set's nodes in this datacenter."""
     since: int
     """A clock at which this node was certainly the primary, before the writes."""
     until: int
@@ -38,8 +38,8 @@ class Doubt:
     """Whether a replica that has acknowledged the frame with `until` must have all of the writes."""
     effects: list[Flat] | None = None
     """The writes, in order; None after a restart, or if a replica has a gap."""
-    routes: list[Route] = field(factory=list)
-    """The routes that the keys have now."""
+    replica_sets: list[ReplicaSet] = field(factory=list)
+    """The replica sets that the keys have now."""
     waits_for: list[str] = field(factory=list)
     """The replicas without which it cannot end, after some attempts."""
     attempts: int = 0
@@ -56,10 +56,17 @@ class Doubt:
     next_s: float = 0.0
 
     @classmethod
-    def on(cls, route: Route, keys: Iterable[bytes], since: int, until: int, author: int = 0) -> Doubt:
-        """Make the doubt of writes on this route."""
+    def on(
+        cls, replica_set: ReplicaSet, keys: Iterable[bytes], since: int, until: int, author: int = 0
+    ) -> Doubt:
+        """Make the doubt of writes on this replica set."""
         return cls(
-            dict.fromkeys(keys), route.spans, frozenset(route.local_names), since, until, author=author
+            dict.fromkeys(keys),
+            replica_set.spans,
+            frozenset(replica_set.local_names),
+            since,
+            until,
+            author=author,
         )
 
     @classmethod
@@ -102,12 +109,12 @@ class Doubt:
     @property
     def groups(self) -> set[frozenset[str]]:
         """The former and the present sets of replicas. To keep the writes, each needs a majority."""
-        return {self.witnesses, *[frozenset(route.local_names) for route in self.routes]}
+        return {self.witnesses, *[frozenset(replica_set.local_names) for replica_set in self.replica_sets]}
 
     @property
     def is_moved(self) -> bool:
-        """Whether a change of the ring has given the keys several routes, or other replicas."""
-        return len(self.routes) > 1 or len(self.groups) > 1
+        """Whether a change of the ring has given the keys several replica sets, or other replicas."""
+        return len(self.replica_sets) > 1 or len(self.groups) > 1
 
     @property
     def takes_acknowledgements(self) -> bool:

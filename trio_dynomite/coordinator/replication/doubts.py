@@ -20,10 +20,11 @@ withdrawn: that write was acknowledged. `tests/properties/test_failover_model.py
 A node whose storage refuses writes could lose them after keeping them. So it withdraws them if all replicas
 answer, and otherwise keeps them only with a majority of the others.
 
-After a change of the ring, the keys may have several routes and other replicas. The doubt is still decided
-once, by the former and the present replicas together. If all of them answer, the writes are withdrawn: that
-is safe with any primaries, and a replica that has the writes gives all of them back. While one is silent,
-they are kept only by a replica that is a majority with this node both before and after the change.
+After a change of the ring, the keys may have several replica sets and other replicas. The doubt is still
+decided once, by the former and the present replicas together. If all of them answer, the writes are
+withdrawn: that is safe with any primaries, and a replica that has the writes gives all of them back. While
+one is silent, they are kept only by a replica that is a majority with this node both before and after the
+change.
 
 With four racks or more, a replica can be in doubt about a **copy**: frames that its primary has not confirmed
 (`unconfirmed.py`), or an offer that it has accepted. It keeps them if their author confirms them after all,
@@ -63,8 +64,8 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.terms import Terms
-    from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.topology.spans import Spans
 
 _PAUSE_S = 0.05
@@ -84,7 +85,7 @@ class Doubts:
     roster: Roster
     syncs: Syncs
     conflicts: Conflicts
-    table: RouteTable
+    table: RoutingTable
     terms: Terms
     open: list[Doubt] = field(factory=list)
     has_changed: bool = False
@@ -99,34 +100,34 @@ class Doubts:
         self.roster.neighbours.holders.append(self._hold_links)
         self.conflicts.is_in_doubt = lambda key: any([key in one.keys for one in self.open])
 
-    def on(self, routes: Collection[Route]) -> list[Doubt]:
-        """Return the doubts of these routes."""
-        return [doubt for doubt in self.open if any([route in routes for route in doubt.routes])]
+    def on(self, replica_sets: Collection[ReplicaSet]) -> list[Doubt]:
+        """Return the doubts of these replica sets."""
+        return [doubt for doubt in self.open if any([one in replica_sets for one in doubt.replica_sets])]
 
     def is_of(self, doubt: Doubt, author: int) -> bool:
         """Whether a doubt has writes of this author's last run. 0 is this node as the primary."""
         return doubt.author == author and not self.terms.has_restarted(doubt.spans, author, doubt.since)
 
     def add(self, doubt: Doubt) -> None:
-        """Open a doubt. It includes those of its author that are open on the routes of its keys."""
+        """Open a doubt. It includes those of its author that are open on the replica sets of its keys."""
         for old in self.on(self.table.of_keys(doubt.keys)):
             if self.is_of(old, doubt.author) and self.is_of(doubt, old.author):
                 self._remove(old)
                 doubt = old.followed_by(doubt)
         # A new object, since answers that are on their way are about fewer writes, or another ring.
-        doubt = evolve(doubt, routes=self.table.of_keys(doubt.keys), is_asking=False)
+        doubt = evolve(doubt, replica_sets=self.table.of_keys(doubt.keys), is_asking=False)
         self.open.append(doubt)
-        for route in doubt.routes:
-            route.is_in_doubt = self.has_changed = True
-            route.succession.end_term()
-            route.check_ready()
+        for replica_set in doubt.replica_sets:
+            replica_set.is_in_doubt = self.has_changed = True
+            replica_set.succession.end_term()
+            replica_set.check_ready()
         self.roster.turn.soon(self.tick)
 
     def _remove(self, doubt: Doubt) -> None:
         self.open.remove(doubt)
-        for route in doubt.routes:
-            route.is_in_doubt, self.has_changed = bool(self.on([route])), True
-        if len(doubt.routes) > 1:  # the next doubt may not have all of them
+        for replica_set in doubt.replica_sets:
+            replica_set.is_in_doubt, self.has_changed = bool(self.on([replica_set])), True
+        if len(doubt.replica_sets) > 1:  # the next doubt may not have all of them
             self.roster.turn.soon(self.roster.coordinator.failover.synced)
 
     def spare(self, doubts: list[Doubt], keys: Collection[bytes]) -> None:
@@ -147,9 +148,9 @@ class Doubts:
         self.spare([doubt], both)
 
     def ring_changed(self) -> None:
-        """Move the doubts to the routes that their keys have now."""
+        """Move the doubts to the replica sets that their keys have now."""
         self.terms.ring_changed()
-        moved = [doubt for doubt in self.open if any([route.is_retired for route in doubt.routes])]
+        moved = [doubt for doubt in self.open if any([one.is_retired for one in doubt.replica_sets])]
         for doubt in moved:
             self._remove(doubt)
         for doubt in moved:
@@ -171,7 +172,7 @@ class Doubts:
     def _is_in_minority(self, doubt: Doubt) -> bool:
         """Whether this node may reach a replica, but no majority that can store the writes."""
         is_unstored = self.roster.store.health.has_unstored
-        spare = [sum([peer.is_open for peer in route.copies]) - route.others_needed for route in doubt.routes]
+        spare = [sum([peer.is_open for peer in one.copies]) - one.others_needed for one in doubt.replica_sets]
         needed = 1 if is_unstored else 0  # in place of this node
         return (len(doubt.witnesses) > RACKS or is_unstored) and all([count < needed for count in spare])
 
@@ -184,7 +185,7 @@ class Doubts:
         self._remove(doubt)
         if self._was_left_out:
             self._was_left_out = bool(self.open)
-            self.fence(doubt.routes)
+            self.fence(doubt.replica_sets)
         if event:
             self.roster.log(event, keys=len(doubt.keys))
         self.roster.coordinator.failover.synced()
@@ -202,7 +203,7 @@ class Doubts:
 
     def _judges(self, doubt: Doubt) -> list[Peer]:
         """Return the other present and former replicas that are members."""
-        names = [name for route in doubt.routes for name in route.local_names] + sorted(doubt.witnesses)
+        names = [name for one in doubt.replica_sets for name in one.local_names] + sorted(doubt.witnesses)
         return [self.roster.peers[name] for name in dict.fromkeys(names) if name in self.roster.peers]
 
     def _are_enough(self, doubt: Doubt, peers: Collection[Peer], *, counts_itself: bool = True) -> bool:
@@ -295,7 +296,7 @@ class Doubts:
         if not doubt.takes_acknowledgements or self.roster.store.health.has_unstored:
             self._judge(doubt, verdicts)
         elif self._are_enough(doubt, acknowledging):
-            self.terms.settled(doubt.routes[0], doubt.until)
+            self.terms.settled(doubt.replica_sets[0], doubt.until)
             self._end(doubt, "doubt.kept")
         elif self._are_enough(doubt, acknowledging + may_answer) and doubt.delays < _ATTEMPTS_TO_CONNECT:
             self._count_attempt(doubt, verdicts)
@@ -396,8 +397,8 @@ class Doubts:
         if len(accepting) < len(answers):
             doubt.effects = None
         if accepting and self._are_enough(doubt, accepting):
-            for route in () if doubt.is_copy else doubt.routes:
-                self.terms.kept_late(route, self.roster.node.id)
+            for replica_set in () if doubt.is_copy else doubt.replica_sets:
+                self.terms.kept_late(replica_set, self.roster.node.id)
             self._end(doubt, "doubt.kept")
 
     def _fetch(self, doubt: Doubt, peers: list[Peer]) -> None:
@@ -465,12 +466,12 @@ class Doubts:
         keyspace.origin = keyspace.clock.next()
         store.count_as(keyspace.origin)
 
-    def fence(self, routes: list[Route]) -> None:
-        """Accept no frame on these routes from a primary that has not read this node again."""
+    def fence(self, replica_sets: list[ReplicaSet]) -> None:
+        """Accept no frame on these replica sets from a primary that has not read this node again."""
         own = self.roster.own
         own.view_number += 1
-        for route in routes:
-            route.succession.fence(own.view_number)
+        for replica_set in replica_sets:
+            replica_set.succession.fence(own.view_number)
         for acceptor in self.roster.acceptors:
             acceptor.send_report()
 

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.roster import Roster
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 Act = Callable[[], None]
 
@@ -40,7 +40,7 @@ class WriteGate:
         batch.guard(first)
         self.has_changed = True
 
-    def takes(self, route: Route, batch: Batch, spread: Callable[[Any], None]) -> bool:
+    def takes(self, replica_set: ReplicaSet, batch: Batch, spread: Callable[[Any], None]) -> bool:
         """Whether the gate sends this batch itself, and calls `spread` when it is settled."""
         return False
 
@@ -50,8 +50,8 @@ class WriteGate:
     def spare(self, effects: Flat, acks: int) -> None:
         """A link has ended when only so many replicas had acknowledged these writes at `DC_ONE`."""
 
-    def is_writing(self, route: Route) -> bool:
-        """Whether a route has guarded writes on their way."""
+    def is_writing(self, replica_set: ReplicaSet) -> bool:
+        """Whether a replica set has guarded writes on their way."""
         return False
 
     @property
@@ -65,8 +65,8 @@ class WriteGate:
         """Call `send` when the present records of these keys may leave, or `again` to read them anew."""
         send()
 
-    def hold_route(self, route: Route, send: Act, again: Act) -> None:
-        """Like `hold_keys`, for all keys of a route that is not in doubt."""
+    def hold_replica_set(self, replica_set: ReplicaSet, send: Act, again: Act) -> None:
+        """Like `hold_keys`, for all keys of a replica set that is not in doubt."""
         send()
 
     def hold_page(self, peer: Peer, page: Slots, send: Act, again: Act) -> None:
@@ -90,7 +90,7 @@ class WriteGate:
         """Find out what has become of the last writes of the former primaries."""
 
     def ring_changed(self) -> None:
-        """Move the writes whose outcome is open to their new routes."""
+        """Move the writes whose outcome is open to their new replica sets."""
 
     def end_turn(self) -> None:
         """Store the changes with the records of this turn."""

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.forwarding.parking import Parking
     from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.model import Node
 
 FLUSHED = b""
@@ -38,7 +38,7 @@ class Invalidation:
     """The nodes that report writes to this one, and those that this one reports to."""
 
     node: Node
-    table: RouteTable
+    table: RoutingTable
     broadcasts: Broadcasts
     written_keys: WrittenKeys
     parking: Parking
@@ -60,15 +60,15 @@ class Invalidation:
         self.broadcasts.neighbours.holders.append(self._hold_links)
 
     def _hold_links(self) -> None:
-        for route in self.table.routes if self._is_wanted else ():
-            route.use()
+        for replica_set in self.table.replica_sets if self._is_wanted else ():
+            replica_set.use()
 
     @property
     def _is_connecting(self) -> bool:
         """Whether it waits for its first links. Choosing earlier would soon invalidate everything."""
         if self.followed or not self._is_wanted:
             return False
-        return any([peer.is_presumed for route in self.table.routes for peer in route.copies])
+        return any([peer.is_presumed for one in self.table.replica_sets for peer in one.copies])
 
     def when_following(self, then: Callable[[], None]) -> None:
         """Call `then` when the nodes that can be reached were asked for their writes."""
@@ -84,10 +84,10 @@ class Invalidation:
         self._hold_links()
         if self._is_connecting:
             return
-        routes = [route for route in self.table.routes if is_wanted and not route.is_replica]
+        replica_sets = [one for one in self.table.replica_sets if is_wanted and not one.is_replica]
         has_lost_primary = not all([peer.is_up for peer in self._primaries])
-        self._primaries = {peer for route in routes if (peer := route.primary) is not None and peer.is_up}
-        nearest = [route.nearest_copy(self.node.rack) for route in routes]
+        self._primaries = {peer for one in replica_sets if (peer := one.primary) is not None and peer.is_up}
+        nearest = [replica_set.nearest_copy(self.node.rack) for replica_set in replica_sets]
         wanted = {peer: peer.link for peer in nearest if peer is not None and peer.link is not None}
         if wanted == self.followed and not has_lost_primary:
             return

@@ -1,7 +1,8 @@
-"""Hold the messages of scripts until the earlier writes of their route can be read.
+"""Hold the messages of scripts until the earlier writes of their replica set can be read.
 
 A message follows these writes on each connection to a replica. After quorum writes, it also waits until a
-majority has them, and is dropped if their outcome is unknown. The messages of one route keep their order.
+majority has them, and is dropped if their outcome is unknown. The messages of one replica set keep their
+order.
 
 At `DC_EACH_SAFE_QUORUM`, only the reply shows that other datacenters have a write. There, messages leave just
 before the reply, in the order of their requests.
@@ -18,14 +19,14 @@ from attrs import define, field
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Batch, Waiter
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 
 @define(eq=False)
 class _Held:
     """A message, and the batch with the last write before it."""
 
-    route: Route
+    replica_set: ReplicaSet
     batch: Batch
     publish: Callable[[], None]
     is_new: bool = True
@@ -35,7 +36,7 @@ class _Held:
     @property
     def lacks_majority(self) -> bool:
         """Whether the batch has a quorum write that is not acknowledged."""
-        return bool(self.batch.guarded) and self.batch.acks < self.route.others_needed
+        return bool(self.batch.guarded) and self.batch.acks < self.replica_set.others_needed
 
     def done(self, reply: bytes) -> None:
         """Note that a majority has the batch, or by an error that none has acknowledged it."""
@@ -102,31 +103,33 @@ class HeldMessages:
         while self._announcers and self._announcers[0].reply is not None:
             self._announcers.popleft().finish()
 
-    def add(self, route: Route | None, publish: Callable[[], None]) -> None:
-        """Call `publish` after the writes that `route` has had so far."""
+    def add(self, replica_set: ReplicaSet | None, publish: Callable[[], None]) -> None:
+        """Call `publish` after the writes that `replica_set` has had so far."""
         if self._gathered is not None:
             self._gathered.append(publish)
             return
-        if route is None or route.is_alone:
+        if replica_set is None or replica_set.is_alone:
             publish()
             return
-        batch = next((one for one in (route.direct, route.batch) if one.effects), route.sent)
+        batch = next(
+            (one for one in (replica_set.direct, replica_set.batch) if one.effects), replica_set.sent
+        )
         batch.is_urgent = True
-        self.waiting.append(_Held(route, batch, publish))
+        self.waiting.append(_Held(replica_set, batch, publish))
 
     def publish(self) -> None:
         """Publish what may leave. The batches of the waiting messages must have been sent."""
         waiting, self.waiting = self.waiting, []
-        held_up: set[Route] = set()
+        held_up: set[ReplicaSet] = set()
         for held in waiting:
             if held.is_new and held.lacks_majority:
                 held.has_failed = not held.batch.outstanding
-                held.batch.waiting.append((held.route.others_needed, held, b""))
+                held.batch.waiting.append((held.replica_set.others_needed, held, b""))
             held.is_new = False
             if held.has_failed:
                 continue
-            if held.lacks_majority or held.route in held_up:
-                held_up.add(held.route)
+            if held.lacks_majority or held.replica_set in held_up:
+                held_up.add(held.replica_set)
                 self.waiting.append(held)
             else:
                 held.publish()

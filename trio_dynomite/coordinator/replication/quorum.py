@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.messages import Announcer, HeldMessages
     from trio_dynomite.coordinator.requests.lanes import Lanes
     from trio_dynomite.coordinator.requests.request import Caller
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _LISTS_MAX = 3
 """How often a primary runs a script that lists keys. The time of these runs counts for no deadline."""
@@ -73,12 +73,14 @@ class QuorumRead(Comparison):
         """Run the command on this node's records."""
         executor = self.quorums.executor
         if self.row is TRY_READING or self.row.name in RUNS_SCRIPTS:
-            self.terms = [self.quorums.term_of(self.route)] if self.route.may_list(self.level) else []
+            self.terms = (
+                [self.quorums.term_of(self.replica_set)] if self.replica_set.may_list(self.level) else []
+            )
         executor.has_listed = False
-        read = executor.read(self.row, self.args, self.resp, self.route)
+        read = executor.read(self.row, self.args, self.resp, self.replica_set)
         self.has_listed = executor.has_listed
         if self.has_listed and self.terms:
-            self.terms += map(self.quorums.term_of, executor.listed_in_turn[self.route])
+            self.terms += map(self.quorums.term_of, executor.listed_in_turn[self.replica_set])
         if executor.found or self.has_new_keys:
             self._add_found_keys()
         self.seen = self.comparing.replica.digest_of(self._what)
@@ -86,13 +88,15 @@ class QuorumRead(Comparison):
         return reply
 
     def _add_found_keys(self) -> None:
-        new = self.quorums.found_beside(self.route, self.keys)
+        new = self.quorums.found_beside(self.replica_set, self.keys)
         self.has_new_keys = bool(new)
         if new:
             self.keys, self.has_found_keys = self.keys + new, True
             # Only a primary is sure to have their earlier writes, unless a replica is in doubt about them.
-            route = self.route
-            self.has_agreed &= route.is_ready and not any([peer.is_read_in_part for peer in route.copies])
+            replica_set = self.replica_set
+            self.has_agreed &= replica_set.is_ready and not any(
+                [peer.is_read_in_part for peer in replica_set.copies]
+            )
             if self.compared:  # it has begun
                 self.comparing.replica.store.pin(new)
 
@@ -139,7 +143,7 @@ class QuorumRead(Comparison):
         """Have the primary run the script, as soon as there is one."""
         if self.is_over:
             return
-        if self.route.is_retired or self.route.may_list(self.level):
+        if self.replica_set.is_retired or self.replica_set.may_list(self.level):
             self._compare_again()
         elif (primary := self._reading_primary()) is not None:
             self._ask_primary(primary)
@@ -181,7 +185,7 @@ class QuorumRead(Comparison):
         forwarder.on_read_elsewhere(self.row, self.args)
         group = Group(
             forwarder.groups,
-            self.route,
+            self.replica_set,
             primary,
             self._primary_answered,
             lambda failure: self._primary_answered(None),
@@ -197,7 +201,7 @@ class QuorumRead(Comparison):
             self._finish(replies[0])
         elif self.has_listed:
             self.quorums.forwarder.parking.call(self._list_again)
-        elif self.route.serves and not self.route.is_changing:
+        elif self.replica_set.serves and not self.replica_set.is_changing:
             self._compare_again()
         else:
             self.try_again(f"{self.level.name}: the ring has changed meanwhile")
@@ -212,13 +216,13 @@ class QuorumRead(Comparison):
             return False
         again = self._again()
         again.deadline_s = self.deadline_s
-        self.quorums.on_loan(self.route, self.row, self.args, self.keys, again)
+        self.quorums.on_loan(self.replica_set, self.row, self.args, self.keys, again)
         return True
 
     def try_again(self, reason: str) -> None:
         """Route the read again."""
         again, forwarder = self._again(), self.quorums.forwarder
-        forwarder.parking.call(lambda: forwarder.wait(self.route, self.row, self.args, again))
+        forwarder.parking.call(lambda: forwarder.wait(self.replica_set, self.row, self.args, again))
 
     def is_reply_of(self, digest: int) -> bool:
         """Compare with the digest at the time of the read. Writes later in that turn are in the digest, not
@@ -245,7 +249,7 @@ class WriteReply(Comparison):
     """The reply of a write that ran here. It is valid while this node stays primary."""
 
     term: int = field(kw_only=True)
-    """The route's `term` when the write ran."""
+    """The replica set's `term` when the write ran."""
 
     def answer(self) -> bytes:
         """Return the reply of the write."""
@@ -257,7 +261,7 @@ class WriteReply(Comparison):
 
     @property
     def _is_still_primary(self) -> bool:
-        return self.route.is_ready and self.route.succession.term == self.term
+        return self.replica_set.is_ready and self.replica_set.succession.term == self.term
 
     def _if_still_primary(self, reply: bytes) -> bytes:
         if self._is_still_primary:
@@ -276,14 +280,14 @@ class Confirmation(WriteReply):
     """Those of the replicas that accepted this node when the write ran."""
 
     def __attrs_post_init__(self) -> None:
-        route = self.route
+        replica_set = self.replica_set
         self._tokens = [
-            (one.link, one.token) for one in route.copies if one.link and one.agrees(route.number)
+            (one.link, one.token) for one in replica_set.copies if one.link and one.agrees(replica_set.number)
         ]
 
     def _ask_all(self, compared: list[Peer]) -> None:
         """Too few replicas may serve reads for a moment, while the ring changes."""
-        if self.route.read_shortfall[self.level] is None:
+        if self.replica_set.read_shortfall[self.level] is None:
             super()._ask_all(compared)
         else:
             self.comparing.turn.soon(partial(self.try_again, nobody_to_compare_with(self.level)))
@@ -292,9 +296,11 @@ class Confirmation(WriteReply):
         """Answer when the keys are settled, and a majority says that no other primary has acted."""
         if self.is_over:
             return
-        route, verdicts = self.route, Batch(outstanding=len(self._tokens))
-        is_possible = self.keys and self.level is Level.DC_QUORUM and len(self._tokens) >= route.others_needed
-        if not is_possible or route.succession.term != self.term:
+        replica_set, verdicts = self.replica_set, Batch(outstanding=len(self._tokens))
+        is_possible = (
+            self.keys and self.level is Level.DC_QUORUM and len(self._tokens) >= replica_set.others_needed
+        )
+        if not is_possible or replica_set.succession.term != self.term:
             self._fail(reason)
             return
         self.compared, self.differing, self.waiting_for = [], [], 2  # their digests count no more
@@ -307,7 +313,7 @@ class Confirmation(WriteReply):
             else:
                 self._one_less(self._conclude)
 
-        verdicts.waiting.append((route.others_needed, ReplyTo(note), b""))
+        verdicts.waiting.append((replica_set.others_needed, ReplyTo(note), b""))
         for link, token in self._tokens:  # ahead of the sync that ends these tokens
             link.ask_ahead(CheckToken(token, self.keys), partial(_count_verdict, verdicts))
         self.comparing.unsettled.hold_keys(self.keys, partial(note, False), partial(note, True))
@@ -389,15 +395,15 @@ class Quorums:
     forwarder: Forwarder
     long_replies: LongReplies
     messages: HeldMessages
-    on_loan: Callable[[Route, Row, list[bytes], list[bytes], Caller], None] | None = None
+    on_loan: Callable[[ReplicaSet, Row, list[bytes], list[bytes], Caller], None] | None = None
     """Repeats a read that has met a loan, given its arguments and keys."""
 
-    def read(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def read(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Read here, and ask the other replicas."""
         keys = row.keys(args)
         read = QuorumRead(
             self.comparing,
-            route,
+            replica_set,
             caller.read_level,
             keys,
             row=row,
@@ -407,9 +413,9 @@ class Quorums:
             quorums=self,
         )
         read.reply = read.answer()
-        compared = route.compared(read.level)
+        compared = replica_set.compared(read.level)
         if compared:
-            read.begin(caller.wait(route) if read.pieces is None else caller.stall(), compared)
+            read.begin(caller.wait(replica_set) if read.pieces is None else caller.stall(), compared)
         elif self.comparing.replica.store.is_unstored(read.keys):
             return read.failure(not_stored(read.level, self.comparing.replica.node.name))
         elif read.pieces is not None:
@@ -418,45 +424,45 @@ class Quorums:
             return read.reply
         return None
 
-    def write(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def write(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Execute the write, send its effects to the replicas that the level needs, and compare."""
-        if route.read_shortfall[caller.write_level] is not None:
+        if replica_set.read_shortfall[caller.write_level] is not None:
             return nothing_done(nobody_to_compare_with(caller.write_level))
         everywhere = caller.write_level == Level.DC_EACH_SAFE_QUORUM
-        batch = route.direct if everywhere else route.batch
+        batch = replica_set.direct if everywhere else replica_set.batch
         first = len(batch.effects)
-        with self.messages.gathering(is_wanted=everywhere and bool(route.remote)) as messages:
-            reply = self.executor.execute(row, args, caller.resp, route, batch)
+        with self.messages.gathering(is_wanted=everywhere and bool(replica_set.remote)) as messages:
+            reply = self.executor.execute(row, args, caller.resp, replica_set, batch)
         self.comparing.unsettled.guard(batch, first)
         if not reply:
             return reply
         announcer = self.messages.announcer(messages, reply) if messages else None
         if batch.effects:
-            now = self._verify(route, row, args, caller, reply, announcer, batch)
+            now = self._verify(replica_set, row, args, caller, reply, announcer, batch)
         else:
-            now = self.confirm(route, row, args, caller, reply, announcer)
+            now = self.confirm(replica_set, row, args, caller, reply, announcer)
         if announcer is not None and now is not None:
             announcer.done(now)
         return now
 
-    def _keys_on(self, route: Route, row: Row, args: list[bytes]) -> list[bytes]:
-        """Return the keys of a write that its replicas compare. Those of other routes were only guests."""
-        return row.keys(args) if row.gather is Gather.NO else self.on_route(route, row.keys(args))
+    def _keys_on(self, replica_set: ReplicaSet, row: Row, args: list[bytes]) -> list[bytes]:
+        """Return the keys of a write that its replicas compare. Those of other replica sets were guests."""
+        return row.keys(args) if row.gather is Gather.NO else self.on_replica_set(replica_set, row.keys(args))
 
-    def on_route(self, route: Route, keys: Iterable[bytes]) -> list[bytes]:
-        """Return those of some keys that belong to `route`."""
+    def on_replica_set(self, replica_set: ReplicaSet, keys: Iterable[bytes]) -> list[bytes]:
+        """Return those of some keys that belong to `replica_set`."""
         of_key = self.forwarder.router.table.of_key
-        return [key for key in keys if of_key(key) is route]
+        return [key for key in keys if of_key(key) is replica_set]
 
-    def found_beside(self, route: Route, keys: list[bytes]) -> list[bytes]:
-        """Return the further keys of `route` that the request which has just run has used."""
+    def found_beside(self, replica_set: ReplicaSet, keys: list[bytes]) -> list[bytes]:
+        """Return the further keys of `replica_set` that the request which has just run has used."""
         found = self.executor.found
         known = set(keys if found else ())
-        return self.on_route(route, [key for key in found if key not in known])
+        return self.on_replica_set(replica_set, [key for key in found if key not in known])
 
     def _verify(
         self,
-        route: Route,
+        replica_set: ReplicaSet,
         row: Row,
         args: list[bytes],
         caller: Caller,
@@ -467,18 +473,20 @@ class Quorums:
         """Compare replicas before answering a write whose effects are in `batch`."""
         everywhere = caller.write_level == Level.DC_EACH_SAFE_QUORUM
         # Without a guard, other datacenters may be the first to acknowledge.
-        remote = sum(map(len, route.remote.values())) if everywhere and not route.is_guarded else 0
-        keys, need = self._keys_on(route, row, args), route.others_needed + remote
+        remote = (
+            sum(map(len, replica_set.remote.values())) if everywhere and not replica_set.is_guarded else 0
+        )
+        keys, need = self._keys_on(replica_set, row, args), replica_set.others_needed + remote
         write = VerifiedWrite(
             self.comparing,
-            route,
+            replica_set,
             caller.write_level,
             keys,
-            term=route.succession.term,
+            term=replica_set.succession.term,
             batch=batch,
             need=need,
         )
-        compared = route.compared(write.level)
+        compared = replica_set.compared(write.level)
         if not compared:
             return reply
         write.reply = reply
@@ -487,7 +495,7 @@ class Quorums:
 
     def confirm(
         self,
-        route: Route,
+        replica_set: ReplicaSet,
         row: Row,
         args: list[bytes],
         caller: Caller,
@@ -501,23 +509,23 @@ class Quorums:
         clocks, and another node may be primary by now."""
         if self.executor.keyspace.may_block:
             return reply
-        is_short = route.read_shortfall[caller.write_level] is not None
-        if is_short and not route.may_recover:
+        is_short = replica_set.read_shortfall[caller.write_level] is not None
+        if is_short and not replica_set.may_recover:
             return nothing_done(nobody_to_compare_with(caller.write_level))
-        compared = route.compared(caller.write_level)
+        compared = replica_set.compared(caller.write_level)
         if not (compared or is_short):
             return reply
         if (full := over_limit(self.comparing.load, caller)) is not None:
             return full
-        keys = self._keys_on(route, row, args)
-        keys = keys + self.found_beside(route, keys)
+        keys = self._keys_on(replica_set, row, args)
+        keys = keys + self.found_beside(replica_set, keys)
         confirmation = Confirmation(
-            self.comparing, route, caller.write_level, keys, term=route.succession.term
+            self.comparing, replica_set, caller.write_level, keys, term=replica_set.succession.term
         )
         confirmation.reply = reply
         waiter = _waiter(caller, announcer)
-        if (others := self.executor.listed_in_turn.get(route)) is not None:
-            terms = [self.term_of(one) for one in (route, *others)]
+        if (others := self.executor.listed_in_turn.get(replica_set)) is not None:
+            terms = [self.term_of(one) for one in (replica_set, *others)]
             waiter = ReplyTo(partial(self._answer_after_list, terms, caller.write_level, waiter))
         confirmation.begin(waiter, compared)
         return None
@@ -529,13 +537,13 @@ class Quorums:
             refusal = nothing_done(no_list(level, "these keys"))
             self.confirm_list(terms, lambda is_valid: waiter.done(reply if is_valid else refusal))
 
-    def term_of(self, route: Route) -> Term:
+    def term_of(self, replica_set: ReplicaSet) -> Term:
         """Return the term in which this primary lists keys now."""
-        return Term(route, self.comparing.unsettled.roster.own)
+        return Term(replica_set, self.comparing.unsettled.roster.own)
 
     def confirm_list(self, terms: list[Term], then: Callable[[bool], None]) -> None:
         """Find out whether a list of keys is valid that this primary has made in these terms, one for each
-        route: no write in it can be withdrawn, and no other node was primary meanwhile."""
+        replica set: no write in it can be withdrawn, and no other node was primary meanwhile."""
         left, are_valid = len(terms), True
 
         def confirmed(is_valid: bool) -> None:
@@ -549,16 +557,18 @@ class Quorums:
 
     def _confirm_term(self, term: Term, then: Callable[[bool], None]) -> None:
         """As in `confirm`, replicas are always asked."""
-        route, level = term.route, Level.DC_QUORUM
+        replica_set, level = term.replica_set, Level.DC_QUORUM
 
         def is_valid() -> bool:
-            return term.is_unbroken and not (route.is_in_doubt or route.read_shortfall[level])
+            return term.is_unbroken and not (replica_set.is_in_doubt or replica_set.read_shortfall[level])
 
         def compare() -> None:
-            if is_valid() and (compared := route.compared(level)):
-                confirmation = Confirmation(self.comparing, route, level, [], term=route.succession.term)
+            if is_valid() and (compared := replica_set.compared(level)):
+                confirmation = Confirmation(
+                    self.comparing, replica_set, level, [], term=replica_set.succession.term
+                )
                 confirmation.begin(ReplyTo(lambda failure: then(not failure and is_valid())), compared)
             else:
                 then(is_valid())
 
-        self.comparing.unsettled.hold_route(route, compare, partial(then, False))
+        self.comparing.unsettled.hold_replica_set(replica_set, compare, partial(then, False))

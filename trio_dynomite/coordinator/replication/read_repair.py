@@ -20,7 +20,7 @@ from trio_dynomite.model import Level
 if TYPE_CHECKING:
     from trio_dynomite.commands.keyspace import Chance
     from trio_dynomite.commands.row import Row
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 UNDER_WAY_MAX = 100
 
@@ -43,19 +43,19 @@ class ReadRepair:
         """The number of comparisons that have not ended."""
         return len(self._comparisons)
 
-    def sample(self, route: Route, row: Row, args: list[bytes]) -> None:
+    def sample(self, replica_set: ReplicaSet, row: Row, args: list[bytes]) -> None:
         """Compare the replicas of the keys that this command reads, if chance says so."""
         if self.is_on and self.rng.random() < self.chance:
-            self.compare(route, row.keys(args))
+            self.compare(replica_set, row.keys(args))
 
-    def compare(self, route: Route, keys: list[bytes]) -> None:
+    def compare(self, replica_set: ReplicaSet, keys: list[bytes]) -> None:
         """Compare the replicas of these keys, unless the node is busy."""
         if not self.is_on or self.under_way >= UNDER_WAY_MAX:
             return
-        peers = [peer for peer in route.copies if peer.is_serving]
+        peers = [peer for peer in replica_set.copies if peer.is_serving]
         if keys and peers and self.comparing.load.over_limit() is None:
             self.compared += 1
-            comparison = Background(self.comparing, route, Level.DC_ONE, keys)
+            comparison = Background(self.comparing, replica_set, Level.DC_ONE, keys)
             self._comparisons[self.compared] = comparison
             comparison.begin(ReplyTo(partial(self._ended, self.compared)), peers)
 

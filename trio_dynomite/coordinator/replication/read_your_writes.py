@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 PATIENCE_S = 0.1
 """How long a reply waits at most. A later effect comes as a hint or by a sync."""
 AT_PRIMARY_S = 0.5
 """How long reads go to the primary after a write: longer than it holds a batch back."""
 Source = tuple[int, int]
-"""The primary's node id and the number of the route. Effects from one source arrive in order."""
+"""The primary's node id and the number of the replica set. Effects from one source arrive in order."""
 
 
 @define(eq=False)
@@ -31,13 +31,13 @@ class ReadYourWrites:
     _seen: dict[Source, int] = field(factory=dict)
     _waiting: dict[Source, deque[tuple[int, float, Callable[[], None]]]] = field(factory=dict)
     """The clock, the monotonic time at which waiting ends, and what to call then."""
-    _at_primary: dict[Route, float] = field(factory=dict)
-    """Until when the reads of a route go to its primary."""
+    _at_primary: dict[ReplicaSet, float] = field(factory=dict)
+    """Until when the reads of a replica set go to its primary."""
 
-    def read_at_primary(self, route: Route, now_s: float) -> None:
-        """Send the next reads of a route without a copy here to its primary, which has just written."""
-        self._at_primary[route] = now_s + AT_PRIMARY_S
-        route.is_read_at_primary = True
+    def read_at_primary(self, replica_set: ReplicaSet, now_s: float) -> None:
+        """Send the next reads of a replica set without a copy here to its primary, which has just written."""
+        self._at_primary[replica_set] = now_s + AT_PRIMARY_S
+        replica_set.is_read_at_primary = True
 
     def note(self, source: Source, clock: int) -> None:
         """Note that the effects up to `clock` were merged."""
@@ -60,7 +60,7 @@ class ReadYourWrites:
         return any(self._waiting.values())
 
     def forget(self) -> None:
-        """Release all replies: the numbers of routes have changed."""
+        """Release all replies: the numbers of replica sets have changed."""
         waiting, self._waiting = self._waiting, {}
         self._seen.clear()
         for queue in waiting.values():
@@ -69,9 +69,11 @@ class ReadYourWrites:
 
     def expire(self, now_s: float) -> None:
         """Release the replies that have waited long enough, and let reads go to the nearest replica again."""
-        for route in [route for route, until_s in self._at_primary.items() if until_s <= now_s]:
-            del self._at_primary[route]
-            route.is_read_at_primary = False
+        for replica_set in [
+            replica_set for replica_set, until_s in self._at_primary.items() if until_s <= now_s
+        ]:
+            del self._at_primary[replica_set]
+            replica_set.is_read_at_primary = False
         for waiting in self._waiting.values():
             while waiting and waiting[0][1] <= now_s:
                 waiting.popleft()[2]()

@@ -16,8 +16,8 @@ from trio_dynomite.cluster.replication.batch import unguarded_keys
 from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
-from trio_dynomite.coordinator.routing.routes import Route
-from trio_dynomite.coordinator.routing.table import RouteTable
+from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+from trio_dynomite.coordinator.routing.table import RoutingTable
 from trio_dynomite.data.effect import FIELDS, last_clock, newest_clock
 from trio_dynomite.protocol.calls import CheckToken
 
@@ -32,7 +32,7 @@ class Receiver:
     """Judges and notes the frames that one node gets."""
 
     own: OwnState
-    table: RouteTable
+    table: RoutingTable
     sender: Sender
     read_your_writes: ReadYourWrites
     unconfirmed: UnconfirmedWrites | None
@@ -42,22 +42,24 @@ class Receiver:
 
     def counts(self, token: int, effects: Flat) -> bool:
         """Whether the sender of a frame was a valid primary."""
-        return bool(effects) and self._counts_on(token, self._routes_of_frame(token, effects))
+        return bool(effects) and self._counts_on(token, self._replica_sets_of_frame(token, effects))
 
     def check_token(self, call: CheckToken) -> bool:
         """Like `counts`, for a write that has no effects."""
         return self._counts_on(call.token, self.table.of_keys(call.keys))
 
-    def _counts_on(self, token: int, routes: list[Route]) -> bool:
+    def _counts_on(self, token: int, replica_sets: list[ReplicaSet]) -> bool:
         if token > self.own.view_number:
             return False
-        return all([one.succession.counts(token, one.primary, is_primary=one.is_primary) for one in routes])
+        return all(
+            [one.succession.counts(token, one.primary, is_primary=one.is_primary) for one in replica_sets]
+        )
 
-    def _routes_of_frame(self, token: int, effects: Flat) -> list[Route]:
-        """A frame of an earlier view may be of a former ring, and have several routes now."""
+    def _replica_sets_of_frame(self, token: int, effects: Flat) -> list[ReplicaSet]:
+        """A frame of an earlier view may be of a former ring, and have several replica sets now."""
         if token == self.own.view_number:
             return [self.table.of_effects(effects)]
-        return list(self.table.by_route(effects))
+        return list(self.table.by_replica_set(effects))
 
     def merged(self, origin: int, effects: Flat, token: int, *, relay: bool) -> None:
         """The effects of a frame are merged."""
@@ -73,17 +75,19 @@ class Receiver:
         if self.unconfirmed is None:
             return
         effects, guard, terms = sent.effects, sent.guard, self.unconfirmed.doubts.terms
-        routes, clock = self._routes_of_frame(token, effects), newest_clock(effects)
-        for route in routes:
-            terms.accepted(route, peer, token, clock)
+        replica_sets, clock = self._replica_sets_of_frame(token, effects), newest_clock(effects)
+        for replica_set in replica_sets:
+            terms.accepted(replica_set, peer, token, clock)
             if sent.origin == peer.node.id and not has_gaps:
-                terms.acknowledged[route, sent.origin] = clock
+                terms.acknowledged[replica_set, sent.origin] = clock
             if guard is not None:
-                terms.began(route, peer.node.id, guard.began)
+                terms.began(replica_set, peer.node.id, guard.began)
                 if sent.origin == peer.node.id:  # a borrower's effects are in the journal already
-                    own = effects if len(routes) == 1 else self.table.by_route(effects)[route]
+                    own = (
+                        effects if len(replica_sets) == 1 else self.table.by_replica_set(effects)[replica_set]
+                    )
                     self.unconfirmed.accepted(
-                        route, peer, own, clock, unguarded_keys(effects, guard.stretches)
+                        replica_set, peer, own, clock, unguarded_keys(effects, guard.stretches)
                     )
 
     def accepted_unguarded(self, effects: Flat) -> None:

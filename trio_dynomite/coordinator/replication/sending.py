@@ -23,8 +23,8 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.replication.gate import WriteGate
     from trio_dynomite.coordinator.replication.unsettled import Pending
-    from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.model import Node
     from trio_dynomite.turn import Turn
 
@@ -42,45 +42,45 @@ class Sender:
 
     node: Node
     turn: Turn
-    table: RouteTable
+    table: RoutingTable
     deadlines: Deadlines
     unsettled: WriteGate
-    dirty: list[Route] = field(factory=list)
-    """Routes with effects to send at the end of the turn."""
+    dirty: list[ReplicaSet] = field(factory=list)
+    """Replica sets with effects to send at the end of the turn."""
     native_effects: Callable[[], Flat] = list
     """Makes the list for a batch that the native core writes to."""
 
-    def mark_dirty(self, route: Route) -> None:
-        """Send the batches of `route` at the end of the turn."""
-        self.dirty.append(route)
+    def mark_dirty(self, replica_set: ReplicaSet) -> None:
+        """Send the batches of `replica_set` at the end of the turn."""
+        self.dirty.append(replica_set)
 
     def end_turn(self) -> None:
         """Send what was written in this turn, except what is better held back."""
         dirty, self.dirty = self.dirty, []
-        for route in dirty:
-            if _holds_back(route, self.turn.mono_s):
-                self.dirty.append(route)
+        for replica_set in dirty:
+            if _holds_back(replica_set, self.turn.mono_s):
+                self.dirty.append(replica_set)
             else:
-                self._send_batches(route)
+                self._send_batches(replica_set)
 
     def send_all(self) -> None:
         """Send all batches, including those that are held back."""
         dirty, self.dirty = self.dirty, []
-        for route in dirty:
-            self._send_batches(route)
+        for replica_set in dirty:
+            self._send_batches(replica_set)
 
-    def send_apart(self, route: Route, batch: Batch) -> None:
-        """Send a batch of another origin now, behind the earlier writes of its route."""
-        self._send_batches(route)
-        route.sent = batch
-        self._replicate(route, batch)
+    def send_apart(self, replica_set: ReplicaSet, batch: Batch) -> None:
+        """Send a batch of another origin now, behind the earlier writes of its replica set."""
+        self._send_batches(replica_set)
+        replica_set.sent = batch
+        self._replicate(replica_set, batch)
         self.deadlines.watch(batch, self.turn.mono_s)
 
     def relay(self, origin: int, effects: Flat) -> None:
         """Pass on effects to the other racks of this datacenter: this node is the gateway."""
-        for route, group in self.table.by_route(effects).items():
+        for replica_set, group in self.table.by_replica_set(effects).items():
             body = encode_effects(origin, group)
-            for peer in route.copies:
+            for peer in replica_set.copies:
                 if peer.is_open:
                     assert peer.link is not None
                     peer.link.send_effects(body, Batch(), origin, group)
@@ -88,58 +88,67 @@ class Sender:
                     peer.use()
                     peer.hints.append(origin, group)
 
-    def _send_batches(self, route: Route) -> None:
-        batch, direct = route.batch, route.direct
+    def _send_batches(self, replica_set: ReplicaSet) -> None:
+        batch, direct = replica_set.batch, replica_set.direct
         if batch.effects:
-            route.batch, route.sent = Batch([] if route.native is None else self.native_effects()), batch
-            if route.native is not None:
-                route.native.sent()
-            self._replicate(route, batch)
+            replica_set.batch, replica_set.sent = (
+                Batch([] if replica_set.native is None else self.native_effects()),
+                batch,
+            )
+            if replica_set.native is not None:
+                replica_set.native.sent()
+            self._replicate(replica_set, batch)
         if direct.effects:
-            route.direct = Batch()
-            if not self.unsettled.takes(route, direct, self._spread_directly):
-                self._send_to_learners(route, direct, direct.effects)
-                self._send(direct, route, direct.effects, list(route.everywhere()), [])
+            replica_set.direct = Batch()
+            if not self.unsettled.takes(replica_set, direct, self._spread_directly):
+                self._send_to_learners(replica_set, direct, direct.effects)
+                self._send(direct, replica_set, direct.effects, list(replica_set.everywhere()), [])
         for sent in (batch, direct):
             if sent.waiting:
                 self.deadlines.watch(sent, self.turn.mono_s)
 
-    def _replicate(self, route: Route, batch: Batch) -> None:
+    def _replicate(self, replica_set: ReplicaSet, batch: Batch) -> None:
         """Send a batch to the replicas in this datacenter, and to one gateway in each other one."""
-        if not self.unsettled.takes(route, batch, self._spread):
-            self._send_to_learners(route, batch, batch.effects)
-            self._send(batch, route, batch.effects, route.copies, self._gateways(route, batch.effects))
+        if not self.unsettled.takes(replica_set, batch, self._spread):
+            self._send_to_learners(replica_set, batch, batch.effects)
+            self._send(
+                batch,
+                replica_set,
+                batch.effects,
+                replica_set.copies,
+                self._gateways(replica_set, batch.effects),
+            )
 
     def _spread(self, settled: Pending) -> None:
         """Send a settled batch to the replicas that have not got it."""
-        route = settled.route
-        self._send_rest(settled, route.copies, self._gateways(route, settled.effects))
+        replica_set = settled.replica_set
+        self._send_rest(settled, replica_set.copies, self._gateways(replica_set, settled.effects))
 
     def _spread_directly(self, settled: Pending) -> None:
-        self._send_rest(settled, settled.route.everywhere(), [])
+        self._send_rest(settled, settled.replica_set.everywhere(), [])
 
     def _send_rest(self, settled: Pending, peers: Iterable[Peer], gateways: list[Peer]) -> None:
-        if settled.route.is_retired:
+        if settled.replica_set.is_retired:
             settled.whole.hint(settled.effects)
             return
-        self._send_to_learners(settled.route, settled.batch, settled.effects)
+        self._send_to_learners(settled.replica_set, settled.batch, settled.effects)
         if (rest := [peer for peer in peers if peer not in settled.sent]) or gateways:
-            self._send(settled.batch, settled.route, settled.effects, rest, gateways, settled.body)
+            self._send(settled.batch, settled.replica_set, settled.effects, rest, gateways, settled.body)
 
-    def _send_to_learners(self, route: Route, batch: Batch, effects: Flat) -> None:
+    def _send_to_learners(self, replica_set: ReplicaSet, batch: Batch, effects: Flat) -> None:
         """Send each learner its part. Nothing waits for it, and a sync brings what it misses."""
-        if not route.learners:
+        if not replica_set.learners:
             return
         origin, each = batch.origin or self.node.id, list(zip(*[iter(effects[:])] * FIELDS, strict=True))
-        for peer, slots in route.learners.items():
+        for peer, slots in replica_set.learners.items():
             part = [value for one in each if one[1] in slots or one[0] == FLUSH for value in one]
             if part and peer.link is not None and peer.is_open:
                 peer.link.send_effects(encode_effects(origin, part), Batch(is_hinted=True), origin, part)
 
-    def _gateways(self, route: Route, effects: Flat) -> list[Peer]:
+    def _gateways(self, replica_set: ReplicaSet, effects: Flat) -> list[Peer]:
         """Choose a gateway in each other datacenter. One without any gets hints."""
         gateways: list[Peer] = []
-        for peers in route.remote.values():
+        for peers in replica_set.remote.values():
             gateway = next((peer for peer in peers if peer.is_open), None)
             if gateway is not None:
                 gateways.append(gateway)
@@ -151,7 +160,7 @@ class Sender:
     def _send(
         self,
         batch: Batch,
-        route: Route,
+        replica_set: ReplicaSet,
         effects: Flat,
         peers: list[Peer],
         gateways: list[Peer],
@@ -165,24 +174,24 @@ class Sender:
             if peer.is_open:
                 assert peer.link is not None
                 peer.link.send_effects(
-                    body, batch, origin, effects, token=self._token_for(route, peer, batch)
+                    body, batch, origin, effects, token=self._token_for(replica_set, peer, batch)
                 )
             else:
                 peer.hints.append(origin, effects)
         for peer in gateways:
             assert peer.link is not None
-            relayed = Batch(on_done=self._hint_if_lost(route, peer, effects))
+            relayed = Batch(on_done=self._hint_if_lost(replica_set, peer, effects))
             peer.link.send_effects(body, relayed, origin, effects, relay=True)
 
-    def _token_for(self, route: Route, peer: Peer, batch: Batch) -> int:
-        """Return the number of the view in which `peer` accepted this node as the primary of `route`."""
+    def _token_for(self, replica_set: ReplicaSet, peer: Peer, batch: Batch) -> int:
+        """Return the number of the view in which `peer` accepted this node as primary of `replica_set`."""
         if peer.node.datacenter != self.node.datacenter:
             return 0
         if batch.guarded and peer.is_read_in_part:  # it would take them for a minority's writes at DC_ONE
             return NOT_AGREED
-        return peer.token if route.number in peer.agreed else NOT_AGREED
+        return peer.token if replica_set.number in peer.agreed else NOT_AGREED
 
-    def _hint_if_lost(self, route: Route, gateway: Peer, effects: Flat) -> Callable[[bool], None]:
+    def _hint_if_lost(self, replica_set: ReplicaSet, gateway: Peer, effects: Flat) -> Callable[[bool], None]:
         """Keep hints for a whole datacenter if its gateway disconnects, since the batch may not have been
         relayed."""
         datacenter = gateway.node.datacenter
@@ -191,7 +200,7 @@ class Sender:
             if complete:
                 return
             # After a change of the ring, the keys have other replicas.
-            groups = self.table.by_route(effects) if route.is_retired else {route: effects}
+            groups = self.table.by_replica_set(effects) if replica_set.is_retired else {replica_set: effects}
             for current, group in groups.items():
                 for peer in current.remote.get(datacenter, ()):
                     peer.hints.append(self.node.id, group)
@@ -199,15 +208,15 @@ class Sender:
         return done
 
 
-def _holds_back(route: Route, now_s: float) -> bool:
+def _holds_back(replica_set: ReplicaSet, now_s: float) -> bool:
     """Whether to keep the batch, because replicas have not acknowledged the one before.
 
     A frame then has the writes of a round trip, not of a turn, which costs less for each write. The batch
     waits for all replicas for a moment, and longer for the fastest, so a slow replica delays nobody."""
-    batch = route.batch
-    if batch.is_urgent or route.direct.effects or len(batch.effects) > HELD_MAX:
+    batch = replica_set.batch
+    if batch.is_urgent or replica_set.direct.effects or len(batch.effects) > HELD_MAX:
         return False
-    links = [peer.link for peer in route.copies if peer.is_open]
+    links = [peer.link for peer in replica_set.copies if peer.is_open]
     busy = sum([link.has_unacknowledged for link in links if link is not None])
     if not busy:
         return False

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.doubt import Doubt
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 TERMS = b"terms"
 """The topic under which nodes share the clocks of the last writes."""
@@ -48,8 +48,8 @@ class Terms:
     syncs: Syncs
     has_changed: bool = False
     """Whether they must be stored."""
-    acknowledged: dict[tuple[Route, int], int] = field(factory=dict)
-    """For each route and primary, the clock of the last guarded frame that was merged without a gap."""
+    acknowledged: dict[tuple[ReplicaSet, int], int] = field(factory=dict)
+    """For each replica set and primary, the clock of the last guarded frame that was merged without a gap."""
     _written: Clocks = field(factory=dict)
     """Under a negative id is the clock at which that primary began to write in its last run."""
     _copied: Clocks = field(factory=dict)
@@ -58,70 +58,70 @@ class Terms:
     """A clock of this run that is not after `since` of any of its doubts; 0 until its first guarded write."""
     _withdrawn: int = 0
     """The clock of the last write that this node has made and withdrawn."""
-    _received: dict[Route, tuple[int, int]] = field(factory=dict)
+    _received: dict[ReplicaSet, tuple[int, int]] = field(factory=dict)
     """With four racks or more: the author and the clock of the last guarded frame or offer."""
-    _followed: dict[Route, tuple[Peer, int, int]] = field(factory=dict)
+    _followed: dict[ReplicaSet, tuple[Peer, int, int]] = field(factory=dict)
     """The primary whose frame was accepted last, with this node's and its own view number."""
-    _last_frame: dict[Route, int] = field(factory=dict)
+    _last_frame: dict[ReplicaSet, int] = field(factory=dict)
     """The clock of that frame."""
-    _to_copy: dict[Route, Peer] = field(factory=dict)
-    _copying: set[Route] = field(factory=set)
+    _to_copy: dict[ReplicaSet, Peer] = field(factory=dict)
+    _copying: set[ReplicaSet] = field(factory=set)
 
-    def accepted(self, route: Route, primary: Peer, token: int, clock: int) -> None:
+    def accepted(self, replica_set: ReplicaSet, primary: Peer, token: int, clock: int) -> None:
         """Note a guarded frame. After the first one of a term, copy the primary's records."""
-        self._raise(self._written, route.spans, primary.node.id, clock)
-        self._last_frame[route] = clock
-        if self._followed.get(route) != (term := (primary, token, primary.token)):
-            self._followed[route], self._to_copy[route] = term, primary
+        self._raise(self._written, replica_set.spans, primary.node.id, clock)
+        self._last_frame[replica_set] = clock
+        if self._followed.get(replica_set) != (term := (primary, token, primary.token)):
+            self._followed[replica_set], self._to_copy[replica_set] = term, primary
             self.roster.turn.soon(self.tick)
 
-    def writing(self, route: Route, clock: int) -> int:
+    def writing(self, replica_set: ReplicaSet, clock: int) -> int:
         """Note a guarded write of this node. Return the clock at which it began to write in this run."""
-        self._began = min(self._began or clock, clock - 1, route.succession.ready_clock)
-        self.began(route, self.roster.node.id, self._began)
+        self._began = min(self._began or clock, clock - 1, replica_set.succession.ready_clock)
+        self.began(replica_set, self.roster.node.id, self._began)
         return self._began
 
-    def began(self, route: Route, primary: int, clock: int) -> None:
+    def began(self, replica_set: ReplicaSet, primary: int, clock: int) -> None:
         """Note when a primary that writes now began to write in this run."""
-        self._raise(self._written, route.spans, -primary, clock)
+        self._raise(self._written, replica_set.spans, -primary, clock)
 
     def has_restarted(self, spans: Spans, primary: int, since: int) -> bool:
         """Whether a primary has written within `spans` in a run that began after this clock."""
         return -primary in self._later(spans, since)
 
-    def received(self, route: Route, author: int, clock: int) -> None:
+    def received(self, replica_set: ReplicaSet, author: int, clock: int) -> None:
         """Note that this node has the writes of an author up to this clock."""
-        self._received[route] = author, clock
+        self._received[replica_set] = author, clock
 
     def withdrew(self, doubt: Doubt) -> None:
         """Note that this node lacks the writes of a doubt now."""
         if not doubt.is_copy:
             self._withdrawn = max(self._withdrawn, doubt.until)
-        for route in doubt.routes:
-            self._received.pop(route, None)
-            self.acknowledged.pop((route, doubt.author), None)
+        for replica_set in doubt.replica_sets:
+            self._received.pop(replica_set, None)
+            self.acknowledged.pop((replica_set, doubt.author), None)
 
     def has_own_writes(self, since: int) -> bool:
         """Whether this node still has all guarded writes that it has made after this clock."""
         return 0 < self._began <= since and self._withdrawn <= since
 
-    def has_writes(self, route: Route, author: int, since: int, until: int) -> bool:
+    def has_writes(self, replica_set: ReplicaSet, author: int, since: int, until: int) -> bool:
         """Whether this node has an author's writes between these clocks, unless they are overruled."""
         if author == self.roster.node.id and self.has_own_writes(since):
             return True
-        its, clock = self._received.get(route, (0, 0))
+        its, clock = self._received.get(replica_set, (0, 0))
         return its == author and clock >= until
 
-    def settled(self, route: Route, clock: int) -> None:
+    def settled(self, replica_set: ReplicaSet, clock: int) -> None:
         """Note that a majority has a write of this node, which has read a majority before."""
         for clocks in (self._written, self._copied):
-            self._raise(clocks, route.spans, self.roster.node.id, clock)
+            self._raise(clocks, replica_set.spans, self.roster.node.id, clock)
 
-    def kept_late(self, route: Route, author: int) -> None:
+    def kept_late(self, replica_set: ReplicaSet, author: int) -> None:
         """Note that a doubtful write was kept. It overrules all writes of primaries that do not know it yet.
 
         These may go on until their lease ends."""
-        self._raise(self._written, route.spans, author, self._now() + self.lease)
+        self._raise(self._written, replica_set.spans, author, self._now() + self.lease)
         self.has_changed = True
 
     @property
@@ -129,15 +129,15 @@ class Terms:
         """The length of a lease, as a difference of clocks."""
         return int(self.roster.settings.lease_s * 1000) << COUNTER_BITS
 
-    def overrule(self, route: Route) -> None:
+    def overrule(self, replica_set: ReplicaSet) -> None:
         """Let all replicas refuse the doubtful writes of former primaries, as after a guarded write."""
-        self._raise(self._written, route.spans, self.roster.node.id, self._now())
+        self._raise(self._written, replica_set.spans, self.roster.node.id, self._now())
         self.has_changed = True
         self.roster.broadcasts.send_each(self.roster.neighbours.chosen, Share(TERMS, self.written()))
 
-    def last_settled(self, route: Route) -> int:
-        """Return the clock of this node's last write on this route that a majority has."""
-        return self._copied.get(route.spans, {}).get(self.roster.node.id, 0)
+    def last_settled(self, replica_set: ReplicaSet) -> int:
+        """Return the clock of this node's last write on this replica set that a majority has."""
+        return self._copied.get(replica_set.spans, {}).get(self.roster.node.id, 0)
 
     def settled_on(self, spans: Spans) -> int:
         """Return the last clock at which this node had settled writes on all of these spans, in any ring."""
@@ -190,12 +190,12 @@ class Terms:
         """Whether this node has all writes on these spans that it has acknowledged as a complete replica."""
         return self.roster.own.state_of(spans) >= RangeState.LAGGING
 
-    def copy_again(self, routes: Iterable[Route], primaries: set[int]) -> None:
-        """Copy the records of these routes from one of these primaries, if one is connected."""
-        for route in routes:
-            for peer in route.copies if route.is_replica else ():
+    def copy_again(self, replica_sets: Iterable[ReplicaSet], primaries: set[int]) -> None:
+        """Copy the records of these replica sets from one of these primaries, if one is connected."""
+        for replica_set in replica_sets:
+            for peer in replica_set.copies if replica_set.is_replica else ():
                 if peer.node.id in primaries and peer.is_open:
-                    self._to_copy[route] = peer
+                    self._to_copy[replica_set] = peer
         self.tick()
 
     def _now(self) -> int:
@@ -211,10 +211,14 @@ class Terms:
                 self.has_changed = True
 
     def ring_changed(self) -> None:
-        """Forget the routes that have ended, and the clocks that later ones have replaced."""
-        self._followed = {route: term for route, term in self._followed.items() if not route.is_retired}
-        self._last_frame = {route: self._last_frame[route] for route in self._followed}
-        self._received = {route: last for route, last in self._received.items() if not route.is_retired}
+        """Forget the replica sets that have ended, and the clocks that later ones have replaced."""
+        self._followed = {
+            replica_set: term for replica_set, term in self._followed.items() if not replica_set.is_retired
+        }
+        self._last_frame = {replica_set: self._last_frame[replica_set] for replica_set in self._followed}
+        self._received = {
+            replica_set: last for replica_set, last in self._received.items() if not replica_set.is_retired
+        }
         self.acknowledged = {of: clock for of, clock in self.acknowledged.items() if not of[0].is_retired}
         self._written, self._copied = _latest(self._written), _latest(self._copied)
 
@@ -226,39 +230,42 @@ class Terms:
         A copy proves nothing while one of the two nodes may lack writes that it has acknowledged."""
         if self.syncs.is_held:
             return
-        for route, peer in list(self._to_copy.items()):
-            is_free = route not in self._copying and peer.is_open and peer.has_same_ring
-            if route.is_retired:
-                del self._to_copy[route]
+        for replica_set, peer in list(self._to_copy.items()):
+            is_free = replica_set not in self._copying and peer.is_open and peer.has_same_ring
+            if replica_set.is_retired:
+                del self._to_copy[replica_set]
             elif (
-                is_free and peer.counts_for_quorums and self.roster.has_served and self.has_data(route.spans)
+                is_free
+                and peer.counts_for_quorums
+                and self.roster.has_served
+                and self.has_data(replica_set.spans)
             ):
-                self._copy(route, self._to_copy.pop(route))
+                self._copy(replica_set, self._to_copy.pop(replica_set))
 
-    def _copy(self, route: Route, peer: Peer) -> None:
+    def _copy(self, replica_set: ReplicaSet, peer: Peer) -> None:
         assert peer.link is not None
         primary = peer.node.id
         written = [
             (spans, primary, min(known[primary], self._now()))
             for part, known in self._written.items()
-            if primary in known and (spans := common(part, route.spans))
+            if primary in known and (spans := common(part, replica_set.spans))
         ]
-        if route in self._followed and self._followed[route][0] is peer:
-            written.append((route.spans, -primary, self._last_frame[route]))
+        if replica_set in self._followed and self._followed[replica_set][0] is peer:
+            written.append((replica_set.spans, -primary, self._last_frame[replica_set]))
 
         def done(complete: bool) -> None:
-            self._copying.discard(route)
+            self._copying.discard(replica_set)
             if not (sync.slots_left or sync.withheld):
                 for spans, whose, clock in written:
                     self._raise(self._copied, spans, whose, clock)
                 self.has_changed = True
             else:
-                self._to_copy.setdefault(route, peer)
+                self._to_copy.setdefault(replica_set, peer)
             if not sync.withheld:
                 self.roster.turn.soon(self.tick)
 
-        sync = self.syncs.make(peer, self.roster.replica.slots_of(route.placement), done)
-        self._copying.add(route)
+        sync = self.syncs.make(peer, self.roster.replica.slots_of(replica_set.placement), done)
+        self._copying.add(replica_set)
         sync.start()
 
     # For peers and for storage

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.doubts import Doubts
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _KEYS_MAX = 64
 """With more, the replica does not wait for the tick: it stores them again in each turn."""
@@ -32,7 +32,7 @@ _IN_DOUBT = b"in doubt"
 
 @define(eq=False)
 class Frames:
-    """Guarded frames of one route that are confirmed together."""
+    """Guarded frames of one replica set that are confirmed together."""
 
     primary: Peer
     since: int
@@ -57,16 +57,16 @@ class UnconfirmedWrites:
 
     roster: Roster
     doubts: Doubts
-    open: dict[Route, list[Frames]] = field(factory=dict)
-    """For each route, those that the primary was asked about, and those that came after the question."""
+    open: dict[ReplicaSet, list[Frames]] = field(factory=dict)
+    """For each replica set, those that the primary was asked about, and those that came later."""
     has_changed: bool = False
     """Whether there are keys that were not stored yet."""
 
     def accepted(
-        self, route: Route, primary: Peer, effects: Flat, clock: int, spared: Iterable[bytes]
+        self, replica_set: ReplicaSet, primary: Peer, effects: Flat, clock: int, spared: Iterable[bytes]
     ) -> None:
         """Note a guarded frame with writes of its primary, up to this clock."""
-        each = self.open.setdefault(route, [])
+        each = self.open.setdefault(replica_set, [])
         if not each or each[-1].is_asked or each[-1].primary is not primary:
             each.append(Frames(primary, clock - 1))
         frames = each[-1]
@@ -74,94 +74,94 @@ class UnconfirmedWrites:
         frames.keys |= dict.fromkeys(keys_in(effects))
         frames.spared.update(spared)
         frames.effects.append(effects)
-        route.has_unconfirmed = self.has_changed = True
-        self.doubts.terms.received(route, primary.node.id, clock)
-        self._ask_if_due(route)
+        replica_set.has_unconfirmed = self.has_changed = True
+        self.doubts.terms.received(replica_set, primary.node.id, clock)
+        self._ask_if_due(replica_set)
 
-    def spare(self, route: Route, keys: list[bytes]) -> None:
+    def spare(self, replica_set: ReplicaSet, keys: list[bytes]) -> None:
         """Never withdraw these keys: the primary has written them at `DC_ONE`."""
-        if each := self.open.get(route):
+        if each := self.open.get(replica_set):
             each[-1].spared.update([key for key in keys if any([key in frames.keys for frames in each])])
             self.has_changed = True
-        self.doubts.spare([doubt for doubt in self.doubts.on([route]) if doubt.is_copy], keys)
+        self.doubts.spare([doubt for doubt in self.doubts.on([replica_set]) if doubt.is_copy], keys)
 
-    def of_keys(self, keys: Collection[bytes]) -> list[Route]:
-        """Return the routes on which some of these keys have unconfirmed writes."""
+    def of_keys(self, keys: Collection[bytes]) -> list[ReplicaSet]:
+        """Return the replica sets on which some of these keys have unconfirmed writes."""
         return [
-            route
-            for route, each in self.open.items()
+            replica_set
+            for replica_set, each in self.open.items()
             if any([not frames.keys.keys().isdisjoint(keys) for frames in each])
         ]
 
-    def wait(self, route: Route, waiter: Waiter) -> None:
-        """Call `waiter` when all frames of a route so far are confirmed, or with a reason if they are not."""
-        self.open[route][-1].waiting.append(waiter)
-        self._ask(route)
+    def wait(self, replica_set: ReplicaSet, waiter: Waiter) -> None:
+        """Call `waiter` when all frames of a replica set so far are confirmed, or else with a reason."""
+        self.open[replica_set][-1].waiting.append(waiter)
+        self._ask(replica_set)
 
     def as_doubts(self) -> Iterator[Doubt]:
         """Iterate over what would be in doubt after a crash."""
-        for route in self.open:
-            yield from self._doubts_of(route)
+        for replica_set in self.open:
+            yield from self._doubts_of(replica_set)
 
-    def _doubts_of(self, route: Route) -> Iterator[Doubt]:
-        spared = {key for frames in self.open[route] for key in frames.spared}
-        for frames in self.open[route]:
+    def _doubts_of(self, replica_set: ReplicaSet) -> Iterator[Doubt]:
+        spared = {key for frames in self.open[replica_set] for key in frames.spared}
+        for frames in self.open[replica_set]:
             if keys := [key for key in frames.keys if key not in spared] if spared else frames.keys:
-                doubt = Doubt.on(route, keys, frames.since, frames.until, frames.primary.node.id)
+                doubt = Doubt.on(replica_set, keys, frames.since, frames.until, frames.primary.node.id)
                 doubt.effects = frames.effects
                 yield doubt
 
     def ask(self) -> None:
         """Ask the primaries to confirm their frames."""
-        for route in list(self.open):
-            self._ask(route)
+        for replica_set in list(self.open):
+            self._ask(replica_set)
 
     def ring_changed(self) -> None:
-        """Doubt the frames of routes that have ended: only a doubt can stop the primary of a new route."""
-        for route in [route for route in self.open if route.is_retired]:
-            self._doubt(route)
+        """Put the frames of ended replica sets in doubt: only that can stop the primary of a new one."""
+        for replica_set in [replica_set for replica_set in self.open if replica_set.is_retired]:
+            self._doubt(replica_set)
 
-    def _ask_if_due(self, route: Route) -> None:
-        last = self.open[route][-1]
-        if last.is_due or route.primary is not last.primary:
-            self._ask(route)
+    def _ask_if_due(self, replica_set: ReplicaSet) -> None:
+        last = self.open[replica_set][-1]
+        if last.is_due or replica_set.primary is not last.primary:
+            self._ask(replica_set)
 
-    def _ask(self, route: Route) -> None:
-        frames = self.open[route][0]
+    def _ask(self, replica_set: ReplicaSet) -> None:
+        frames = self.open[replica_set][0]
         if not frames.is_asked:
-            frames.is_asked, then = True, partial(self._answered, route, frames)
+            frames.is_asked, then = True, partial(self._answered, replica_set, frames)
             if frames.primary.is_open:
-                self.roster.broadcasts.send(frames.primary, Confirm(route.spans, frames.since), then)
+                self.roster.broadcasts.send(frames.primary, Confirm(replica_set.spans, frames.since), then)
             else:
                 self.roster.turn.soon(partial(then, None))
 
-    def _answered(self, route: Route, frames: Frames, is_settled: Any) -> None:
-        each = self.open.get(route, [])
+    def _answered(self, replica_set: ReplicaSet, frames: Frames, is_settled: Any) -> None:
+        each = self.open.get(replica_set, [])
         if frames not in each:
             return
         if is_settled is not True:
-            self.doubts.fence([route])  # its next frames may be of a later term
-            self._doubt(route)
+            self.doubts.fence([replica_set])  # its next frames may be of a later term
+            self._doubt(replica_set)
             return
         each.remove(frames)
         if not each:
-            self._close(route)
+            self._close(replica_set)
         else:
-            self._ask_if_due(route)
+            self._ask_if_due(replica_set)
         for waiter in frames.waiting:
             waiter.done(b"")
 
-    def _doubt(self, route: Route) -> None:
-        each = self.open[route]
-        for doubt in self._doubts_of(route):
+    def _doubt(self, replica_set: ReplicaSet) -> None:
+        each = self.open[replica_set]
+        for doubt in self._doubts_of(replica_set):
             self.doubts.add(doubt)
-        self._close(route)
+        self._close(replica_set)
         for frames in each:
             for waiter in frames.waiting:
                 waiter.done(_IN_DOUBT)
 
-    def _close(self, route: Route) -> None:
-        del self.open[route]
-        route.has_unconfirmed = False
-        if route.is_primary:
+    def _close(self, replica_set: ReplicaSet) -> None:
+        del self.open[replica_set]
+        replica_set.has_unconfirmed = False
+        if replica_set.is_primary:
             self.roster.coordinator.failover.synced()

@@ -39,8 +39,8 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.replication.doubts import Doubts
     from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
-    from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.coordinator.routing.table import RoutingTable
 
 _NOT_ONLY_QUORUMS = ~int(Condition.ONLY_QUORUMS)
 
@@ -50,7 +50,7 @@ class Pending:
     """A batch that is guarded, or that follows a guarded one. It waits for the batch's acknowledgements."""
 
     whole: Unsettled
-    route: Route
+    replica_set: ReplicaSet
     batch: Batch
     effects: Flat
     body: bytes
@@ -95,11 +95,11 @@ class Held:
 class Unsettled(WriteGate):
     """The unsettled writes of one node."""
 
-    table: RouteTable
+    table: RoutingTable
     doubts: Doubts
     unconfirmed: UnconfirmedWrites
-    _pending: dict[Route, deque[Pending]] = field(factory=dict)
-    """In order. The first one of a route is guarded."""
+    _pending: dict[ReplicaSet, deque[Pending]] = field(factory=dict)
+    """In order. The first one of a replica set is guarded."""
     _has_stored_keys: bool = False
     _unsent: list[tuple[Batch, int]] = field(factory=list)
     """The batches behind `_pending` at the end of the last turn, with their sizes."""
@@ -116,51 +116,51 @@ class Unsettled(WriteGate):
 
     # Batches
 
-    def takes(self, route: Route, batch: Batch, spread: Callable[[Pending], None]) -> bool:
+    def takes(self, replica_set: ReplicaSet, batch: Batch, spread: Callable[[Pending], None]) -> bool:
         """Send a batch to the agreeing replicas, and leave the others to `spread`. False: it needs no
         guard."""
         # A majority has the journal's effects already.
         if not (self._has_written_alone or batch.is_all_guarded or batch.origin):
             self._has_written_alone = self.doubts.has_changed = True
             self.roster.own.flags &= _NOT_ONLY_QUORUMS
-        queue = self._pending.get(route)
-        if queue is None and not (batch.guarded and route.is_guarded):
-            if route.is_in_doubt:
-                self.doubts.spare(self.doubts.on([route]), batch.effects[2::FIELDS])
+        queue = self._pending.get(replica_set)
+        if queue is None and not (batch.guarded and replica_set.is_guarded):
+            if replica_set.is_in_doubt:
+                self.doubts.spare(self.doubts.on([replica_set]), batch.effects[2::FIELDS])
             return False
         self.roster.store.rewinds.is_on = True  # a connection can raise its level
         body = encode_effects(batch.origin or self.roster.node.id, batch.effects)
-        pending = Pending(self, route, batch, batch.effects, body, self._since(route), spread)
-        if len(route.local_names) > RACKS:
-            began = self.doubts.terms.writing(route, newest_clock(batch.effects))
+        pending = Pending(self, replica_set, batch, batch.effects, body, self._since(replica_set), spread)
+        if len(replica_set.local_names) > RACKS:
+            began = self.doubts.terms.writing(replica_set, newest_clock(batch.effects))
             pending.guard = Guard(began, batch.guarded).encoded()
-        self._pending.setdefault(route, deque()).append(pending)
+        self._pending.setdefault(replica_set, deque()).append(pending)
         # With one replica, this node is a majority only for what it has stored.
-        if not (route.is_in_doubt or self.roster.store.health.has_unstored):
-            for peer in route.copies:
-                if _agrees(peer, route):
-                    self._send_missing(route, peer)
+        if not (replica_set.is_in_doubt or self.roster.store.health.has_unstored):
+            for peer in replica_set.copies:
+                if _agrees(peer, replica_set):
+                    self._send_missing(replica_set, peer)
         if batch.guarded:
-            batch.waiting.insert(0, (route.others_needed, pending, b""))
-            if batch.outstanding < route.others_needed:
+            batch.waiting.insert(0, (replica_set.others_needed, pending, b""))
+            if batch.outstanding < replica_set.others_needed:
                 batch.expire()
         return True
 
-    def _since(self, route: Route) -> int:
-        return max(route.succession.ready_clock, self.doubts.terms.last_settled(route))
+    def _since(self, replica_set: ReplicaSet) -> int:
+        return max(replica_set.succession.ready_clock, self.doubts.terms.last_settled(replica_set))
 
-    def _first_since(self, route: Route) -> int:
-        """Return a clock before all unsettled writes of a route."""
-        return queue[0].since if (queue := self._pending.get(route)) else self._since(route)
+    def _first_since(self, replica_set: ReplicaSet) -> int:
+        """Return a clock before all unsettled writes of a replica set."""
+        return queue[0].since if (queue := self._pending.get(replica_set)) else self._since(replica_set)
 
-    def _send_missing(self, route: Route, peer: Peer) -> None:
+    def _send_missing(self, replica_set: ReplicaSet, peer: Peer) -> None:
         """Send a replica the batches that it may lack. So it has all earlier ones if it acknowledges one.
 
         A replica counts once, and a full one not at all: in the hope for its acknowledgement, a batch that
-        another has dropped would hold up the route until its deadline."""
+        another has dropped would hold up the replica set until its deadline."""
         assert peer.link is not None
         way = peer.link, peer.token
-        for pending in self._pending.get(route, ()):
+        for pending in self._pending.get(replica_set, ()):
             if pending.sent.get(peer) != way:
                 counts = peer not in pending.sent and (peer.acknowledges or not pending.batch.guarded)
                 batch = pending.batch if counts else Batch()
@@ -173,25 +173,25 @@ class Unsettled(WriteGate):
 
     def settled(self, last: Pending) -> None:
         """Send these and all earlier writes to the remaining replicas."""
-        route = last.route
-        queue = self._pending.get(route)
+        replica_set = last.replica_set
+        queue = self._pending.get(replica_set)
         if queue is None or last not in queue:
             return
-        self.doubts.terms.settled(route, newest_clock(last.effects))
+        self.doubts.terms.settled(replica_set, newest_clock(last.effects))
         is_past = False
         while queue and not (is_past and queue[0].batch.guarded):
             pending = queue.popleft()
             is_past = is_past or pending is last
             pending.spread(pending)
         if not queue:
-            del self._pending[route]
+            del self._pending[replica_set]
 
     def failed(self, one: Pending) -> None:
-        """Doubt all unsettled writes of a route: each may build on the others."""
-        if one not in self._pending.get(one.route, ()):
+        """Doubt all unsettled writes of a replica set: each may build on the others."""
+        if one not in self._pending.get(one.replica_set, ()):
             return
-        queue = self._pending.pop(one.route)
-        doubt = Doubt.on(one.route, _doubtful(queue), queue[0].since, newest_clock(queue[-1].effects))
+        queue = self._pending.pop(one.replica_set)
+        doubt = Doubt.on(one.replica_set, _doubtful(queue), queue[0].since, newest_clock(queue[-1].effects))
         doubt.effects = [pending.effects for pending in queue]
         doubt.is_one_queue = not queue[-1].batch.origin  # a borrower's clocks are in no order with these
         self.doubts.add(doubt)
@@ -200,13 +200,13 @@ class Unsettled(WriteGate):
             pending.batch.expire()
 
     def _on_confirm(self, acceptor: Acceptor, call: Confirm, answer: Reply) -> None:
-        routes = self.table.of_spans(call.spans)
-        # After a change of the ring, its routes also have copies of other primaries' writes.
-        is_in_doubt = any([not doubt.is_copy for doubt in self.doubts.on(routes)])
+        replica_sets = self.table.of_spans(call.spans)
+        # After a change of the ring, its replica sets also have copies of other primaries' writes.
+        is_in_doubt = any([not doubt.is_copy for doubt in self.doubts.on(replica_sets)])
         if is_in_doubt or not self.doubts.terms.has_own_writes(call.since):
             answer(None)
         else:
-            self._hold(routes, [], partial(answer, True), partial(answer, None))
+            self._hold(replica_sets, [], partial(answer, True), partial(answer, None))
 
     def _on_settle(self, acceptor: Acceptor, call: Settle, answer: Reply) -> None:
         self._hold(self.table.of_spans(call.spans), [], partial(answer, True), partial(answer, None))
@@ -214,24 +214,25 @@ class Unsettled(WriteGate):
     def spare(self, effects: Flat, acks: int) -> None:
         """Never withdraw the keys of these writes at `DC_ONE`, which came before the unsettled ones, unless
         they are on a majority."""
-        for route, group in self.table.by_route(effects).items():  # the ring may have changed since
-            if acks >= route.others_needed:
+        # The ring may have changed since.
+        for replica_set, group in self.table.by_replica_set(effects).items():
+            if acks >= replica_set.others_needed:
                 continue
-            if queue := self._pending.get(route):
+            if queue := self._pending.get(replica_set):
                 queue[-1].spared += tuple(group[2::FIELDS])
-            if route.is_in_doubt:
-                self.doubts.spare(self.doubts.on([route]), group[2::FIELDS])
+            if replica_set.is_in_doubt:
+                self.doubts.spare(self.doubts.on([replica_set]), group[2::FIELDS])
 
     def hint(self, effects: Flat) -> None:
         """Keep hints for all replicas that the keys of these effects have now."""
-        for route, group in self.table.by_route(effects).items():
-            for peer in route.everywhere():
+        for replica_set, group in self.table.by_replica_set(effects).items():
+            for peer in replica_set.everywhere():
                 peer.use()
                 peer.hints.append(self.roster.node.id, group)
 
     def dropped(self, peer: Peer, effects: Flat) -> None:
         """Send a replica that has dropped a guarded frame no more of them, until it agrees again."""
-        peer.agreed -= {route.number for route in self.table.by_route(effects)}
+        peer.agreed -= {replica_set.number for replica_set in self.table.by_replica_set(effects)}
         peer.hints.append(self.roster.node.id, effects)
 
     @property
@@ -244,21 +245,23 @@ class Unsettled(WriteGate):
         self.unconfirmed.ask()
 
     def ring_changed(self) -> None:
-        """Move the writes whose outcome is open to their new routes."""
+        """Move the writes whose outcome is open to their new replica sets."""
         self.doubts.ring_changed()
         self.unconfirmed.ring_changed()
 
     # Records
 
-    def is_writing(self, route: Route) -> bool:
-        """Whether a route has guarded writes on their way."""
-        return bool(self._guarded(route))
+    def is_writing(self, replica_set: ReplicaSet) -> bool:
+        """Whether a replica set has guarded writes on their way."""
+        return bool(self._guarded(replica_set))
 
-    def _guarded(self, route: Route) -> list[Batch]:
-        """Return the batches after which all writes of a route so far are settled."""
-        if unsent := [one for one in (route.batch, route.direct) if one.guarded and route.is_guarded]:
+    def _guarded(self, replica_set: ReplicaSet) -> list[Batch]:
+        """Return the batches after which all writes of a replica set so far are settled."""
+        if unsent := [
+            one for one in (replica_set.batch, replica_set.direct) if one.guarded and replica_set.is_guarded
+        ]:
             return unsent
-        sent = (pending.batch for pending in reversed(self._pending.get(route, ())))
+        sent = (pending.batch for pending in reversed(self._pending.get(replica_set, ())))
         return next(([batch] for batch in sent if batch.guarded), [])
 
     def hold_keys(self, keys: Sequence[bytes], send: Act, again: Act) -> None:
@@ -269,9 +272,9 @@ class Unsettled(WriteGate):
         else:
             self._hold(self.table.of_keys(keys), self.unconfirmed.of_keys(keys), send, again)
 
-    def hold_route(self, route: Route, send: Act, again: Act) -> None:
-        """Like `hold_keys`, for all keys of a route that is not in doubt."""
-        self._hold_all([route], send, again)
+    def hold_replica_set(self, replica_set: ReplicaSet, send: Act, again: Act) -> None:
+        """Like `hold_keys`, for all keys of a replica set that is not in doubt."""
+        self._hold_all([replica_set], send, again)
 
     def hold_page(self, peer: Peer, page: Slots, send: Act, again: Act) -> None:
         """Like `hold_keys`, for a page of a sync.
@@ -279,84 +282,89 @@ class Unsettled(WriteGate):
         A replica of this datacenter may become primary by it, so it waits for the end of a doubt. That may
         take long, so other datacenters and a minority go without the doubtful keys, and the page names their
         slots. So does a node that holds only another part of a divided slot, or none of these keys."""
-        routes, beside = self._shared(peer), self._beside(peer)
-        if doubts := self.doubts.on(routes):
+        replica_sets, beside = self._shared(peer), self._beside(peer)
+        if doubts := self.doubts.on(replica_sets):
             is_near = not self.roster.is_far(peer)
-            its_own = self.doubts.on([one for one in routes if _may_hold(peer, one)])
+            its_own = self.doubts.on([one for one in replica_sets if _may_hold(peer, one)])
             if is_near and its_own and not self.doubts.may_be_left_out(its_own):
                 self.doubts.when_ended(again)
                 return
         if keys := {key for doubt in doubts for key in doubt.keys} | self._in_doubt(beside):
             page.effects = selected(page.effects, lambda one: one[2] not in keys)
             page.withheld = tuple(sorted(set(map(self.roster.store.slot_of, keys))))
-        self._hold_all(list(dict.fromkeys([*routes, *beside.values()])), send, again)
+        self._hold_all(list(dict.fromkeys([*replica_sets, *beside.values()])), send, again)
 
     def hold_answer(self, peer: Peer, answer: Callable[[Any], None], value: Any) -> None:
         """Answer a call with any records of the slots of `peer`, or with None if they are in doubt."""
-        routes, beside = self._shared(peer), self._beside(peer)
-        if any([route.is_in_doubt for route in routes]) or self._in_doubt(beside):
+        replica_sets, beside = self._shared(peer), self._beside(peer)
+        if any([replica_set.is_in_doubt for replica_set in replica_sets]) or self._in_doubt(beside):
             answer(None)
         else:
-            routes = list(dict.fromkeys([*routes, *beside.values()]))
-            self._hold_all(routes, partial(answer, value), partial(answer, None))
+            replica_sets = list(dict.fromkeys([*replica_sets, *beside.values()]))
+            self._hold_all(replica_sets, partial(answer, value), partial(answer, None))
 
-    def _shared(self, peer: Peer) -> list[Route]:
+    def _shared(self, peer: Peer) -> list[ReplicaSet]:
         is_moving = self.table.is_changing
-        return [one for one in self.table.routes if is_moving or _may_hold(peer, one)]
+        return [one for one in self.table.replica_sets if is_moving or _may_hold(peer, one)]
 
-    def _beside(self, peer: Peer) -> dict[int, Route]:
-        """Return the routes of the other parts of a peer's slots, by their last positions.
+    def _beside(self, peer: Peer) -> dict[int, ReplicaSet]:
+        """Return the replica sets of the other parts of a peer's slots, by their last positions.
 
         The peer keeps copies of them, which would bring a withdrawn write back."""
         return {end: self.table.of_position(end) for end in parts_beside(self.table.ring, peer.name)}
 
-    def _in_doubt(self, parts: dict[int, Route]) -> set[bytes]:
+    def _in_doubt(self, parts: dict[int, ReplicaSet]) -> set[bytes]:
         """Return the doubtful keys in the slots of these parts."""
         slots = set(map(self.table.ring.partitioner.slot_of_position, parts))
         doubts, slot_of = self.doubts.on(parts.values()), self.roster.store.slot_of
         return {key for doubt in doubts for key in doubt.keys if slot_of(key) in slots}
 
-    def _hold_all(self, routes: list[Route], send: Act, again: Act) -> None:
-        self._hold(routes, [route for route in routes if route.has_unconfirmed], send, again)
+    def _hold_all(self, replica_sets: list[ReplicaSet], send: Act, again: Act) -> None:
+        self._hold(replica_sets, [one for one in replica_sets if one.has_unconfirmed], send, again)
 
-    def _hold(self, routes: Iterable[Route], unconfirmed: list[Route], send: Act, again: Act) -> None:
-        retired = [route for route in self._pending if route.is_retired]
-        batches = [(route, batch) for route in (*routes, *retired) for batch in self._guarded(route)]
+    def _hold(
+        self, replica_sets: Iterable[ReplicaSet], unconfirmed: list[ReplicaSet], send: Act, again: Act
+    ) -> None:
+        retired = [replica_set for replica_set in self._pending if replica_set.is_retired]
+        batches = [(one, batch) for one in (*replica_sets, *retired) for batch in self._guarded(one)]
         if not (batches or unconfirmed):
             send()
             return
         held = Held(len(batches) + len(unconfirmed), send, lambda: self.roster.turn.soon(again))
-        for route, batch in batches:
-            batch.waiting.append((route.others_needed, held, b""))
+        for replica_set, batch in batches:
+            batch.waiting.append((replica_set.others_needed, held, b""))
             batch.is_urgent = True
-        for route in unconfirmed:
-            self.unconfirmed.wait(route, held)
+        for replica_set in unconfirmed:
+            self.unconfirmed.wait(replica_set, held)
 
     def fill_gaps(self, peer: Peer, link: Link, gap: Gap) -> None:
-        """Send a replica the records that it asks for, route by route, so that they keep their place among
-        that route's frames."""
+        """Send a replica the records that it asks for, one replica set at a time, so that they keep their
+        place among that replica set's frames."""
         of_key = self.table.of_key
-        for route in self.table.of_keys(keys_of(gap)):
-            keys = [key for key in gap.keys if of_key(key) is route]
+        for replica_set in self.table.of_keys(keys_of(gap)):
+            keys = [key for key in gap.keys if of_key(key) is replica_set]
             self._fill(
-                peer, link, route, Gap(keys, tuple([lack for lack in gap.lacks if of_key(lack.key) is route]))
+                peer,
+                link,
+                replica_set,
+                Gap(keys, tuple([lack for lack in gap.lacks if of_key(lack.key) is replica_set])),
             )
 
-    def _fill(self, peer: Peer, link: Link, route: Route, gap: Gap) -> None:
+    def _fill(self, peer: Peer, link: Link, replica_set: ReplicaSet, gap: Gap) -> None:
         """The acknowledgement of an agreeing replica may depend on the records. So it gets them immediately,
         behind all unsettled writes. It does not take them if it has dropped one of those."""
         filling = self.roster.replica.filling
-        agrees = _agrees(peer, route)
-        if agrees and self._guarded(route) and not any([one.is_retired for one in self._pending]):
+        agrees = _agrees(peer, replica_set)
+        if agrees and self._guarded(replica_set) and not any([one.is_retired for one in self._pending]):
             self.roster.coordinator.sender.send_all()
-            if not route.is_in_doubt:
-                self._send_missing(route, peer)
+            if not replica_set.is_in_doubt:
+                self._send_missing(replica_set, peer)
                 filling(peer, link, gap)()
                 return
         send, again = filling(peer, link, gap), partial(link.again, gap)
         # If it agrees by then, it has had later frames, which the records must include.
         self.hold_keys(
-            keys_of(gap), lambda: again() if _agrees(peer, route) and not agrees else send(), again
+            keys_of(gap), lambda: again() if _agrees(peer, replica_set) and not agrees else send(), again
         )
 
     # Storage
@@ -379,7 +387,7 @@ class Unsettled(WriteGate):
     def end_turn(self) -> None:
         """Store the changes with the records of this turn."""
         doubts = self.doubts
-        unsent = [(route.batch, len(route.batch.effects)) for route in self._pending if route.batch.effects]
+        unsent = [(one.batch, len(one.batch.effects)) for one in self._pending if one.batch.effects]
         # A write at DC_ONE may spare a key that is stored. A batch that only waits is no change: each
         # commit to a server makes the hub end the turn once more.
         if self._has_stored_keys and unsent and unsent != self._unsent:
@@ -403,16 +411,16 @@ class Unsettled(WriteGate):
         self.doubts.has_changed |= self._has_stored_keys and not self._has_keys
         rewinds = self.roster.store.rewinds
         if self.roster.settings.writes_quorums and not rewinds.is_on:
-            rewinds.is_on = any([route.is_guarded for route in self.table.routes])
+            rewinds.is_on = any([replica_set.is_guarded for replica_set in self.table.replica_sets])
         for key in list(rewinds.steps):
             rewinds.keep_after(key, self._unsettled_since(key))
 
     def _unsettled_since(self, key: bytes) -> int | None:
         """Return a clock before the unsettled and doubtful writes that a key may have."""
-        route = self.table.of_key(key)
+        replica_set = self.table.of_key(key)
         clocks = [doubt.since for doubt in self.doubts.open if key in doubt.keys]
-        if self.is_writing(route):
-            clocks.append(self._first_since(route))
+        if self.is_writing(replica_set):
+            clocks.append(self._first_since(replica_set))
         return min(clocks, default=None)
 
     @property
@@ -426,13 +434,17 @@ class Unsettled(WriteGate):
 
     def _packed(self) -> bytes:
         doubts = [*self.doubts.open, *self.unconfirmed.as_doubts()]
-        for route in dict.fromkeys([*self._pending, *self.table.routes]):
-            queue = self._pending.get(route, deque())
-            unsent = [one for one in (route.batch, route.direct) if one.guarded or (queue and one.effects)]
+        for replica_set in dict.fromkeys([*self._pending, *self.table.replica_sets]):
+            queue = self._pending.get(replica_set, deque())
+            unsent = [
+                one
+                for one in (replica_set.batch, replica_set.direct)
+                if one.guarded or (queue and one.effects)
+            ]
             if queue or unsent:
-                since = self._first_since(route)
+                since = self._first_since(replica_set)
                 last = [one.effects for one in unsent] or [queue[-1].effects]
-                doubt = Doubt.on(route, _doubtful(queue, unsent), since, max(map(newest_clock, last)))
+                doubt = Doubt.on(replica_set, _doubtful(queue, unsent), since, max(map(newest_clock, last)))
                 doubt.is_one_queue = len(unsent) == 1 or not (unsent or queue[-1].batch.origin)
                 doubts.append(doubt)
         packed = [doubt.packed() for doubt in doubts]
@@ -440,12 +452,17 @@ class Unsettled(WriteGate):
         return encode_body([packed, self.doubts.terms.packed(), self._has_written_alone, steps])
 
 
-def _may_hold(peer: Peer, route: Route) -> bool:
-    return peer.name in route.placement.all or peer in route.learners or not peer.has_same_ring
+def _may_hold(peer: Peer, replica_set: ReplicaSet) -> bool:
+    return peer.name in replica_set.placement.all or peer in replica_set.learners or not peer.has_same_ring
 
 
-def _agrees(peer: Peer, route: Route) -> bool:
-    return peer.is_open and route.number in peer.agreed and peer in route.copies and not peer.is_read_in_part
+def _agrees(peer: Peer, replica_set: ReplicaSet) -> bool:
+    return (
+        peer.is_open
+        and replica_set.number in peer.agreed
+        and peer in replica_set.copies
+        and not peer.is_read_in_part
+    )
 
 
 def _doubtful(sent: Sequence[Pending], unsent: Sequence[Batch] = ()) -> list[bytes]:

@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.doubts import Doubts
     from trio_dynomite.coordinator.replication.terms import Terms
-    from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.coordinator.routing.table import RoutingTable
 
 
 @define(eq=False)
@@ -30,10 +30,10 @@ class Verdicts:
     """The verdicts of one node."""
 
     roster: Roster
-    table: RouteTable
+    table: RoutingTable
     terms: Terms
     doubts: Doubts
-    is_writing: Callable[[Route], bool]
+    is_writing: Callable[[ReplicaSet], bool]
     """Whether this node has guarded writes on their way."""
 
     def listen(self) -> None:
@@ -41,9 +41,9 @@ class Verdicts:
         self.roster.broadcasts.listen_late(AskVerdict, self._on_asked)
         self.roster.broadcasts.listen_late(KeepWrites, self._on_offered)
 
-    def _may_judge(self, peer: Peer, routes: list[Route]) -> bool:
-        """Whether this node knows the routes' terms. After a start, it waits for those of other replicas."""
-        others = [other for route in routes for other in route.copies if other is not peer]
+    def _may_judge(self, peer: Peer, replica_sets: list[ReplicaSet]) -> bool:
+        """Whether this node knows the replica sets' terms. After a start, it waits for those of its peers."""
+        others = [other for replica_set in replica_sets for other in replica_set.copies if other is not peer]
         is_informed = all([other.has_sent_common or other.liveness is Liveness.DOWN for other in others])
         return peer.has_same_ring and is_informed
 
@@ -55,30 +55,31 @@ class Verdicts:
         return primaries
 
     def _on_asked(self, acceptor: Acceptor, call: AskVerdict, answer: Reply) -> None:
-        routes, terms = self.table.of_spans(call.spans), self.terms
-        if acceptor.peer is None or not self._may_judge(acceptor.peer, routes):
+        replica_sets, terms = self.table.of_spans(call.spans), self.terms
+        if acceptor.peer is None or not self._may_judge(acceptor.peer, replica_sets):
             answer(None)
             return
         author = call.author or acceptor.peer.node.id
         self.doubts.of_peers[author, call.spans] = call.until
         primaries = self._overruling(call, author)
         has_data = terms.has_data(call.spans)
-        if not all([route.is_replica for route in routes]):  # it may have handed its records over
+        # It may have handed its records over.
+        if not all([replica_set.is_replica for replica_set in replica_sets]):
             has_copied = False
         elif call.author:
             has_copied = terms.copied_on(call.spans) > call.until
         else:
             has_copied = terms.has_copied(call.spans, author, call.until)
         if primaries and not has_copied:
-            terms.copy_again(routes, primaries)
-        acknowledged = [terms.acknowledged.get((route, author)) for route in routes]
+            terms.copy_again(replica_sets, primaries)
+        acknowledged = [terms.acknowledged.get((replica_set, author)) for replica_set in replica_sets]
         answer(
             Verdict(
                 tuple(sorted(primaries)),
                 has_copied,
                 has_data,
-                bool(self.doubts.on(routes)),
-                all([terms.has_writes(route, author, call.since, call.until) for route in routes]),
+                bool(self.doubts.on(replica_sets)),
+                all([terms.has_writes(one, author, call.since, call.until) for one in replica_sets]),
                 acknowledged == [call.until] and has_data and not self.roster.store.health.has_unstored,
             )
         )
@@ -87,12 +88,12 @@ class Verdicts:
         keys, store = call.records[2::FIELDS] + call.effects[2::FIELDS], self.roster.store
         if not store.when_here(keys, lambda: self._on_offered(acceptor, call, answer)):
             return
-        routes, peer, doubts = self.table.of_keys(keys), acceptor.peer, self.doubts
+        replica_sets, peer, doubts = self.table.of_keys(keys), acceptor.peer, self.doubts
         author = call.author or (peer.node.id if peer else 0)
-        # After a change of the ring, a route can have doubts of another range, with its own primary.
+        # After a change of the ring, a replica set can have doubts of another range, with its own primary.
         earlier = [
             doubt
-            for doubt in doubts.on(routes)
+            for doubt in doubts.on(replica_sets)
             if common(doubt.spans, call.spans)
             and not (doubt.is_copy and (doubts.is_of(doubt, author) or doubt.keys.keys().isdisjoint(keys)))
         ]
@@ -100,9 +101,9 @@ class Verdicts:
             peer is None
             or acceptor.is_closed
             or store.health.has_unstored
-            or not self._may_judge(peer, routes)
+            or not self._may_judge(peer, replica_sets)
             or self._overruling(call, author)
-            or any(map(self.is_writing, routes))
+            or any(map(self.is_writing, replica_sets))
             or any([call.settled <= doubt.until for doubt in earlier])
         ):
             answer(None)
@@ -115,17 +116,17 @@ class Verdicts:
         self.roster.replica.merge_records(call.records)
         if call.effects:
             self.roster.replica.merge_effects(author, call.effects)
-        for route in routes:
+        for replica_set in replica_sets:
             if not call.author:
-                self.terms.kept_late(route, author)
-            if len(route.local_names) > RACKS:
-                self._doubt(route, keys, author, call)
-        doubts.fence(routes)
+                self.terms.kept_late(replica_set, author)
+            if len(replica_set.local_names) > RACKS:
+                self._doubt(replica_set, keys, author, call)
+        doubts.fence(replica_sets)
         answer(True)
 
-    def _doubt(self, route: Route, keys: list[bytes], author: int, call: KeepWrites) -> None:
+    def _doubt(self, replica_set: ReplicaSet, keys: list[bytes], author: int, call: KeepWrites) -> None:
         """Keep accepted writes on this node, since the rest of a majority may refuse them."""
-        if not self.terms.has_writes(route, author, call.since, call.until):
-            self.terms.received(route, author, call.until)
-            own = [key for key in keys if self.table.of_key(key) is route]
-            self.doubts.add(Doubt.on(route, own, call.since, call.until, author))
+        if not self.terms.has_writes(replica_set, author, call.since, call.until):
+            self.terms.received(replica_set, author, call.until)
+            own = [key for key in keys if self.table.of_key(key) is replica_set]
+            self.doubts.add(Doubt.on(replica_set, own, call.since, call.until, author))

@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Broadcasts
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.forwarding.parking import Parking
-    from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.model import Node
     from trio_dynomite.turn import Turn
 
@@ -86,7 +86,7 @@ class Acknowledgements:
 
     node: Node
     turn: Turn
-    table: RouteTable
+    table: RoutingTable
     broadcasts: Broadcasts
     parking: Parking
     waiting: dict[object, Waiting] = field(factory=dict)
@@ -108,14 +108,14 @@ class Acknowledgements:
             return False
         if waiting.unconfirmed.may_be_lost:
             # The failed primary cannot report its last writes. They have only what their level has required.
-            sure = min([route.others_needed for route in self.table.routes]) if waiting.has_majority else 0
+            sure = min([one.others_needed for one in self.table.replica_sets]) if waiting.has_majority else 0
             waiting.number = min(waiting.number, sure)
         waiting.answer(failure or integer(waiting.number))
         return True
 
     def peer_gone(self, peer: Peer) -> None:
         """Note that a link has ended."""
-        if any([route.primary is peer for route in self.table.routes]):
+        if any([replica_set.primary is peer for replica_set in self.table.replica_sets]):
             self.on_primary_failed()
 
     def _begin_round(self, client: object, waiting: Waiting, round_s: float) -> None:
@@ -162,18 +162,18 @@ class _Wait:
     need: int
     until_s: float
     answer: Callable[[int], None]
-    batches: list[tuple[Route, Batch]] = field(factory=list)
-    """The last batch on each route."""
+    batches: list[tuple[ReplicaSet, Batch]] = field(factory=list)
+    """The last batch on each replica set."""
     is_over: bool = False
 
     def begin(self) -> None:
         """Check now, after each acknowledgement, and at the timeout."""
-        for route in self.whole.table.routes:
-            if route.is_primary and not route.is_alone:
-                has_more = len(route.batch.effects) > 0
-                batch = route.batch if has_more else route.sent
+        for replica_set in self.whole.table.replica_sets:
+            if replica_set.is_primary and not replica_set.is_alone:
+                has_more = len(replica_set.batch.effects) > 0
+                batch = replica_set.batch if has_more else replica_set.sent
                 batch.is_urgent = batch.is_urgent or has_more
-                self.batches.append((route, batch))
+                self.batches.append((replica_set, batch))
                 if has_more or batch.outstanding:
                     batch.waiting.append((self.need, self, b""))
         self._poll()
@@ -191,13 +191,13 @@ class _Wait:
         """Answer if there are enough replicas, or at the timeout."""
         if self.is_over:
             return
-        number = min([_copies(route, batch) for route, batch in self.batches], default=_ANY)
+        number = min([_copies(replica_set, batch) for replica_set, batch in self.batches], default=_ANY)
         if number >= self.need or self.whole.turn.mono_s >= self.until_s:
             self.is_over = True
             self.answer(number)
 
 
-def _copies(route: Route, batch: Batch) -> int:
+def _copies(replica_set: ReplicaSet, batch: Batch) -> int:
     """Return how many replicas have a batch and everything before it."""
-    known = sum([peer.agrees(route.number) for peer in route.copies])
-    return batch.acks if batch.outstanding or len(route.batch.effects) else max(batch.acks, known)
+    known = sum([peer.agrees(replica_set.number) for peer in replica_set.copies])
+    return batch.acks if batch.outstanding or len(replica_set.batch.effects) else max(batch.acks, known)

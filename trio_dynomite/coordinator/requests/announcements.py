@@ -1,8 +1,8 @@
 """Decide whether a push or a message must wait for the earlier writes of its connection.
 
 Another client acts on an **announcement**, so what was written before must be readable by then. Requests on
-different routes run in parallel, so an announcement waits until the earlier writes have their replies. If
-one of them fails, it is refused (`server/skipping.py`).
+different replica sets run in parallel, so an announcement waits until the earlier writes have their replies.
+If one of them fails, it is refused (`server/skipping.py`).
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from trio_dynomite.data.databases import name_of
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.router import Router
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 Requests = Sequence[tuple[Row, list[bytes]]]
 """One request, or those of a transaction, as their client sent them."""
@@ -38,26 +38,26 @@ class Unanswered:
 
     kinds: int = 0
     """Their `Row.write_kind`, combined."""
-    route: Route | None = None
-    """The route of all of them; None if they have several, or the next requests cannot travel with them."""
+    replica_set: ReplicaSet | None = None
+    """Their replica set; None if they have several, or the next requests cannot travel with them."""
 
-    def add(self, kind: int, route: Route | None) -> None:
+    def add(self, kind: int, replica_set: ReplicaSet | None) -> None:
         """Note a write whose reply comes later."""
-        self.route = route if self.route is route or not self.kinds else None
+        self.replica_set = replica_set if self.replica_set is replica_set or not self.kinds else None
         self.kinds |= kind
 
-    def hold(self, announces: int, route: Route | None) -> bool:
+    def hold(self, announces: int, replica_set: ReplicaSet | None) -> bool:
         """Whether an announcement must wait.
 
-        Requests of one read and one route share their frames and their deadline, so they fail together. A
-        later push could outlive a write, and reach the next primary. All replicas keep their order, and the
+        Requests of one read and one replica set share their frames and their deadline, so they fail together.
+        A later push could outlive a write, and reach the next primary. All replicas keep their order, and the
         reply to a pop waits for the copy on its node. That of XREAD does not, and a script may call XADD.
         """
         if not depends(announces, self.kinds):
             return False
-        if route is None or route is not self.route:
+        if replica_set is None or replica_set is not self.replica_set:
             return True
-        return bool(announces & (TO_STREAM | MESSAGE)) and not route.is_primary
+        return bool(announces & (TO_STREAM | MESSAGE)) and not replica_set.is_primary
 
     def add_requests(self, router: Router, requests: Requests) -> None:
         """Like `add`, for any requests that have run together."""
@@ -65,12 +65,12 @@ class Unanswered:
         for row, _ in requests:
             kinds |= row.write_kind
         if kinds:
-            self.add(kinds, _route_of(router, requests))
+            self.add(kinds, _replica_set_of(router, requests))
 
     def hold_requests(self, router: Router, requests: Requests) -> bool:
         """Like `hold`, for any requests that run together."""
         kinds = of_requests(router, requests)
-        return bool(kinds) and self.hold(kinds, _route_of(router, requests))
+        return bool(kinds) and self.hold(kinds, _replica_set_of(router, requests))
 
 
 def depends(announces: int, kinds: int) -> bool:
@@ -115,14 +115,14 @@ def _runs_script(row: Row) -> bool:
     return row.spread is Spread.KEY and "scripting" in row.categories
 
 
-def _route_of(router: Router, requests: Requests) -> Route | None:
-    """Return the route of all that the requests use; None if there may be several."""
+def _replica_set_of(router: Router, requests: Requests) -> ReplicaSet | None:
+    """Return the replica set of all that the requests use; None if there may be several."""
     table = router.table
     if any([row.spread is Spread.SESSION for row, _ in requests]):
         return None
-    if len(table.routes) == 1:
-        return table.routes[0]
+    if len(table.replica_sets) == 1:
+        return table.replica_sets[0]
     if any([_runs_script(row) for row, _ in requests]):
         return None  # it may use keys that it does not declare
-    routes = {table.of_key(name_of(0, key)) for row, args in requests for key in row.keys(args)}
-    return routes.pop() if len(routes) == 1 else None
+    replica_sets = {table.of_key(name_of(0, key)) for row, args in requests for key in row.keys(args)}
+    return replica_sets.pop() if len(replica_sets) == 1 else None

@@ -13,17 +13,19 @@ from attrs import define
 if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.requests.request import Caller
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 
 class Dispatching(Protocol):
     """Routes and runs the requests that need not wait for storage."""
 
     def dispatch(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        """Find the routes of a command, and submit it or its parts to these."""
+        """Find the replica sets of a command, and submit it or its parts to these."""
 
-    def dispatch_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        """Run or forward a command whose keys all belong to `route`."""
+    def dispatch_to(
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
+    ) -> bytes | None:
+        """Run or forward a command whose keys all belong to `replica_set`."""
 
 
 @define(eq=False)
@@ -38,9 +40,9 @@ class Backend:
         """As in `Router`."""
         return self.router.dispatch(row, args, caller)
 
-    def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit_to(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """As in `Router`."""
-        return self.router.dispatch_to(route, row, args, caller)
+        return self.router.dispatch_to(replica_set, row, args, caller)
 
     def may_hold(self, row: Row, args: list[bytes]) -> bool:
         """Whether a request may be held here for its records, so that later ones could overtake it."""
@@ -57,4 +59,4 @@ class Backend:
         """The node's state has become NORMAL."""
 
     def ring_changed(self, before: set[int]) -> None:
-        """The node has new routes. `before`: the slots that it had."""
+        """The node has new replica sets. `before`: the slots that it had."""

@@ -298,7 +298,7 @@ IN = _row("\0in", "write", _in_database, keys_of=_names_within)
 DROP = _row("\0drop", "write", _drop, first=1, last=-1)
 """Delete keys without events, because their whole database is deleted."""
 COMPARE = _row("\0compare", "readonly", _probe, first=1, last=-1, spread=Spread.SCATTER)
-"""Like PROBE, for keys of any routes."""
+"""Like PROBE, for keys of any replica sets."""
 SPAN = _row("\0span", "write", None)
 """Arguments: names of attempts as for TRY, followed by the id of the client's node and the client's deadline;
 then a request for the borrower."""

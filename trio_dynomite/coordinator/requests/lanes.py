@@ -1,4 +1,4 @@
-"""Keep a client's requests in order while other nodes serve them. A lane has those on one route.
+"""Keep a client's requests in order while other nodes serve them. A lane has those on one replica set.
 
 Requests that go to the same node stay in order by themselves. The order is at risk only if the destination
 changes: another node becomes primary, or the ring changes. Later requests then wait until all earlier ones
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.commands.row import Row
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 
 class Ordered(Protocol):
@@ -44,9 +44,9 @@ class Waiting(Ordered, Protocol):
 
 @define(eq=False)
 class Lane:
-    """One client's requests on one route."""
+    """One client's requests on one replica set."""
 
-    route: Route
+    replica_set: ReplicaSet
     client: Lanes
     number: int = 0
     """Names the lane between nodes; 0: it has no number yet."""
@@ -88,7 +88,7 @@ class Lane:
 
     def go_on(self) -> None:
         """Send or run the waiting requests, in order, as far as possible."""
-        if self._is_going or not self.waiting or (self.client.former and not self.route.is_retired):
+        if self._is_going or not self.waiting or (self.client.former and not self.replica_set.is_retired):
             return
         self._is_going = True
         try:
@@ -160,7 +160,7 @@ class Lane:
             self._is_broken = self.is_held = False
 
 
-class Lanes(dict["Route", Lane]):
+class Lanes(dict["ReplicaSet", Lane]):
     """All lanes of one client. It has none until a request must go to another node."""
 
     __slots__ = ("count", "former", "is_remote", "is_watching", "joints", "stays", "until_ms", "when_idle")
@@ -183,28 +183,28 @@ class Lanes(dict["Route", Lane]):
         self.when_idle: tuple[Callable[[], None], ...] = ()
         """Called when no request is with another node any more."""
 
-    def of(self, route: Route) -> Lane:
-        """Return the lane of `route`."""
-        lane = self.get(route)
+    def of(self, replica_set: ReplicaSet) -> Lane:
+        """Return the lane of `replica_set`."""
+        lane = self.get(replica_set)
         if lane is None:
-            for old in [old for old in self.values() if old.route.is_retired]:
-                del self[old.route]
+            for old in [old for old in self.values() if old.replica_set.is_retired]:
+                del self[old.replica_set]
                 if old.is_busy:
                     self.former.append(old)
-            lane = self[route] = Lane(route, self)
+            lane = self[replica_set] = Lane(replica_set, self)
         return lane
 
-    def hold(self, route: Route) -> bool:
-        """Whether a request on `route` must follow earlier ones, or wait."""
-        return self.of(route).is_busy or bool(self.former)
+    def hold(self, replica_set: ReplicaSet) -> bool:
+        """Whether a request on `replica_set` must follow earlier ones, or wait."""
+        return self.of(replica_set).is_busy or bool(self.former)
 
-    def hold_read(self, route: Route) -> bool:
+    def hold_read(self, replica_set: ReplicaSet) -> bool:
         """The same for a read, which runs on the primary while keys are watched."""
-        return self.is_watching or self.hold(route)
+        return self.is_watching or self.hold(replica_set)
 
-    def hold_command(self, route: Route, row: Row) -> bool:
+    def hold_command(self, replica_set: ReplicaSet, row: Row) -> bool:
         """The same for a read or a write."""
-        return self.hold(route) if row.write else self.hold_read(route)
+        return self.hold(replica_set) if row.write else self.hold_read(replica_set)
 
     @property
     def are_busy(self) -> bool:

@@ -66,4 +66,4 @@ def compare(router: Router, keys: list[bytes], level: Level, then: Callable[[byt
 
 def reads_everywhere(router: Router, caller: Caller) -> bool:
     """Whether a caller's reads must see the writes of other datacenters."""
-    return caller.read_level is Level.DC_EACH_SAFE_QUORUM and bool(router.table.routes[0].remote)
+    return caller.read_level is Level.DC_EACH_SAFE_QUORUM and bool(router.table.replica_sets[0].remote)

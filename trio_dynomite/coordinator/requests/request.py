@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.requests.lanes import Lanes
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.data.stamp import HybridClock
 
 
@@ -50,11 +50,11 @@ class Caller(Protocol):
         serve."""
 
     @property
-    def share(self) -> Callable[[Route], bool] | None:
-        """Which routes its commands on all keys cover. None: all."""
+    def share(self) -> Callable[[ReplicaSet], bool] | None:
+        """Which replica sets its commands on all keys cover. None: all."""
 
-    def wait(self, reading: Route | None = None) -> Waiter:
-        """Return who gets the reply, which comes later. `reading`: the route of a read."""
+    def wait(self, reading: ReplicaSet | None = None) -> Waiter:
+        """Return who gets the reply, which comes later. `reading`: the replica set of a read."""
 
     def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:
         """Send `reply` when `batch` has `need` acknowledgements."""
@@ -65,7 +65,7 @@ class Caller(Protocol):
     def block(self) -> Waiter:
         """Like `stall`, for a reply that may take long: messages do not wait behind it."""
 
-    def note(self, reading: Route | None, change: int) -> None:
+    def note(self, reading: ReplicaSet | None, change: int) -> None:
         """Count a part of a read that waits (1), or that has its answer (-1)."""
 
 
@@ -88,7 +88,7 @@ class Request:
     """As for a `Caller`."""
     waiter: Waiter
     """Gets the reply."""
-    route: Route | None = None
+    replica_set: ReplicaSet | None = None
     deadline_s: float = 0.0
     """Monotonic time; 0: not set yet."""
     until_ms: float = field(default=inf, kw_only=True)
@@ -153,10 +153,10 @@ class Request:
 
     # As the caller of its own parts
 
-    def note(self, reading: Route | None, change: int) -> None:
+    def note(self, reading: ReplicaSet | None, change: int) -> None:
         """Ignored: this is a single request."""
 
-    def wait(self, reading: Route | None = None) -> Waiter:
+    def wait(self, reading: ReplicaSet | None = None) -> Waiter:
         """Stop waiting, and return who gets the reply."""
         self.end()
         return self.waiter

@@ -13,8 +13,8 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.requests.backend import Backend
-    from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.model import Level
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.turn import Turn
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 class Router(Protocol):
     """Decides where commands run. Its methods return the reply, or None if that comes later."""
 
-    table: RouteTable
+    table: RoutingTable
     keyspace: StoreKeyspace
     executor: Executor
     turn: Turn
@@ -50,11 +50,11 @@ class Router(Protocol):
     def submit_alone(self, request: Request) -> bytes | None:
         """Like `submit`, for such a request or an earlier one, while no other of its lane is under way."""
 
-    def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        """Route a command whose keys all belong to `route`."""
+    def submit_to(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Route a command whose keys all belong to `replica_set`."""
 
     def elsewhere(
-        self, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
     ) -> bytes | None:
         """Forward a command, or let it wait."""
 

@@ -89,7 +89,7 @@ class JointQuorum:
         return bool(self.awaited(self.moved.union(running)))
 
     def agrees(self, number: int) -> bool:
-        """Whether enough reachable replicas accept this node as the primary of route `number` and were
+        """Whether enough reachable replicas accept this node as the primary of replica set `number` and were
         read."""
         reachable = [peer for peer in self.others if peer.is_up]
         return not self._lacking([peer.name for peer in reachable if peer.agrees(number)], reachable)

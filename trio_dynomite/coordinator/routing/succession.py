@@ -1,4 +1,4 @@
-"""Who has been the primary of a route since when, as this node has seen it.
+"""Who has been the primary of a replica set since when, as this node has seen it.
 
 Times are this node's view numbers, which only grow. A primary sends the number of the view in which it was
 accepted as the **token** of its frames. A token counts only while no later primary can have acted.
@@ -12,7 +12,7 @@ from trio_dynomite.data.stamp import NODE_BITS, HybridClock
 
 @define(eq=False)
 class Succession:
-    """The last two primaries of one route, and this node's terms."""
+    """The last two primaries of one replica set, and this node's terms."""
 
     _clock: HybridClock
     since: int = 0
@@ -47,7 +47,7 @@ class Succession:
         self._previous_since = self.since = view_number
 
     def counts(self, token: int, primary: Peer | None, *, is_primary: bool) -> bool:
-        """Whether a token of an earlier view counts, given the route's present primary.
+        """Whether a token of an earlier view counts, given the replica set's present primary.
 
         It does if no other node has been primary since. The last writes before a takeover count, too: the new
         primary (maybe this node) does not act before it has synced."""

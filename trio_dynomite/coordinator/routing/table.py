@@ -1,4 +1,4 @@
-"""The route table: finds the route of a key, of a position or of effects."""
+"""The routing table: finds the replica set of a key, of a position or of effects."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from attrs import define, field
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.coordinator.routing.joint_quorum import JointQuorum, unsynced
 from trio_dynomite.coordinator.routing.levels import quorum
-from trio_dynomite.coordinator.routing.routes import Route
+from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.coordinator.routing.succession import Succession
 from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, first_of
 from trio_dynomite.model import Node
@@ -23,27 +23,27 @@ from trio_dynomite.topology.spans import Spans, common
 
 
 @define(eq=False)
-class RouteTable:
-    """All routes of the ring that a node uses. Many parts hold the table, so a new ring changes its
+class RoutingTable:
+    """All replica sets of the ring that a node uses. Many parts hold the table, so a new ring changes its
     contents."""
 
     ring: Ring
-    routes: list[Route]
-    of_key: Callable[[bytes], Route]
-    """Returns the route of a key."""
-    locate: Callable[[bytes], Route]
+    replica_sets: list[ReplicaSet]
+    of_key: Callable[[bytes], ReplicaSet]
+    """Returns the replica set of a key."""
+    locate: Callable[[bytes], ReplicaSet]
     """Like `of_key`; also stores the key's slot in the keyspace. Every request starts with it."""
-    of_position: Callable[[int], Route]
+    of_position: Callable[[int], ReplicaSet]
 
     @property
     def is_changing(self) -> bool:
         """Whether any part of the ring is still changing."""
-        return any([route.formers or route.unsynced for route in self.routes])
+        return any([replica_set.formers or replica_set.unsynced for replica_set in self.replica_sets])
 
     @property
     def awaited_formers(self) -> set[Peer]:
-        """The former replicas for lack of which a route has no quorum here."""
-        formers = [one for route in self.routes if route.is_replica for one in route.formers]
+        """The former replicas for lack of which a replica set has no quorum here."""
+        formers = [one for each in self.replica_sets if each.is_replica for one in each.formers]
         return {peer for one in formers for peer in one.awaited(one.moved)}
 
     @property
@@ -51,38 +51,38 @@ class RouteTable:
         """The names of those that are not connected."""
         return sorted([peer.name for peer in self.awaited_formers if not peer.is_up])
 
-    def become(self, other: RouteTable) -> None:
-        """Take over the routes of another table."""
-        self.ring, self.routes = other.ring, other.routes
+    def become(self, other: RoutingTable) -> None:
+        """Take over the replica sets of another table."""
+        self.ring, self.replica_sets = other.ring, other.replica_sets
         self.of_key, self.locate, self.of_position = other.of_key, other.locate, other.of_position
 
-    def of_slot(self, slot: int) -> Route:
-        """Return the route of a slot's first position."""
+    def of_slot(self, slot: int) -> ReplicaSet:
+        """Return the replica set of a slot's first position."""
         return self.of_position(slot * (self.ring.partitioner.ring_size // SLOTS))
 
-    def of_keys(self, keys: Iterable[bytes]) -> list[Route]:
-        """Return the routes of these keys, each once."""
+    def of_keys(self, keys: Iterable[bytes]) -> list[ReplicaSet]:
+        """Return the replica sets of these keys, each once."""
         return list(dict.fromkeys(map(self.of_key, keys)))
 
-    def of_spans(self, spans: Spans) -> list[Route]:
-        """Return the routes that have positions within these spans."""
-        return [route for route in self.routes if common(route.spans, spans)]
+    def of_spans(self, spans: Spans) -> list[ReplicaSet]:
+        """Return the replica sets that have positions within these spans."""
+        return [replica_set for replica_set in self.replica_sets if common(replica_set.spans, spans)]
 
-    def of_effects(self, effects: Flat) -> Route:
-        """Return the route of the first effect."""
+    def of_effects(self, effects: Flat) -> ReplicaSet:
+        """Return the replica set of the first effect."""
         effects = first_of(effects)
         return self.of_slot(effects[1]) if effects[0] == FLUSH else self.of_key(effects[2])
 
-    def by_route(self, effects: Flat) -> dict[Route, Flat]:
-        """Group effects by route."""
-        groups: dict[Route, Flat] = {}
+    def by_replica_set(self, effects: Flat) -> dict[ReplicaSet, Flat]:
+        """Group effects by replica set."""
+        groups: dict[ReplicaSet, Flat] = {}
         for at in range(0, len(effects), FIELDS):
             effect = effects[at : at + FIELDS]
             groups.setdefault(self.of_effects(effect), []).extend(effect)
         return groups
 
-    def routes_of(self, slots: range) -> Iterator[tuple[Route, range]]:
-        """Iterate over the routes of some slots, each with its part of them."""
+    def replica_sets_of(self, slots: range) -> Iterator[tuple[ReplicaSet, range]]:
+        """Iterate over the replica sets of some slots, each with its part of them."""
         size = self.ring.partitioner.ring_size // SLOTS
         first, last = (
             bisect_left(self.ring.bounds, at) for at in (slots.start * size, slots.stop * size - 1)
@@ -96,18 +96,18 @@ class RouteTable:
     def slots_held_by(self, name: str) -> set[int]:
         """Return this node's slots of which node `name` is a present or a former replica."""
         slot_of = self.ring.partitioner.slot_of_position
-        shared = [route for route in self.routes if route.is_replica and name in route.holders]
-        spans = [span for route in shared for span in route.spans]
+        shared = [one for one in self.replica_sets if one.is_replica and name in one.holders]
+        spans = [span for replica_set in shared for span in replica_set.spans]
         return {slot for first, last in spans for slot in range(slot_of(first), slot_of(last) + 1)}
 
     def needed_among(self, unread: list[Peer], read: set[str]) -> list[Peer]:
         """Return the peers that hold keys of this node. Those that are down are needed only where no
         majority of the former replicas was read."""
         holding, needed = set[str](), set[str]()
-        for route in [route for route in self.routes if route.is_replica]:
-            holding |= route.holders
-            if any([former.awaited(read) for former in route.formers]):
-                needed |= route.holders
+        for replica_set in [replica_set for replica_set in self.replica_sets if replica_set.is_replica]:
+            holding |= replica_set.holders
+            if any([former.awaited(read) for former in replica_set.formers]):
+                needed |= replica_set.holders
         return [
             peer for peer in unread if peer.name in (needed if peer.liveness is Liveness.DOWN else holding)
         ]
@@ -118,13 +118,13 @@ class Formers:
     """Finds the former replicas of each placement in a new ring."""
 
     ring: Ring
-    before: RouteTable
+    before: RoutingTable
     peers: Mapping[str, Peer]
     me: str
     local: str
-    _overlaps: dict[Placement, dict[Route, None]] = field(factory=dict)
-    _went_to: dict[Route, set[Placement]] = field(factory=dict)
-    """The new placements of each former route."""
+    _overlaps: dict[Placement, dict[ReplicaSet, None]] = field(factory=dict)
+    _went_to: dict[ReplicaSet, set[Placement]] = field(factory=dict)
+    """The new placements of each former replica set."""
     _made: dict[Placement, JointQuorum] = field(factory=dict)
 
     def __attrs_post_init__(self) -> None:
@@ -133,13 +133,13 @@ class Formers:
             found = self._overlaps.setdefault(range_.placement, {})
             at = bisect_left(former.bounds, range_.first)
             while at < len(former.ranges) and former.ranges[at].first <= range_.last:
-                route = self.before.of_position(former.ranges[at].first)
-                found[route] = None
-                self._went_to.setdefault(route, set()).add(range_.placement)
+                replica_set = self.before.of_position(former.ranges[at].first)
+                found[replica_set] = None
+                self._went_to.setdefault(replica_set, set()).add(range_.placement)
                 at += 1
 
-    def same(self, placement: Placement) -> Route | None:
-        """Return the former route with the same replicas and the same keys, if there is one."""
+    def same(self, placement: Placement) -> ReplicaSet | None:
+        """Return the former replica set with the same replicas and the same keys, if there is one."""
         overlaps = list(self._overlaps[placement])
         is_same = len(overlaps) == 1 and self._went_to[overlaps[0]] == {placement}
         return overlaps[0] if is_same and overlaps[0].placement == placement else None
@@ -147,18 +147,18 @@ class Formers:
     def of(self, placement: Placement) -> tuple[JointQuorum, ...]:
         """Return the other former replicas of a placement, including those of changes that have not ended."""
         found: dict[Placement, JointQuorum] = {}
-        for route in self._overlaps[placement]:
-            found.update({former.placement: former for former in route.formers})
-        for route in self._overlaps[placement]:
-            found[route.placement] = self._former(route.placement)
+        for replica_set in self._overlaps[placement]:
+            found.update({former.placement: former for former in replica_set.formers})
+        for replica_set in self._overlaps[placement]:
+            found[replica_set.placement] = self._former(replica_set.placement)
         replicas = set(placement.all)
         return tuple(former for former in found.values() if set(former.placement.all) != replicas)
 
     def primary_since(self, placement: Placement) -> int:
-        """Return the view since which no former route of a placement has had another primary.
+        """Return the view since which no former replica set of a placement has had another primary.
 
         A primary that was replaced before the ring changed must stay replaced (`succession.py`)."""
-        return max([route.succession.since for route in self._overlaps[placement]])
+        return max([replica_set.succession.since for replica_set in self._overlaps[placement]])
 
     def _former(self, placement: Placement) -> JointQuorum:
         if placement not in self._made:
@@ -166,50 +166,50 @@ class Formers:
         return self._made[placement]
 
 
-def make_routes(
+def make_replica_sets(
     ring: Ring,
     node: Node,
     peers: Mapping[str, Peer],
     keyspace: StoreKeyspace,
-    before: RouteTable | None = None,
-) -> RouteTable:
-    """The routes of `ring` as `node` sees them; where nothing changes, those of the table `before` it."""
-    made: dict[Placement, Route] = {}
+    before: RoutingTable | None = None,
+) -> RoutingTable:
+    """The replica sets of `ring` as `node` sees them; where nothing changes, those of `before`."""
+    made: dict[Placement, ReplicaSet] = {}
     past = None if before is None else Formers(ring, before, peers, node.name, node.datacenter)
     spans: dict[Placement, list[tuple[int, int]]] = {}
     for range_ in ring.ranges:
         spans.setdefault(range_.placement, []).append((range_.first, range_.last))
     for placement, stretches in spans.items():
-        route = past.same(placement) if past is not None else None
-        if route is None:
+        replica_set = past.same(placement) if past is not None else None
+        if replica_set is None:
             since = 0 if past is None else past.primary_since(placement)
-            route = _make_route(placement, node, peers, Succession(keyspace.clock, since))
-            route.spans = tuple(stretches)
-            route.has_stamps = keyspace.store.capabilities.has_stamps
+            replica_set = _make_replica_set(placement, node, peers, Succession(keyspace.clock, since))
+            replica_set.spans = tuple(stretches)
+            replica_set.has_stamps = keyspace.store.capabilities.has_stamps
             if past is not None:
-                route.formers = past.of(placement)
-            route.unsynced = unsynced(placement, route.formers)
-        route.number = len(made)
-        made[placement] = route
+                replica_set.formers = past.of(placement)
+            replica_set.unsynced = unsynced(placement, replica_set.formers)
+        replica_set.number = len(made)
+        made[placement] = replica_set
     by_range = [made[range_.placement] for range_ in ring.ranges]
     bounds = ring.bounds
 
-    def of_position(position: int) -> Route:
+    def of_position(position: int) -> ReplicaSet:
         return by_range[bisect_left(bounds, position)]
 
-    by_slot: list[Route] = []
+    by_slot: list[ReplicaSet] = []
     if ring.partitioner.ring_size == ring.partitioner.slot_count:  # else a token may cut a slot in two
-        for part, route in zip(ring.ranges, by_range, strict=True):
-            by_slot += [route] * part.size
+        for part, replica_set in zip(ring.ranges, by_range, strict=True):
+            by_slot += [replica_set] * part.size
     of_key = _key_lookup(ring, by_slot, of_position)
-    return RouteTable(
+    return RoutingTable(
         ring, list(made.values()), of_key, _locator(ring, by_slot, of_key, keyspace), of_position
     )
 
 
 def _key_lookup(
-    ring: Ring, by_slot: list[Route], of_position: Callable[[int], Route]
-) -> Callable[[bytes], Route]:
+    ring: Ring, by_slot: list[ReplicaSet], of_position: Callable[[int], ReplicaSet]
+) -> Callable[[bytes], ReplicaSet]:
     position_of = ring.partitioner.position
     if by_slot:
         return lambda key: by_slot[position_of(key)]
@@ -217,15 +217,15 @@ def _key_lookup(
 
 
 def _locator(
-    ring: Ring, by_slot: list[Route], of_key: Callable[[bytes], Route], keyspace: StoreKeyspace
-) -> Callable[[bytes], Route]:
+    ring: Ring, by_slot: list[ReplicaSet], of_key: Callable[[bytes], ReplicaSet], keyspace: StoreKeyspace
+) -> Callable[[bytes], ReplicaSet]:
     slot_of, mask = ring.partitioner.slot, SLOTS - 1
 
-    def locate_hashed(key: bytes) -> Route:
+    def locate_hashed(key: bytes) -> ReplicaSet:
         keyspace.slot, keyspace.key = slot_of(key), key
         return of_key(key)
 
-    def locate(key: bytes) -> Route:
+    def locate(key: bytes) -> ReplicaSet:
         keyspace.slot = slot = slot_of(key) if BRACE in key else crc_hqx(key, 0) & mask
         keyspace.key = key
         return by_slot[slot]
@@ -233,17 +233,21 @@ def _locator(
     return locate if by_slot else locate_hashed
 
 
-def _make_route(placement: Placement, node: Node, peers: Mapping[str, Peer], succession: Succession) -> Route:
+def _make_replica_set(
+    placement: Placement, node: Node, peers: Mapping[str, Peer], succession: Succession
+) -> ReplicaSet:
     replicas = dict(placement.replicas)
     racks = {dc: len(names) for dc, names in replicas.items()}
-    route = Route(0, placement, racks, node.datacenter, succession, node.name)
-    route.order = [None if name == node.name else peers[name] for name in replicas.get(node.datacenter, ())]
-    route.local_names = placement.in_datacenter(node.datacenter)
-    route.others_needed = quorum(len(route.order)) - 1
-    route.copies = [peer for peer in route.order if peer is not None]
-    route.remote = {
+    replica_set = ReplicaSet(0, placement, racks, node.datacenter, succession, node.name)
+    replica_set.order = [
+        None if name == node.name else peers[name] for name in replicas.get(node.datacenter, ())
+    ]
+    replica_set.local_names = placement.in_datacenter(node.datacenter)
+    replica_set.others_needed = quorum(len(replica_set.order)) - 1
+    replica_set.copies = [peer for peer in replica_set.order if peer is not None]
+    replica_set.remote = {
         dc: [peers[name] for name in names] for dc, names in replicas.items() if dc != node.datacenter
     }
-    route.is_replica = None in route.order
-    route.is_alone = not any(True for _ in route.everywhere())
-    return route
+    replica_set.is_replica = None in replica_set.order
+    replica_set.is_alone = not any(True for _ in replica_set.everywhere())
+    return replica_set

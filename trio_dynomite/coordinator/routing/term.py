@@ -1,8 +1,8 @@
-"""A term of a primary: the time in which no other node can have written a route's keys.
+"""A term of a primary: the time in which no other node can have written a replica set's keys.
 
-A long script outlasts the node's leases, and the route then counts a new term. For the borrower and for lists
-of keys, the old one goes on if a majority has accepted this node all the time. A replica that accepts another
-primary changes its view number, and reports that with the answer that renews the lease.
+A long script outlasts the node's leases, and the replica set then counts a new term. For the borrower and for
+lists of keys, the old one goes on if a majority has accepted this node all the time. A replica that accepts
+another primary changes its view number, and reports that with the answer that renews the lease.
 """
 
 from __future__ import annotations
@@ -15,17 +15,17 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.own_state import OwnState
     from trio_dynomite.cluster.liveness.peer import Peer
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 
 @define(eq=False)
 class Term:
-    """Begins while this node is the ready primary of `route`."""
+    """Begins while this node is the ready primary of `replica_set`."""
 
-    route: Route
+    replica_set: ReplicaSet
     own: OwnState
     _number: int = field(init=False)
-    """The route's term."""
+    """The replica set's term."""
     _view: int = field(init=False)
     _agreements: list[tuple[Peer, Link | None, int]] = field(init=False)
     """The replicas that accepted this node when it was last ready, with their links and view numbers."""
@@ -36,8 +36,8 @@ class Term:
 
     @property
     def is_current(self) -> bool:
-        """Whether the route is as `goes_on` has last found it ready."""
-        return self.route.is_ready and self.route.succession.term == self._number
+        """Whether the replica set is as `goes_on` has last found it ready."""
+        return self.replica_set.is_ready and self.replica_set.succession.term == self._number
 
     @property
     def is_unbroken(self) -> bool:
@@ -46,8 +46,8 @@ class Term:
 
     def goes_on(self) -> bool:
         """Whether the term lasts, or may go on when the leases are renewed."""
-        route = self.route
-        if not route.is_ready:
+        replica_set = self.replica_set
+        if not replica_set.is_ready:
             self._has_lapsed = True
             return self._is_unopposed()
         if self.is_current or (self._has_lapsed and self._is_unopposed()):
@@ -55,19 +55,21 @@ class Term:
         return self.is_current
 
     def _note(self) -> None:
-        route = self.route
-        self._number, self._view, self._has_lapsed = route.succession.term, self.own.view_number, False
-        agreeing = [peer for peer in route.copies if peer.is_read_whole and route.number in peer.agreed]
+        replica_set = self.replica_set
+        self._number, self._view, self._has_lapsed = replica_set.succession.term, self.own.view_number, False
+        agreeing = [
+            peer for peer in replica_set.copies if peer.is_read_whole and replica_set.number in peer.agreed
+        ]
         self._agreements = [(peer, peer.link, peer.token) for peer in agreeing]
 
     def _is_unopposed(self) -> bool:
-        """Whether the agreements of a majority are unchanged. Once the route is ready, they need leases."""
-        route = self.route
-        if route.is_retired or route.is_changing or self.own.view_number != self._view:
+        """Whether a majority's agreements are unchanged. Once the replica set is ready, they need leases."""
+        replica_set = self.replica_set
+        if replica_set.is_retired or replica_set.is_changing or self.own.view_number != self._view:
             return False
         same = [
-            peer.agrees(route.number) if route.is_ready else peer.synced
+            peer.agrees(replica_set.number) if replica_set.is_ready else peer.synced
             for peer, link, token in self._agreements
             if peer.link is link and peer.token == token
         ]
-        return route.is_primary and sum(same) >= route.others_needed
+        return replica_set.is_primary and sum(same) >= replica_set.others_needed

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.dispatch import Dispatcher
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.requests.request import Caller
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.turn import Turn
 
 
@@ -89,7 +89,7 @@ class Asked:
     """A request that the server is answering."""
 
     cache: PlainCache
-    route: Route
+    replica_set: ReplicaSet
     row: Row
     args: list[bytes]
     level: Level
@@ -116,9 +116,9 @@ class Asked:
             cache.store.note_error(reply)
             text = reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace")
             cache.coordinator.executor.on_failed(self.row, text)
-        elif self.row.write and not self.route.is_alone and self.flushes == cache.store.flushes:
-            cache.pass_on(self.route, self.row, self.args, reply, self.keys, found)
-            cache.answer(self.route, self.row, self.args, reply, self.level, self.waiter)
+        elif self.row.write and not self.replica_set.is_alone and self.flushes == cache.store.flushes:
+            cache.pass_on(self.replica_set, self.row, self.args, reply, self.keys, found)
+            cache.answer(self.replica_set, self.row, self.args, reply, self.level, self.waiter)
             return
         self.waiter.done(reply)
 
@@ -156,11 +156,11 @@ class PlainCache(Backend):
         refusal = self._refusal(row, args)
         if refusal is not None:
             return refusal
-        routes = self.coordinator.table.of_keys(row.keys(args))
-        if not routes:
+        replica_sets = self.coordinator.table.of_keys(row.keys(args))
+        if not replica_sets:
             return _NO_KEYS
-        if len(routes) == 1 or self._are_here(row, routes, caller):
-            return self.submit_to(routes[0], row, args, caller)
+        if len(replica_sets) == 1 or self._are_here(row, replica_sets, caller):
+            return self.submit_to(replica_sets[0], row, args, caller)
         return CROSS_SLOT if row.spread is Spread.KEY else scatter.submit(self.router, row, args, caller)
 
     def _refusal(self, row: Row, args: list[bytes]) -> bytes | None:
@@ -172,52 +172,52 @@ class PlainCache(Backend):
         except CommandError as mistake:
             return error(str(mistake))
         stores_sorted = row.more_keys is not None and len(row.keys(args)) > 1
-        if stores_sorted and patterns(args) and len(self.coordinator.table.routes) > 1:
+        if stores_sorted and patterns(args) and len(self.coordinator.table.replica_sets) > 1:
             return CROSS_SLOT  # a replica that lacks a pattern's key would store another list
         return CROSS_SLOT if reads_more_keys(self.router, row, args) else None
 
-    def _are_here(self, row: Row, routes: list[Route], caller: Caller) -> bool:
+    def _are_here(self, row: Row, replica_sets: list[ReplicaSet], caller: Caller) -> bool:
         """Whether this node's server can answer a read whose keys have different primaries."""
         if row.write:
             return False
         lanes = caller.lanes
-        return all([route.serves and not (lanes and lanes.hold(route)) for route in routes])
+        return all([one.serves and not (lanes and lanes.hold(one)) for one in replica_sets])
 
-    def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        """Route a command whose keys all belong to `route`."""
+    def submit_to(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Route a command whose keys all belong to `replica_set`."""
         if row.write:
-            if route.is_ready and not ((lanes := caller.lanes) and lanes.hold(route)):
-                need = route.acks[caller.write_level]
+            if replica_set.is_ready and not ((lanes := caller.lanes) and lanes.hold(replica_set)):
+                need = replica_set.acks[caller.write_level]
                 if need < 0:
-                    return self._write_rarely(route, row, args, caller, need)
-                return self._ask(route, row, args, caller)
+                    return self._write_rarely(replica_set, row, args, caller, need)
+                return self._ask(replica_set, row, args, caller)
         elif caller.read_level:
             return _NO_LEVEL
-        elif route.serves and not ((lanes := caller.lanes) and lanes.hold(route)):
-            return self._ask(route, row, args, caller)
-        return self.router.elsewhere(route, row, args, caller)
+        elif replica_set.serves and not ((lanes := caller.lanes) and lanes.hold(replica_set)):
+            return self._ask(replica_set, row, args, caller)
+        return self.router.elsewhere(replica_set, row, args, caller)
 
     def _write_rarely(
-        self, route: Route, row: Row, args: list[bytes], caller: Caller, need: int
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, need: int
     ) -> bytes | None:
         if need == VERIFIED:
             return _NO_LEVEL
-        if route.is_changing:
-            return self.coordinator.forwarder.until_agreed(route, row, args, caller)
+        if replica_set.is_changing:
+            return self.coordinator.forwarder.until_agreed(replica_set, row, args, caller)
         self.coordinator.counters.refused += 1
-        return nothing_done(route.write_shortfall[caller.write_level] or "the level cannot be reached")
+        return nothing_done(replica_set.write_shortfall[caller.write_level] or "the level cannot be reached")
 
-    def _ask(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def _ask(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         refusal = _NO_MEMCACHED if row.name in NAMES else self.load.over_limit()
         if refusal is not None:
             return refusal
         data = pack(tuple(args))  # type: ignore[arg-type]
         size, store = len(data), self.store
-        asked = Asked(self, route, row, args, caller.write_level, caller.wait(), size, store.flushes)
+        asked = Asked(self, replica_set, row, args, caller.write_level, caller.wait(), size, store.flushes)
         self.load.begin(size)
         store.speak(caller.resp)
         store.passed += 1
-        if row.write and not route.is_alone and builds(row, args):
+        if row.write and not replica_set.is_alone and builds(row, args):
             asked.keys = keys = row.keys(args)
             store.connection.send_all(probe(keys) + data, len(keys) + 1, asked.replied_all)
         else:
@@ -227,15 +227,15 @@ class PlainCache(Backend):
     # Writes: this node is the primary
 
     def answer(
-        self, route: Route, row: Row, args: list[bytes], reply: bytes, level: Level, waiter: Waiter
+        self, replica_set: ReplicaSet, row: Row, args: list[bytes], reply: bytes, level: Level, waiter: Waiter
     ) -> None:
         """Reply when the level allows it: our server has run the write, and the replicas get it in this
         turn."""
-        route = self._now(route, row, args)
+        replica_set = self._now(replica_set, row, args)
         made(waiter, self.coordinator.keyspace.clock.last >> NODE_BITS)
-        need = route.acks[level]
-        if need > 0 and route.batch.effects:
-            route.batch.waiting.append((need, waiter, reply))
+        need = replica_set.acks[level]
+        if need > 0 and replica_set.batch.effects:
+            replica_set.batch.waiting.append((need, waiter, reply))
         elif need < 0:
             waiter.done(outcome_unknown(2, 1))
         else:
@@ -243,7 +243,7 @@ class PlainCache(Backend):
 
     def pass_on(
         self,
-        route: Route,
+        replica_set: ReplicaSet,
         row: Row,
         args: list[bytes],
         reply: bytes,
@@ -255,10 +255,10 @@ class PlainCache(Backend):
             request = outcome(row, piece, reply, keys, found)
             if request is None:
                 return
-            route = self._now(route, row, args)
-            effects = route.batch.effects
+            replica_set = self._now(replica_set, row, args)
+            effects = replica_set.batch.effects
             if not effects:
-                self.coordinator.sender.dirty.append(route)
+                self.coordinator.sender.dirty.append(replica_set)
             # A hint has only the key of its effect, so each further key gets an effect that does nothing.
             for key in (args[row.first],) if row.has_one_key else row.keys(args):
                 clock = self.coordinator.keyspace.clock.next() >> NODE_BITS
@@ -266,6 +266,6 @@ class PlainCache(Backend):
                 request = _NOTHING
             found = _EXISTS  # the next piece builds on this one
 
-    def _now(self, route: Route, row: Row, args: list[bytes]) -> Route:
-        """Return the current route, in case the ring has changed since the request was sent."""
-        return self.coordinator.table.of_key(row.keys(args)[0]) if route.is_retired else route
+    def _now(self, replica_set: ReplicaSet, row: Row, args: list[bytes]) -> ReplicaSet:
+        """Return the current replica set, in case the ring has changed since the request was sent."""
+        return self.coordinator.table.of_key(row.keys(args)[0]) if replica_set.is_retired else replica_set

@@ -25,7 +25,7 @@ from trio_dynomite.server.session import Session
 from trio_dynomite.storage.servers.pipe import LOST
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 pack = hiredis.pack_command
 _REFUSED = frozenset(
@@ -51,7 +51,7 @@ class Replicated:
 
     at: int
     """The index of its reply. The replies about its keys come before."""
-    route: Route
+    replica_set: ReplicaSet
     row: Row
     args: list[bytes]
     keys: Sequence[bytes] = ()
@@ -112,7 +112,7 @@ class Group(Place):
             if reply[0] not in ERRORS and not is_flushed:
                 found = replies[replicated.at - len(replicated.keys) : replicated.at]
                 cache.pass_on(
-                    replicated.route, replicated.row, replicated.args, reply, replicated.keys, found
+                    replicated.replica_set, replicated.row, replicated.args, reply, replicated.keys, found
                 )
         for replicated in reversed(self.replicated):
             if replicated.keys:
@@ -166,14 +166,17 @@ class PassthroughSession(Session):
             return False
         if args[row.first] >= MARK:  # the key may need another name
             return False
-        route = server.coordinator.table.locate(args[row.first])
+        replica_set = server.coordinator.table.locate(args[row.first])
         replicated: Sequence[Replicated] = ()
         if row.write:
-            is_ours = route.is_ready and not route.acks[self.write_level]
-            if not route.is_alone:
-                is_ours, replicated = is_ours and not builds(row, args), (Replicated(0, route, row, args),)
+            is_ours = replica_set.is_ready and not replica_set.acks[self.write_level]
+            if not replica_set.is_alone:
+                is_ours, replicated = (
+                    is_ours and not builds(row, args),
+                    (Replicated(0, replica_set, row, args),),
+                )
         else:
-            is_ours = route.serves
+            is_ours = replica_set.serves
         if not is_ours or not self._may_pass or len(self._queue) > QUEUE_MAX:
             return False
         self.last_active_s, self.last_command = server.coordinator.turn.mono_s, row.name
@@ -217,15 +220,15 @@ class PassthroughSession(Session):
                 break
             if args[row.first] >= MARK:
                 break
-            route = locate(args[row.first])
+            replica_set = locate(args[row.first])
             if row.write:
-                if not route.is_ready or route.acks[level]:
+                if not replica_set.is_ready or replica_set.acks[level]:
                     break
-                if not route.is_alone:
+                if not replica_set.is_alone:
                     replicated.append(
-                        Replicated(at, route, row, args, [args[row.first]] if builds(row, args) else ())
+                        Replicated(at, replica_set, row, args, [args[row.first]] if builds(row, args) else ())
                     )
-            elif not route.serves:
+            elif not replica_set.serves:
                 break
             if row is not last:
                 if last is not None:

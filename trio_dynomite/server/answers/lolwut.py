@@ -116,10 +116,10 @@ def ring_picture(coordinator: Coordinator) -> str:
 def _primary_at(coordinator: Coordinator, point: int) -> str | None:
     """Return the name of the primary at one of the 60 points."""
     table = coordinator.table
-    route = table.of_position(point * table.ring.partitioner.ring_size // _POINTS)
-    if route.is_primary:
+    replica_set = table.of_position(point * table.ring.partitioner.ring_size // _POINTS)
+    if replica_set.is_primary:
         return coordinator.node.name
-    return None if route.primary is None else route.primary.name
+    return None if replica_set.primary is None else replica_set.primary.name
 
 
 def lolwut(session: Session, args: list[bytes]) -> bytes:

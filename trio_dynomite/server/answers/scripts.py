@@ -56,10 +56,10 @@ def function(session: Session, args: list[bytes]) -> bytes | None:
 def _shortfall(coordinator: Coordinator, level: Level) -> str | None:
     """Return why too few nodes can store a library. The replicas of any range may confirm that it is current
     (`current_functions.py`), so a quorum level needs those of every range."""
-    routes = coordinator.table.routes
-    if all([route.write_shortfall[level] for route in routes]):
-        return routes[0].write_shortfall[level]
-    reasons = [shortfall(level, route.racks, route.local, route.writers) for route in routes if level]
+    replica_sets = coordinator.table.replica_sets
+    if all([replica_set.write_shortfall[level] for replica_set in replica_sets]):
+        return replica_sets[0].write_shortfall[level]
+    reasons = [shortfall(level, one.racks, one.local, one.writers) for one in replica_sets if level]
     return next(filter(None, reasons), None)
 
 

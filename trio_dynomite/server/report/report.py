@@ -28,7 +28,7 @@ from trio_dynomite.storage.contract import SLOTS
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.own_state import OwnState
     from trio_dynomite.coordinator.coordinator import Coordinator
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.statistics.history import Point
     from trio_dynomite.server.statistics.slowlog import SlowEntry
@@ -110,9 +110,9 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     write_level: int
     ring_digest: int
     unready: list[int]
-    """The routes of which it is primary but cannot write."""
+    """The replica sets of which it is primary but cannot write."""
     standings: list[Standing]
-    """By number of the route, in its datacenter; empty unless requested."""
+    """By number of the replica set, in its datacenter; empty unless requested."""
     jobs: list[Job]
     peer_hints: list[PeerHints]
     troubles: list[Trouble]
@@ -129,7 +129,7 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     spanning_s: float | None = None
     """The mean time that these took; None without any."""
     without_formers: list[int] = []
-    """The routes on which its quorums wait for former replicas."""
+    """The replica sets on which its quorums wait for former replicas."""
     without_keys: list[int] = []
     """Those whose keys it lacks, and waits for. After a restore, its peers cannot tell that from the ring."""
 
@@ -162,14 +162,14 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
     """Return the report of this node."""
     coordinator, history, store = server.coordinator, server.statistics.history, server.coordinator.store
     server.catch_up()
-    now, routes, eviction = history.now(), coordinator.table.routes, coordinator.eviction
+    now, replica_sets, eviction = history.now(), coordinator.table.replica_sets, coordinator.eviction
     points, peers, is_full = list(history.points), _progress(server), refuses_writes(coordinator)
     agreed = [one.agreed_s for one in peers if one.agreed_s is not None]
     saved_ms = 0 if server.snapshots is None else server.snapshots.saved_ms
     rates = server.statistics.rates.per_s
     spanning = rates.get("spanning", 0.0)
     lasting = [
-        one for one in routes if one.is_replica and (is_full or not _has_just_changed(coordinator, one))
+        one for one in replica_sets if one.is_replica and (is_full or not _has_just_changed(coordinator, one))
     ]
     return Report(
         version=__version__,
@@ -197,12 +197,12 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         write_level=server.write_level,
         ring_digest=coordinator.table.ring.digest,
         unready=[
-            route.number
-            for route in lasting
-            if route.is_primary
-            and (is_full or not route.is_ready or route.write_shortfall[server.write_level])
+            replica_set.number
+            for replica_set in lasting
+            if replica_set.is_primary
+            and (is_full or not replica_set.is_ready or replica_set.write_shortfall[server.write_level])
         ],
-        standings=[standing(route, coordinator.own) for route in routes] if with_standings else [],
+        standings=[standing(one, coordinator.own) for one in replica_sets] if with_standings else [],
         jobs=server.work.jobs(),
         peer_hints=_peer_hints(server),
         troubles=server.troubles.look(),
@@ -213,37 +213,43 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         users=(pack(server.users.newest), server.users.digest),
         spanning_per_s=spanning,
         spanning_s=rates["spanning_usec"] / spanning / 1e6 if spanning else None,
-        without_formers=[route.number for route in lasting if not route.has_left],
+        without_formers=[replica_set.number for replica_set in lasting if not replica_set.has_left],
         without_keys=[
             one.number for one in lasting if one.lacks_keys and coordinator.cluster.initial_sync.waits_for
         ],
     )
 
 
-def _has_just_changed(coordinator: Coordinator, route: Route) -> bool:
+def _has_just_changed(coordinator: Coordinator, replica_set: ReplicaSet) -> bool:
     """Whether a primary may only be taking over. Its report would be shown much longer than that takes."""
-    turn, times_ms = coordinator.turn, [coordinator.own.state_ms, *[peer.changed_ms for peer in route.copies]]
+    turn = coordinator.turn
+    times_ms = [coordinator.own.state_ms, *[peer.changed_ms for peer in replica_set.copies]]
     ages_s = [(turn.now_ms - time_ms) / 1000 for time_ms in times_ms]
-    ages_s += [turn.mono_s - peer.rings_changed_s for peer in route.copies]
+    ages_s += [turn.mono_s - peer.rings_changed_s for peer in replica_set.copies]
     return any([0 <= age_s < _JUST_CHANGED_S for age_s in ages_s])
 
 
-def standing(route: Route, own: OwnState) -> Standing:
-    """Return the state of the replicas of a route in this node's datacenter."""
-    if route.is_primary:
-        primary, has_primary = route.order.index(None), route.is_ready
-    elif route.primary is not None:
-        primary, has_primary = route.order.index(route.primary), route.primary.is_up
-        has_primary &= not route.primary.handicap
+def standing(replica_set: ReplicaSet, own: OwnState) -> Standing:
+    """Return the state of the nodes of a replica set in this node's datacenter."""
+    if replica_set.is_primary:
+        primary, has_primary = replica_set.order.index(None), replica_set.is_ready
+    elif replica_set.primary is not None:
+        primary, has_primary = replica_set.order.index(replica_set.primary), replica_set.primary.is_up
+        has_primary &= not replica_set.primary.handicap
     else:
         primary, has_primary = NO_PRIMARY, False
-    serves = route.serves and own.handicap != Condition.NO_ACKS
-    serving = int(serves) + sum([route.may_know(peer) and peer.acknowledges for peer in route.copies])
-    short = route.write_shortfall
-    if not (route.is_primary or route.has_left):  # only the primary's former replicas count: see `unready`
-        short = [shortfall(level, route.racks, route.local, route.writers) for level in Level]
+    serves = replica_set.serves and own.handicap != Condition.NO_ACKS
+    serving = int(serves) + sum(
+        [replica_set.may_know(peer) and peer.acknowledges for peer in replica_set.copies]
+    )
+    short = replica_set.write_shortfall
+    # Only the primary's former replicas count: see `unready`.
+    if not (replica_set.is_primary or replica_set.has_left):
+        short = [
+            shortfall(level, replica_set.racks, replica_set.local, replica_set.writers) for level in Level
+        ]
     return Standing(
-        primary, serving, _reachable(route.read_shortfall), _reachable(short) if has_primary else 0
+        primary, serving, _reachable(replica_set.read_shortfall), _reachable(short) if has_primary else 0
     )
 
 

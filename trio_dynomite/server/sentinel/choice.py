@@ -45,7 +45,7 @@ class Sentinel:
     """The names that clients have asked for, the latest last."""
 
     def __attrs_post_init__(self) -> None:
-        self.coordinator.failover.on_routes = self.look
+        self.coordinator.failover.on_replica_sets = self.look
 
     @property
     def listed_names(self) -> list[bytes]:
@@ -86,7 +86,7 @@ class Sentinel:
         """Whether this node is in a minority that can write no key at its clients' level."""
         if self.write_level() is Level.DC_ONE or len(self.serving()) >= self.quorum:
             return False
-        return all(route.write_shortfall[Level.DC_QUORUM] for route in self.coordinator.table.routes)
+        return all(one.write_shortfall[Level.DC_QUORUM] for one in self.coordinator.table.replica_sets)
 
     def _may_name(self, node: Node) -> bool:
         """Whether a new choice cannot be the mere result of being cut off.
@@ -94,15 +94,15 @@ class Sentinel:
         `is_cut_off` comes too late, since peers are lost one by one. Silent ones have lost their leases by
         then. When connections break, only the takeover shows that a majority still answers."""
         table = self.coordinator.table
-        own, first = [route for route in table.routes if route.is_replica], table.of_position(0)
+        own, first = [one for one in table.replica_sets if one.is_replica], table.of_position(0)
         if self.write_level() is Level.DC_ONE or not own:
             return not self.is_cut_off
         if node == self.coordinator.node and first.is_replica and not first.is_ready:
             return False
-        if any(_leases(route.copies) >= route.others_needed for route in own):
+        if any(_leases(replica_set.copies) >= replica_set.others_needed for replica_set in own):
             return True
         # This node's own keys have no majority, but other keys may have one. Sleeping peers must show it.
-        others = [route.copies for route in table.routes if not route.is_replica]
+        others = [replica_set.copies for replica_set in table.replica_sets if not replica_set.is_replica]
         for peer in [peer for copies in others for peer in copies if peer.is_asleep]:
             self.coordinator.roster.neighbours.call(peer)
         return any(_leases(copies) >= quorum(len(copies)) for copies in others)

@@ -109,7 +109,7 @@ def _left_over(simulation: Simulation) -> Iterator[str]:
     """Check that nothing waits forever: requests, parked calls, hints, blocked clients."""
     for name, node in simulation.nodes.items():
         coordinator = node.coordinator
-        routes, loans = coordinator.table.routes, coordinator.router.loans
+        replica_sets, loans = coordinator.table.replica_sets, coordinator.router.loans
         left = {
             "in flight": coordinator.load.in_flight,
             "bytes of what waits": coordinator.load.waiting_bytes,
@@ -127,7 +127,12 @@ def _left_over(simulation: Simulation) -> Iterator[str]:
             "guests": len(coordinator.blocking._of_peers),
             "keys waited for": len(coordinator.blocking.room),
             "arrivals": sum(map(len, coordinator.read_your_writes._waiting.values())),
-            "waiters": sum([len(route.batch.waiting) + len(route.direct.waiting) for route in routes]),
+            "waiters": sum(
+                [
+                    len(replica_set.batch.waiting) + len(replica_set.direct.waiting)
+                    for replica_set in replica_sets
+                ]
+            ),
         }
         found = {what: count for what, count in left.items() if count}
         if found:

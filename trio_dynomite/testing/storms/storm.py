@@ -240,7 +240,7 @@ class Storm:
                 return False
             if not all(peer.is_serving and not peer.needs_sync and not peer.hints for peer in peers):
                 return False
-            if not all(route.is_ready for route in node.coordinator.table.routes if route.is_primary):
+            if not all(one.is_ready for one in node.coordinator.table.replica_sets if one.is_primary):
                 return False
         return True
 

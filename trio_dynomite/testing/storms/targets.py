@@ -134,11 +134,11 @@ class Target:
         nodes = self.workload.simulation.nodes
         home = nodes[self.home[0]].coordinator
         for coordinator in [node.coordinator for node in nodes.values() if node.run_number]:
-            route = coordinator.table.of_key(self.key)
+            replica_set = coordinator.table.of_key(self.key)
             is_near = coordinator.node.datacenter == home.node.datacenter
-            if is_near and (route.formers or coordinator.table.ring.digest != home.table.ring.digest):
+            if is_near and (replica_set.formers or coordinator.table.ring.digest != home.table.ring.digest):
                 return  # the former ring may have acknowledged it
-            if is_near and route.is_replica:
+            if is_near and replica_set.is_replica:
                 held = self.held(record_on(coordinator), coordinator.turn.now_ms)
                 # The journal has the effects of a lent key first.
                 slot = coordinator.store.slot_of(self.key)

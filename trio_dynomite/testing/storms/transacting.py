@@ -250,7 +250,7 @@ class TransactingStorm(Storm):
         self.simulation.run_for(0.7)  # by every clock
 
     def _key(self) -> bytes:
-        """A key of the route that the next fault strikes."""
+        """A key of the replica set that the next fault strikes."""
         return b"{t}"
 
     def _primary(self, asked: str) -> str:

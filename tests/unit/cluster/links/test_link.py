@@ -178,12 +178,12 @@ def test_missed_flush_is_delivered_as_a_hint() -> None:
     pair.settle()
     pair.turn(A, lambda: there.near.close("reset"))
     keyspace = pair.coordinators[A].keyspace
-    route = pair.coordinators[A].table.of_key(key)
+    replica_set = pair.coordinators[A].table.of_key(key)
 
     def flush() -> None:
-        if not route.batch.effects:
-            pair.coordinators[A].sender.dirty.append(route)
-        keyspace.effects = route.batch.effects
+        if not replica_set.batch.effects:
+            pair.coordinators[A].sender.dirty.append(replica_set)
+        keyspace.effects = replica_set.batch.effects
         slot = keyspace.store.slot_of(key)
         keyspace.flush(slot, slot)
 
@@ -296,7 +296,7 @@ def test_drained_peer_stays_connected_but_is_no_longer_primary() -> None:
     peer = pair.coordinators[A].roster.peers[B]
     assert peer.is_open
     assert not peer.is_serving
-    assert all(route.is_primary for route in pair.coordinators[A].table.routes)
+    assert all(replica_set.is_primary for replica_set in pair.coordinators[A].table.replica_sets)
 
 
 def test_peer_that_reads_no_replies_is_refused_until_it_does() -> None:

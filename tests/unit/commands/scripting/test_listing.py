@@ -40,7 +40,7 @@ def test_a_script_lists_any_keys_where_one_node_is_primary(script: bytes) -> Non
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("racks", [(1, 2, 2), (1, 1, 1, 1)], ids=["several routes", "four racks"])
+@pytest.mark.parametrize("racks", [(1, 2, 2), (1, 1, 1, 1)], ids=["several replica sets", "four racks"])
 def test_keys_and_scan_in_a_script_list_keys_of_other_ranges_on_the_same_node(racks: tuple[int, ...]) -> None:
     cluster = start("one rack", racks)
     ask = partial(cluster.ask, "d1r3n1", Level.DC_QUORUM, b"EVAL")

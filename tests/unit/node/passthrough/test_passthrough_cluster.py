@@ -106,7 +106,7 @@ def test_node_whose_server_is_full_is_not_primary() -> None:
 
     set_full(simulation, NAMES[0], is_full=False)
     simulation.run_for(6.0)
-    assert any(route.is_ready for route in simulation.nodes[NAMES[0]].coordinator.table.routes)
+    assert any(one.is_ready for one in simulation.nodes[NAMES[0]].coordinator.table.replica_sets)
 
 
 def test_servers_that_are_all_full_refuse_writes_but_take_deletes() -> None:

@@ -16,9 +16,9 @@ def test_a_stall_delays_writes_but_neither_reads_nor_heartbeats(
     keys = [f"k{number}" for number in range(9)]
     sent(simulation, *[f"SET {key} old" for key in keys], level=Level.DC_QUORUM)
     simulation.run_for(0.5)
-    store, route_of = store_of(simulation), simulation.nodes[HOME].coordinator.table.of_key
-    own = next(key for key in keys if route_of(key.encode()).is_primary)
-    foreign = next(key for key in keys if not route_of(key.encode()).is_primary)
+    store, replica_set_of = store_of(simulation), simulation.nodes[HOME].coordinator.table.of_key
+    own = next(key for key in keys if replica_set_of(key.encode()).is_primary)
+    foreign = next(key for key in keys if not replica_set_of(key.encode()).is_primary)
     stalled, notes = {store.disk}, len(simulation.notes)
     monkeypatch.setattr(Disk, "stall_s", lambda disk: inf if disk in stalled else 0.0)
     sent(simulation, f"SET {own} last")
@@ -26,7 +26,9 @@ def test_a_stall_delays_writes_but_neither_reads_nor_heartbeats(
     commits = store.disk.commits
 
     written = sent(simulation, f"SET {own} new")
-    simulation.ask(route_of(foreign.encode()).primary_name, Level.DC_QUORUM, b"SET", foreign.encode(), b"new")
+    simulation.ask(
+        replica_set_of(foreign.encode()).primary_name, Level.DC_QUORUM, b"SET", foreign.encode(), b"new"
+    )
     simulation.run_for(3 * simulation.settings.timeouts.down_after)
     read = sent(simulation, f"GET {own}")
     simulation.run_for(0.01)

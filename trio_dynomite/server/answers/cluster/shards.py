@@ -24,8 +24,8 @@ from trio_dynomite.protocol.frames import Ability
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
-    from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.coordinator.routing.table import RoutingTable
 
 _SILENT_S = 60.0
 """How long Valkey counts a silent replica (`repl-timeout`)."""
@@ -86,20 +86,22 @@ def replication_offset(roster: Roster) -> int:
     return milliseconds(roster.keyspace.clock.last) if roster.own.state is NodeState.NORMAL else 0
 
 
-def counted_replicas(table: RouteTable, now_s: float) -> list[Node]:
+def counted_replicas(table: RoutingTable, now_s: float) -> list[Node]:
     """Return as many other nodes as WAIT can count: the serving replicas of the keys that have the fewest.
 
     If none serves, this node may be the one that is cut off. Then one of them still counts, so that a client
     waits for it in vain, instead of taking a lock that the majority grants, too. Two racks have no majority,
     and must go on without each other: there, a replica counts only as long as it would in Valkey."""
 
-    def others(route: Route) -> list[Node]:
-        peers = [peer for peer in route.copies if route.is_replica or peer is not route.primary]
+    def others(replica_set: ReplicaSet) -> list[Node]:
+        peers = [
+            peer for peer in replica_set.copies if replica_set.is_replica or peer is not replica_set.primary
+        ]
         serving = [peer for peer in peers if peer.is_up and peer.state is NodeState.NORMAL]
         silent = [peer for peer in peers if not peer.was_refused and now_s < peer.since_s + _SILENT_S]
         return [peer.node for peer in serving or (peers if len(peers) > 1 else silent)[:1]]
 
-    own_first = sorted(table.routes, key=lambda route: not route.is_replica)
+    own_first = sorted(table.replica_sets, key=lambda replica_set: not replica_set.is_replica)
     return min(map(others, own_first), key=len, default=[])
 
 
@@ -145,20 +147,20 @@ def primaries_of_replicas(found: list[Shard], roster: Roster) -> dict[str, Endpo
     return announced
 
 
-def replicas_of(route: Route, roster: Roster) -> list[Node]:
-    """Return all replicas of a route in the order that clients should use; the acting primary first."""
-    order = [roster.node if peer is None else peer.node for peer in route.order]
-    primary = primary_of(route, roster)
+def replicas_of(replica_set: ReplicaSet, roster: Roster) -> list[Node]:
+    """Return all nodes of a replica set in the order that clients should use; the acting primary first."""
+    order = [roster.node if peer is None else peer.node for peer in replica_set.order]
+    primary = primary_of(replica_set, roster)
     here = [node for node in order if node is not primary]
-    away = [peer.node for peers in route.remote.values() for peer in peers]
+    away = [peer.node for peers in replica_set.remote.values() for peer in peers]
     return [*([] if primary is None else [primary]), *here, *away]
 
 
-def primary_of(route: Route, roster: Roster) -> Node | None:
-    """Return the acting primary of a route; None if there is none."""
-    if route.is_primary:
+def primary_of(replica_set: ReplicaSet, roster: Roster) -> Node | None:
+    """Return the acting primary of a replica set; None if there is none."""
+    if replica_set.is_primary:
         return roster.node
-    return None if route.primary is None else route.primary.node
+    return None if replica_set.primary is None else replica_set.primary.node
 
 
 def alive(nodes: Iterable[Node], roster: Roster) -> list[Node]:
@@ -194,12 +196,12 @@ def health_of(node: Node, roster: Roster) -> str:
     return "online" if state is NodeState.NORMAL else "loading"
 
 
-def slot_map(table: RouteTable, roster: Roster) -> list[tuple[int, int, list[Node]]]:
+def slot_map(table: RoutingTable, roster: Roster) -> list[tuple[int, int, list[Node]]]:
     """Return (first slot, last slot, live replicas with the primary first), in order of the slots.
 
     Neighbouring ranges with the same replicas are combined. Slots without live replicas are omitted.
     """
-    known = {id(route): alive(replicas_of(route, roster), roster) for route in table.routes}
+    known = {id(one): alive(replicas_of(one, roster), roster) for one in table.replica_sets}
     found: list[tuple[int, int, list[Node]]] = []
     for part in table.ring.ranges:
         nodes = known[id(table.of_position(part.first))]
@@ -212,10 +214,10 @@ def slot_map(table: RouteTable, roster: Roster) -> list[tuple[int, int, list[Nod
     return found
 
 
-def shards(table: RouteTable, roster: Roster) -> list[Shard]:
+def shards(table: RoutingTable, roster: Roster) -> list[Shard]:
     """Return a shard for each node that clients should use as a primary, in order of their first slots."""
     made: dict[str, Shard] = {}
-    members = {id(route): replicas_of(route, roster) for route in table.routes}
+    members = {id(replica_set): replicas_of(replica_set, roster) for replica_set in table.replica_sets}
     for part in table.ring.ranges:
         nodes = members[id(table.of_position(part.first))]
         living = alive(nodes, roster)
@@ -225,11 +227,11 @@ def shards(table: RouteTable, roster: Roster) -> list[Shard]:
     return list(made.values())
 
 
-def slots_served(table: RouteTable) -> int:
+def slots_served(table: RoutingTable) -> int:
     """Return how many slots have a live replica in this node's datacenter."""
     return sum([part.size for part in table.ring.ranges if _is_served(part.first, table)])
 
 
-def _is_served(position: int, table: RouteTable) -> bool:
-    route = table.of_position(position)
-    return any(peer is None or peer.liveness is not Liveness.DOWN for peer in route.order)
+def _is_served(position: int, table: RoutingTable) -> bool:
+    replica_set = table.of_position(position)
+    return any(peer is None or peer.liveness is not Liveness.DOWN for peer in replica_set.order)

@@ -71,9 +71,11 @@ def slot_stats(session: Session, args: list[bytes]) -> bytes:
 
     It covers the slots of this node's copy; at `shard_port`, those of which it is primary."""
     coordinator = session.server.coordinator
-    has = session.server.shares.has if session.is_at_shard_port else lambda route: route.is_replica
+    has = (
+        session.server.shares.has if session.is_at_shard_port else lambda replica_set: replica_set.is_replica
+    )
     ranges = [(part, coordinator.table.of_position(part.first)) for part in coordinator.table.ring.ranges]
-    parts = [part for part, route in ranges if has(route) and not route.lacks_keys]
+    parts = [part for part, replica_set in ranges if has(replica_set) and not replica_set.lacks_keys]
     slots = [slot for part in parts for slot in range(part.first, part.last + 1)]
 
     def count(slot: int) -> int:

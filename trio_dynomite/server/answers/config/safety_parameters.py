@@ -94,5 +94,5 @@ def without_effect(server: Server) -> list[str]:
     values = {name: value.decode(errors="replace") for name, value in server.config.items()}
     if PROMISES.isdisjoint(values):
         return []
-    racks = min([len(route.order) for route in server.coordinator.table.routes], default=1)
+    racks = min([len(replica_set.order) for replica_set in server.coordinator.table.replica_sets], default=1)
     return unkept(values, Setup(server.settings, server.read_level, server.write_level, racks))

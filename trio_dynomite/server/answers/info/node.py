@@ -21,7 +21,7 @@ from trio_dynomite.server.native import core_of
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.server.server import Server
 
 Fields = dict[str, object]
@@ -248,7 +248,7 @@ def cluster_fields(server: Server) -> Fields:
     return {"cluster_enabled": int(is_cluster(server))}
 
 
-def keyspace_fields(server: Server, share: Callable[[Route], bool] | None = None) -> Fields:
+def keyspace_fields(server: Server, share: Callable[[ReplicaSet], bool] | None = None) -> Fields:
     """# Keyspace: this node's own copy, or a share of it. Expired keys count until they are swept."""
     coordinator, store = server.coordinator, server.coordinator.store
     slots = [(0, SLOTS - 1)]
@@ -272,13 +272,13 @@ def keyspace_fields(server: Server, share: Callable[[Route], bool] | None = None
     return lines
 
 
-def _is_changing(server: Server, route: Route) -> bool:
-    """Whether a route's replicas change, or a node copies it because a file says so, or is about to."""
+def _is_changing(server: Server, replica_set: ReplicaSet) -> bool:
+    """Whether a replica set's nodes change, or a node copies it because a file says so, or is about to."""
     cluster_map = server.coordinator.cluster.members.table.known_map.cluster_map
     from_file = server.coordinator.moves.from_file
-    is_copied = cluster_map and cluster_map.follows_files and (route.learners or route.is_learned)
+    is_copied = cluster_map and cluster_map.follows_files and (replica_set.learners or replica_set.is_learned)
     is_asked_for = from_file.is_waiting and from_file.is_wanted
-    return bool(route.formers or route.unsynced or is_copied or is_asked_for)
+    return bool(replica_set.formers or replica_set.unsynced or is_copied or is_asked_for)
 
 
 def dynomite_fields(server: Server) -> Fields:
@@ -302,7 +302,9 @@ def dynomite_fields(server: Server) -> Fields:
         "epoch": coordinator.table.ring.generation,
         "ring": f"{coordinator.table.ring.digest:016x}",
         "is_warm": int(coordinator.own.has_all_data),
-        "ranges_changing": sum([_is_changing(server, route) for route in coordinator.table.routes]),
+        "ranges_changing": sum(
+            [_is_changing(server, replica_set) for replica_set in coordinator.table.replica_sets]
+        ),
         "ranges_led": sum(
             [coordinator.table.of_position(part.first).is_primary for part in coordinator.table.ring.ranges]
         ),

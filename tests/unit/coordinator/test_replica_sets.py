@@ -1,4 +1,4 @@
-"""Routes: who leads, who serves, which levels can be reached, as peers come and go."""
+"""Replica sets: who leads, who serves, which levels can be reached, as peers come and go."""
 
 from random import Random
 
@@ -56,19 +56,19 @@ class Cluster:
         peer = self.peer(name)
         peer.liveness, peer.state = Liveness.UP, state
         peer.link = open_link(self.coordinator, peer, Silence())
-        self.coordinator.failover.routes_changed()
+        self.coordinator.failover.replica_sets_changed()
 
     def away(self, name: str, liveness: Liveness) -> None:
         peer = self.peer(name)
         peer.liveness, peer.link = liveness, None
-        self.coordinator.failover.routes_changed()
+        self.coordinator.failover.replica_sets_changed()
 
     def agree(self, *names: str) -> None:
         """These peers' word is fresh, and they agree with all that we think."""
         for name in names or self.coordinator.roster.peers:
             peer = self.peer(name)
             peer.synced, peer.grants_lease, peer.leased_s = True, True, self.coordinator.turn.mono_s
-            peer.agreed = frozenset(range(len(self.coordinator.table.routes)))
+            peer.agreed = frozenset(range(len(self.coordinator.table.replica_sets)))
         self.coordinator.failover.synced()
 
 
@@ -78,63 +78,71 @@ def cluster() -> Cluster:
 
 
 def test_every_rack_is_primary_for_its_share(cluster: Cluster) -> None:
-    leaders = {route.placement.all[0] for route in cluster.coordinator.table.routes}
+    leaders = {replica_set.placement.all[0] for replica_set in cluster.coordinator.table.replica_sets}
 
     assert leaders == {ME, SECOND, THIRD}
-    for route in cluster.coordinator.table.routes:
-        first = route.placement.all[0]
-        assert (route.is_primary, route.primary_name) == (first == ME, "" if first == ME else first)
+    for replica_set in cluster.coordinator.table.replica_sets:
+        first = replica_set.placement.all[0]
+        assert (replica_set.is_primary, replica_set.primary_name) == (
+            first == ME,
+            "" if first == ME else first,
+        )
 
 
 def test_disconnected_primary_is_not_replaced_before_it_is_down(cluster: Cluster) -> None:
-    route = next(route for route in cluster.coordinator.table.routes if route.placement.all[0] == SECOND)
+    replica_set = next(
+        replica_set
+        for replica_set in cluster.coordinator.table.replica_sets
+        if replica_set.placement.all[0] == SECOND
+    )
     cluster.away(SECOND, Liveness.LIMBO)
 
-    assert route.primary is cluster.peer(SECOND)
-    assert not route.is_primary
+    assert replica_set.primary is cluster.peer(SECOND)
+    assert not replica_set.is_primary
 
 
 def test_next_replica_replaces_a_down_primary(cluster: Cluster) -> None:
-    for route in cluster.coordinator.table.routes:
-        first, second = route.placement.all[:2]
+    for replica_set in cluster.coordinator.table.replica_sets:
+        first, second = replica_set.placement.all[:2]
         if first == ME:
             continue
         cluster.away(first, Liveness.DOWN)
-        assert route.primary_name == ("" if second == ME else second)
-        assert route.is_primary is (second == ME)
+        assert replica_set.primary_name == ("" if second == ME else second)
+        assert replica_set.is_primary is (second == ME)
         cluster.up(first)
-        assert route.primary_name == first
+        assert replica_set.primary_name == first
 
 
 @pytest.mark.parametrize("state", [NodeState.JOINING, NodeState.STANDBY, NodeState.UNKNOWN])
 def test_only_normal_nodes_are_primary_or_serve(cluster: Cluster, state: NodeState) -> None:
     cluster.up(SECOND, state)
 
-    for route in cluster.coordinator.table.routes:
-        assert route.primary_name != SECOND
-        assert cluster.peer(SECOND) not in route.readers()
-        assert cluster.peer(SECOND) in route.copies
+    for replica_set in cluster.coordinator.table.replica_sets:
+        assert replica_set.primary_name != SECOND
+        assert cluster.peer(SECOND) not in replica_set.readers()
+        assert cluster.peer(SECOND) in replica_set.copies
 
 
 def test_node_in_standby_is_no_primary_and_serves_no_reads(cluster: Cluster) -> None:
     cluster.coordinator.failover.set_state(NodeState.STANDBY)
 
     assert not any(
-        route.is_primary or route.serves or route.is_ready for route in cluster.coordinator.table.routes
+        replica_set.is_primary or replica_set.serves or replica_set.is_ready
+        for replica_set in cluster.coordinator.table.replica_sets
     )
 
 
 def test_a_primary_is_ready_once_a_majority_agrees(cluster: Cluster) -> None:
     cluster.away(THIRD, Liveness.DOWN)
     cluster.up(THIRD)
-    led = [route for route in cluster.coordinator.table.routes if route.is_primary]
+    led = [replica_set for replica_set in cluster.coordinator.table.replica_sets if replica_set.is_primary]
     for peer in cluster.coordinator.roster.peers.values():
         peer.unsync()
     cluster.coordinator.failover.synced()
-    assert not any(route.is_ready for route in led)
+    assert not any(replica_set.is_ready for replica_set in led)
     cluster.agree(SECOND)
 
-    assert all(route.is_ready for route in led)
+    assert all(replica_set.is_ready for replica_set in led)
 
 
 def test_a_primary_whose_replicas_disagree_is_not_ready(cluster: Cluster) -> None:
@@ -142,7 +150,7 @@ def test_a_primary_whose_replicas_disagree_is_not_ready(cluster: Cluster) -> Non
         peer.agreed = frozenset()
     cluster.coordinator.failover.synced()
 
-    assert not any(route.is_ready for route in cluster.coordinator.table.routes)
+    assert not any(replica_set.is_ready for replica_set in cluster.coordinator.table.replica_sets)
 
 
 def report_view(cluster: Cluster, view_number: int, accepts: Accepts) -> None:
@@ -158,26 +166,26 @@ def report_view(cluster: Cluster, view_number: int, accepts: Accepts) -> None:
 def test_primary_stays_ready_only_if_replicas_have_accepted_it_ever_since_the_sync(
     cluster: Cluster, since: int | None, is_ready: bool
 ) -> None:
-    (route,) = [route for route in cluster.coordinator.table.routes if route.is_primary]
-    report_view(cluster, 7, () if since is None else ((route.number, since),))
+    (replica_set,) = [one for one in cluster.coordinator.table.replica_sets if one.is_primary]
+    report_view(cluster, 7, () if since is None else ((replica_set.number, since),))
 
-    assert route.is_ready is is_ready
+    assert replica_set.is_ready is is_ready
 
 
 def test_agreement_that_has_outlasted_one_view_ends_with_a_later_one_for_good(cluster: Cluster) -> None:
-    (route,) = [route for route in cluster.coordinator.table.routes if route.is_primary]
-    report_view(cluster, 6, ((route.number, 5),))
+    (replica_set,) = [one for one in cluster.coordinator.table.replica_sets if one.is_primary]
+    report_view(cluster, 6, ((replica_set.number, 5),))
     report_view(cluster, 7, ())
-    report_view(cluster, 6, ((route.number, 5),))  # late, on the other connection
+    report_view(cluster, 6, ((replica_set.number, 5),))  # late, on the other connection
 
-    assert not route.is_ready
+    assert not replica_set.is_ready
 
 
-def test_new_primary_waits_for_a_sync_only_on_the_routes_that_it_takes_over(cluster: Cluster) -> None:
+def test_new_primary_waits_for_a_sync_only_on_the_replica_sets_that_it_takes_over(cluster: Cluster) -> None:
     cluster.away(THIRD, Liveness.DOWN)
-    led = [route for route in cluster.coordinator.table.routes if route.is_primary]
+    led = [replica_set for replica_set in cluster.coordinator.table.replica_sets if replica_set.is_primary]
 
-    assert {route.placement.all[0]: route.is_ready for route in led} == {ME: True, THIRD: False}
+    assert {one.placement.all[0]: one.is_ready for one in led} == {ME: True, THIRD: False}
 
 
 def test_replica_names_the_view_since_which_it_accepts_a_primary_again(cluster: Cluster) -> None:
@@ -196,11 +204,11 @@ def test_node_whose_peers_are_down_serves_only_dc_one(cluster: Cluster) -> None:
     cluster.away(SECOND, Liveness.DOWN)
     cluster.away(THIRD, Liveness.DOWN)
 
-    for route in cluster.coordinator.table.routes:
-        assert route.is_ready
-        assert route.acks == [0, UNREACHABLE, UNREACHABLE, UNREACHABLE]
-        assert route.write_shortfall[Level.DC_ONE] is None
-        assert route.read_shortfall[Level.DC_QUORUM] == "DC_QUORUM needs 2 replicas in dc1, 1 alive"
+    for replica_set in cluster.coordinator.table.replica_sets:
+        assert replica_set.is_ready
+        assert replica_set.acks == [0, UNREACHABLE, UNREACHABLE, UNREACHABLE]
+        assert replica_set.write_shortfall[Level.DC_ONE] is None
+        assert replica_set.read_shortfall[Level.DC_QUORUM] == "DC_QUORUM needs 2 replicas in dc1, 1 alive"
 
 
 @pytest.mark.parametrize(
@@ -212,21 +220,21 @@ def test_write_waits_for_the_replicas_of_its_level(
     for name in lost:
         cluster.away(name, Liveness.DOWN)
 
-    assert all(route.acks == [0, 1, VERIFIED, VERIFIED] for route in cluster.coordinator.table.routes)
+    assert all(one.acks == [0, 1, VERIFIED, VERIFIED] for one in cluster.coordinator.table.replica_sets)
 
 
 def test_syncing_replica_counts_for_writes_and_not_for_reads(cluster: Cluster) -> None:
     cluster.away(SECOND, Liveness.DOWN)
     cluster.up(THIRD, NodeState.JOINING)
 
-    for route in cluster.coordinator.table.routes:
-        assert route.write_shortfall[Level.DC_QUORUM] is None
-        assert route.read_shortfall[Level.DC_QUORUM] is not None
+    for replica_set in cluster.coordinator.table.replica_sets:
+        assert replica_set.write_shortfall[Level.DC_QUORUM] is None
+        assert replica_set.read_shortfall[Level.DC_QUORUM] is not None
 
 
 def test_view_number_grows_only_with_a_change_of_primary(cluster: Cluster) -> None:
     before = cluster.coordinator.own.view_number
-    cluster.coordinator.failover.routes_changed()
+    cluster.coordinator.failover.replica_sets_changed()
     cluster.away(SECOND, Liveness.LIMBO)
     assert cluster.coordinator.own.view_number == before
     cluster.away(SECOND, Liveness.DOWN)
@@ -249,13 +257,13 @@ def test_locating_a_key_gives_the_keyspace_its_slot(cluster: Cluster, key: bytes
 def test_remote_datacenter_has_its_own_primary_order() -> None:
     cluster = Cluster(racks=([1, 1], [1, 1, 1]))
     cluster.agree()
-    for route in cluster.coordinator.table.routes:
-        assert route.primary_name in ("", "d1r2n1")
-        assert len(route.remote["dc2"]) == 3
-        assert len(list(route.everywhere())) == 4
+    for replica_set in cluster.coordinator.table.replica_sets:
+        assert replica_set.primary_name in ("", "d1r2n1")
+        assert len(replica_set.remote["dc2"]) == 3
+        assert len(list(replica_set.everywhere())) == 4
     for name in ("d2r1n1", "d2r2n1"):
         cluster.away(name, Liveness.DOWN)
 
-    for route in cluster.coordinator.table.routes:
-        assert route.write_shortfall[: Level.DC_EACH_SAFE_QUORUM] == [None] * 3
-        assert route.write_shortfall[Level.DC_EACH_SAFE_QUORUM] is not None
+    for replica_set in cluster.coordinator.table.replica_sets:
+        assert replica_set.write_shortfall[: Level.DC_EACH_SAFE_QUORUM] == [None] * 3
+        assert replica_set.write_shortfall[Level.DC_EACH_SAFE_QUORUM] is not None

@@ -1,11 +1,11 @@
-"""Routes: which node is primary for a key, and which have copies.
+"""Replica sets: which node is primary for a key, and which have copies.
 
-A route is one placement of the ring, as this node sees it now: primary, replicas, and the levels that can be
-reached. It changes only if a peer connects, disconnects or changes its state (`refresh`). Requests just read
-it.
+A replica set is one placement of the ring, as this node sees it now: primary, replicas, and the levels that
+can be reached. It changes only if a peer connects, disconnects or changes its state (`refresh`). Requests
+just read it.
 
 `levels.py` computes what each level needs, and `succession.py` remembers the primaries. The batches belong to
-`replication/sending.py`; the route only holds them, so that a write finds its batch without a lookup.
+`replication/sending.py`; the replica set only holds them, so that a write finds its batch without a lookup.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from trio_dynomite.topology.ring import Placement
 from trio_dynomite.topology.spans import Spans
 
 if TYPE_CHECKING:
-    from trio_dynomite.native.clients import Route as Native
+    from trio_dynomite.native.clients import ReplicaSet as Native
 
 _CANNOT_STORE = "; replicas whose storage is full or fails do not count"
 _GUARDED_FROM = 3
@@ -43,7 +43,7 @@ _NOT_STARTED = "this node is still opening its storage"
 
 
 @define(eq=False, repr=False)
-class Route:
+class ReplicaSet:
     """One placement, as this node sees it now."""
 
     number: int
@@ -72,7 +72,7 @@ class Route:
     is_alone: bool = False
     """Whether no other node has or learns a copy: effects are not sent."""
     learners: dict[Peer, set[int]] = field(factory=dict)
-    """The other nodes that copy slots of this route before they own them, with these slots."""
+    """The other nodes that copy slots of this replica set before they own them, with these slots."""
     is_learned: bool = False
     """Whether this node does."""
     is_primary: bool = False
@@ -90,7 +90,7 @@ class Route:
     is_catching_up: bool = False
     """Whether this node has a copy, and will soon count for quorums."""
     is_retired: bool = False
-    """Whether the ring has changed: the keys have other routes now."""
+    """Whether the ring has changed: the keys have other replica sets now."""
     sent: Batch = field(factory=Batch)
     """The last batch that was sent."""
     spans: Spans = ()
@@ -121,7 +121,7 @@ class Route:
     is_read_at_primary: bool = False
     """Whether the other replicas may still lack a write that a client of this node knows of."""
     native: Native | None = None
-    """The native core's copy of this route, if there is one."""
+    """The native core's copy of this replica set, if there is one."""
 
     def everywhere(self) -> Iterable[Peer]:
         """Iterate over all other replicas."""
@@ -145,7 +145,7 @@ class Route:
         return self.is_replica or self.is_learned or bool(self.formers or self.unsynced)
 
     def refresh(self, own: OwnState) -> None:
-        """Update the route. `own` is this node's state."""
+        """Update the replica set. `own` is this node's state."""
         self.is_catching_up = self.is_replica and own.data.will_count_soon
         self._choose_primary(own)
         is_normal, has_all_data = own.state is NodeState.NORMAL, own.has_all_data
@@ -287,7 +287,7 @@ class Route:
         return self.is_ready and self.serves and agreeing >= self.others_needed
 
     def knows(self, peer: Peer) -> bool:
-        """Whether `peer` may answer reads on this route."""
+        """Whether `peer` may answer reads on this replica set."""
         return (
             peer.is_serving
             and peer.counts_for_quorums
@@ -296,7 +296,7 @@ class Route:
         )
 
     def may_know(self, peer: Peer) -> bool:
-        """Like `knows`; on a route without a copy here, also if `peer` probably will when it is called."""
+        """Like `knows`; without a copy here, also if `peer` probably will when it is called."""
         return self.knows(peer) or (not self.is_replica and peer.is_presumed and peer.may_be_primary)
 
     def _count_replicas(self, own: OwnState) -> None:
@@ -321,7 +321,7 @@ class Route:
         self.acks = acknowledgements(self.racks, self.local, self.write_shortfall)
 
     def retire(self) -> None:
-        """End this route: the ring has changed, and its requests are routed again."""
+        """End this replica set: the ring has changed, and its requests are routed again."""
         self.is_retired = True
         self.is_primary = self.is_ready = self.serves = self.is_replica = False
         self.primary, self.order, self.copies = None, [], []
@@ -368,7 +368,7 @@ class Route:
         return self.nearest_copy(rack, tried)
 
     def nearest_copy(self, rack: str, tried: Sequence[Peer] = ()) -> Peer | None:
-        """Return a peer that may answer reads: first one in `rack`, then in the route's order."""
+        """Return a peer that may answer reads: first one in `rack`, then in the replica set's order."""
         ready = [peer for peer in self.readers() if peer not in tried]
         return min(ready, key=lambda peer: peer.node.rack != rack, default=None)
 
